@@ -11,11 +11,6 @@ import (
 	"github.com/foxmq/foxmq/internal/signatures"
 )
 
-// Enough returns how many equal votes of so many members certify a state: those of a supermajority, or of all others where that
-// is everybody. A member that has lost its disk could get nothing that needs its own vote. It is more than may be Byzantine, so
-// one of the votes is a correct member's.
-func Enough(members int) int { return max(1, min(event.Members(members).Quorum(), members-1)) }
-
 // Voters are the members whose signatures certify a state.
 type Voters struct {
 	Keys   []*ecdsa.PublicKey
@@ -66,5 +61,5 @@ func (v *Voters) certify(votes []event.Vote, p *Position) bool {
 			voted[vote.Creator] = true
 		}
 	}
-	return len(voted) >= Enough(len(v.Keys))
+	return len(voted) >= event.Members(len(v.Keys)).Certifying()
 }

@@ -4,6 +4,7 @@
 // no longer know their latest events. If more members than may be faulty are in this state, the current epoch ends: all
 // members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on top of that state, with a
 // new signature domain. The seals form the [Link] from one epoch to the next. [Notes] are what each member stores about this.
+// An epoch also ends when the members change (package membership), with a link of another kind in the same chain.
 //
 // An [Assembly] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
 //

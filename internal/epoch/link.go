@@ -8,25 +8,46 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Link proves the transition from one epoch to the next. It holds the members' seals, by ascending creator, on the state with
 // which the next epoch starts. At least a supermajority signed it, and they all gave up the members that did not.
-type Link struct{ Seals []event.Stand }
+//
+// Where the epoch ended because the members changed, it holds that change instead.
+type Link struct {
+	Seals  []event.Stand
+	Change *membership.Change
+}
 
 // ErrLink is returned if a link is malformed or does not continue the current epoch.
 var ErrLink = errors.New("invalid link to the next epoch")
 
 // State returns the digest of the state with which the next epoch starts.
-func (l *Link) State() [sha256.Size]byte { return l.Seals[0].State }
+func (l *Link) State() [sha256.Size]byte {
+	if l.Change != nil {
+		return l.Change.State
+	}
+	return l.Seals[0].State
+}
 
 // Round returns the last valid round of the epoch that ended.
-func (l *Link) Round() uint64 { return l.Seals[0].Round }
+func (l *Link) Round() uint64 {
+	if l.Change != nil {
+		return l.Change.Round
+	}
+	return l.Seals[0].Round
+}
 
 // Next returns the domain of the epoch to which the link leads.
-func (l *Link) Next() event.Domain { return l.Seals[0].Next }
+func (l *Link) Next() event.Domain {
+	if l.Change != nil {
+		return l.Change.Next
+	}
+	return l.Seals[0].Next
+}
 
-// Verify returns nil if the members with these keys signed the link to end the epoch with the given domain, else ErrLink.
+// Verify returns nil if the members with these keys sealed the link to end the epoch with the given domain, else ErrLink.
 func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	if len(l.Seals) == 0 || len(l.Seals) < event.Members(len(keys)).Quorum() || l.Next() != next(domain, l.Seals) {
 		return ErrLink
@@ -70,6 +91,9 @@ func next(domain event.Domain, stands []event.Stand) event.Domain {
 // Append appends the link's encoding.
 func (l *Link) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(l.Seals)))
+	if l.Change != nil {
+		return l.Change.Append(dst)
+	}
 	for i := range l.Seals {
 		dst = l.Seals[i].Append(dst)
 	}
@@ -79,6 +103,12 @@ func (l *Link) Append(dst []byte) []byte {
 // decodeLink decodes a link from the start of b and returns the remaining bytes.
 func decodeLink(b []byte) (l Link, rest []byte, err error) {
 	count, n := binary.Uvarint(b)
+	if n == 1 && count == 0 {
+		if l.Change, rest, err = membership.DecodeChange(b[n:]); err != nil {
+			return Link{}, nil, ErrLink
+		}
+		return l, rest, nil
+	}
 	if n <= 0 || count == 0 || count > event.MaxMembers {
 		return l, nil, ErrLink
 	}

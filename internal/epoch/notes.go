@@ -4,8 +4,10 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Notes is what a member stores about epochs, next to its checkpoints. The zero value is that of a member in epoch 0 that has
@@ -35,16 +37,37 @@ func (n *Notes) Domain(first event.Domain) event.Domain {
 	return domains[len(domains)-1]
 }
 
-// Follow verifies further links against the members' keys and returns the notes for the epoch to which they lead.
-func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
-	domain := n.Domain(first)
-	for i := range links {
-		if err := links[i].Verify(keys, domain); err != nil {
-			return Notes{}, err
+// Lists returns the members of all epochs, those of the current one last. The keys are those of the founding members.
+func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
+	lists := []*membership.List{membership.Founding(keys)}
+	for i, l := range n.Links {
+		if lists = append(lists, lists[i]); l.Change != nil {
+			lists[i+1] = l.Change.List
 		}
-		domain = links[i].Next()
 	}
-	return Notes{Links: append(n.Links[:len(n.Links):len(n.Links)], links...)}, nil
+	return lists
+}
+
+// List returns the members of the current epoch.
+func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(keys)[len(n.Links)] }
+
+// Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to
+// which they lead. The keys are those of the founding members. A member that has lost events may have made some after a
+// change of members, too, so that does not clear Forgotten.
+func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
+	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
+	for _, l := range links {
+		switch {
+		case l.Change != nil && l.Change.Proves(list, domain):
+			list = l.Change.List
+		case l.Change == nil && l.Verify(list.Keys(), domain) == nil:
+			forgotten = false
+		default:
+			return Notes{}, ErrLink
+		}
+		domain = l.Next()
+	}
+	return Notes{Links: slices.Concat(n.Links, links), Forgotten: forgotten}, nil
 }
 
 // notesVersion is the first byte of encoded notes.

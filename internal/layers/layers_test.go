@@ -55,9 +55,10 @@ var packages = []struct {
 	{"internal/consensus/literal", []string{"internal/event", "internal/consensus"}},
 	{"internal/consensus/graphtest", []string{"internal/event", "internal/consensus", "internal/consensus/literal"}},
 	{"internal/level", []string{"internal/event"}},
-	{"internal/epoch", []string{"internal/event"}},
+	{"internal/membership", []string{"internal/event"}},
+	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
-		"internal/event", "internal/level", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
+		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
 	{"internal/session", []string{"internal/mqtt", "internal/queues"}},
@@ -147,7 +148,7 @@ var packages = []struct {
 // is banned from them.
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
-	"internal/replica", "internal/replica/lthash", "internal/session",
+	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session",
 }
 
 var banned = map[string]string{

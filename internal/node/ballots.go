@@ -31,7 +31,7 @@ type ballots struct {
 
 func newBallots(self, members int) *ballots {
 	return &ballots{
-		self: self, enough: checkpoint.Enough(members), faults: event.Members(members).Faulty(),
+		self: self, enough: event.Members(members).Certifying(), faults: event.Members(members).Faulty(),
 		votes: make([][]event.Vote, members),
 	}
 }

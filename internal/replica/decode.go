@@ -97,6 +97,10 @@ func (d *decoder) fields(kind byte) Command {
 		return d.disconnect()
 	case kindPut:
 		return d.put()
+	case kindApprove:
+		return d.approve()
+	case kindConfirm:
+		return d.confirm()
 	}
 	d.fail("unknown kind")
 	return nil

@@ -14,6 +14,7 @@
 //   - bans: bans.go
 //   - what operators keep in the state: entries.go
 //   - members that are declared dead: suspicion.go
+//   - members that come and go: members.go
 //
 // Before that, it runs the timers (schedule.go) that have expired by the transaction's consensus time, which is the
 // machine's only clock. Periods in which the cluster was down do not count (gap.go).

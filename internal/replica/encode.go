@@ -19,6 +19,8 @@ const (
 	kindRise
 	kindDisconnect
 	kindPut
+	kindApprove
+	kindConfirm
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

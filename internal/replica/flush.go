@@ -114,7 +114,7 @@ func (m *Machine) gather() {
 	}
 	for i := range m.nodes {
 		if m.nodes[i].incarnation > 0 {
-			m.changes.touch(&m.nodes[i])
+			m.changes.touch(m.nodes[i])
 		}
 	}
 	for i := 0; i < len(m.changes); i++ {

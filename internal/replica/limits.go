@@ -120,7 +120,7 @@ func (m *Machine) count(o Outcome) {
 }
 
 // Connections returns the number of the member's live connections.
-func (m *Machine) Connections(member int) int { return len(m.nodes[member].connections) }
+func (m *Machine) Connections(member int) int { return len(m.member(member).connections) }
 
 // Counts returns the machine's current counts.
 func (m *Machine) Counts() Counts {

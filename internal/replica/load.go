@@ -144,6 +144,9 @@ func (l *loader) meta() record {
 		m.level, m.gaps = l.decoder.uvarint(), l.time()
 		l.check(m.level > level.First && m.level <= level.Highest, "level")
 	}
+	if len(l.decoder.rest) > 0 {
+		l.members()
+	}
 	return m
 }
 
@@ -152,7 +155,7 @@ func (l *loader) member() record {
 	if !l.check(place < uint64(len(l.machine.nodes)), "unknown member") {
 		return nil
 	}
-	n := &l.machine.nodes[place]
+	n := l.machine.nodes[place]
 	n.incarnation, n.next = l.decoder.uvarint(), l.decoder.uvarint()
 	l.check(n.incarnation > 0, "incarnation 0")
 	for last := -1; l.decoder.err == nil && len(l.decoder.rest) > 0; {

@@ -61,7 +61,7 @@ func (l *loader) settle(s *session) {
 
 func (l *loader) connect(s *session) {
 	m := l.machine
-	n := &m.nodes[s.conn.Node]
+	n := m.nodes[s.conn.Node]
 	l.check(s.conn.Incarnation == n.incarnation, "connection of another incarnation")
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
@@ -71,7 +71,7 @@ func (l *loader) connect(s *session) {
 
 func (l *loader) overtake(s *session) {
 	m := l.machine
-	n := &m.nodes[s.overtaken.Node]
+	n := m.nodes[s.overtaken.Node]
 	l.check(m.level >= levelWithOvertaken && s.connected, "superseded connection where there is none")
 	l.check(s.overtaken.Incarnation == n.incarnation, "superseded connection of another incarnation")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "one connection superseded twice")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -14,8 +15,9 @@ type Machine struct {
 	meta
 	limits   Limits
 	signed   func(*event.Word) bool // see Trust
-	nodes    []node
-	clients  map[string]*session // by client id
+	list     *membership.List       // see Seat
+	nodes    []*node                // by number, also of former members
+	clients  map[string]*session    // by client id
 	retained retained
 	bans     bans
 	entries  entries
@@ -47,6 +49,10 @@ type meta struct {
 	gaps   int64  // total length of the gaps, in ns
 	bodies uint64 // number of bodies created so far
 	level  uint64 // machine level, see package level
+
+	switches uint64           // how often the members have changed
+	width    int              // len(Machine.nodes)
+	poll     *membership.Poll // on the next list
 }
 
 // node is the state of one member: its counters and the live connections of its latest incarnation.
@@ -61,29 +67,21 @@ type node struct {
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
-// New returns an empty machine for a cluster of the given size.
+// New returns an empty machine for a cluster that was founded with so many members.
 func New(members int, limits Limits) *Machine {
 	m := &Machine{
 		meta:    meta{level: level.First},
 		limits:  limits,
-		nodes:   newNodes(members),
 		clients: map[string]*session{},
 		groups:  map[string]*group{},
 	}
+	m.found(members)
 	m.retained.limits, m.retained.changes = limits, &m.changes
 	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
 	m.entries.byKey, m.entries.changes = map[string]*storedEntry{}, &m.changes
 	m.sum = m.hash.Sum()
 	m.matching.init()
 	return m
-}
-
-func newNodes(members int) []node {
-	nodes := make([]node, members)
-	for i := range nodes {
-		nodes[i].member, nodes[i].connections, nodes[i].overtaken = i, map[uint64]*session{}, map[uint64]*session{}
-	}
-	return nodes
 }
 
 // Index returns the index of the last transaction, 0 before the first.
@@ -104,6 +102,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.retained.expire(m.time)
 	m.expireBans(res)
 	m.expire(res)
+	if m.switching() {
+		m.enter(res)
+	}
 	d := decoder{rest: tx, level: m.level, topics: &m.topics}
 	res.Header = d.header()
 	if d.err == nil && m.inTurn(res) {
@@ -120,7 +121,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 // incarnation shows that the node has restarted, so its earlier connections have ended. Any transaction ends the
 // suspicions against its node.
 func (m *Machine) inTurn(res *Result) bool {
-	n := &m.nodes[res.Node]
+	n := m.nodes[res.Node]
 	switch {
 	case res.Header.Incarnation < n.incarnation:
 		return false
@@ -177,6 +178,10 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 		return m.put(c, res)
 	case *Suspect:
 		return m.suspect(c, res)
+	case *Approve:
+		return m.polled(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
+	case *Confirm:
+		return m.polled(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
 	case *Rise:
 		return m.rise(c)
 	case *Publish:

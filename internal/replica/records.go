@@ -11,7 +11,8 @@ import (
 // can process them in one pass.
 //
 //	kind          rest of the key        value
-//	meta          -                      index, time, number of bodies created; above level 1 also the level and the gaps
+//	meta          -                      index, time, number of bodies created; above level 1 also the level and the gaps;
+//	                                     once a list of members was approved, the number of changes and the poll
 //	member        number                 incarnation, next number, the members that suspect it
 //	body          id                     a queued message, shared by all its deliveries
 //	retained      topic                  a retained message
@@ -92,7 +93,7 @@ func (m *meta) appendValue(dst []byte) []byte {
 	if m.level > level.First { // level 1 has neither field
 		dst = appendNumbers(dst, m.level, uint64(m.gaps))
 	}
-	return dst
+	return m.appendMembers(dst)
 }
 
 func (n *node) appendKey(dst []byte) []byte {

@@ -6,7 +6,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, visit: f, bodies: map[*body]struct{}{}}
 	w.give(&m.meta)
 	for i := range m.nodes {
-		w.give(&m.nodes[i])
+		w.give(m.nodes[i])
 	}
 	for _, e := range m.retained.topics.All() {
 		w.give(e)

@@ -6,12 +6,12 @@ package replica
 func (m *Machine) Resettle(members int) {
 	var res Result
 	for i := range m.nodes {
-		m.bury(&m.nodes[i], &res)
+		m.bury(m.nodes[i], &res)
 	}
 	for i := range m.nodes {
-		m.changes.drop(&m.nodes[i])
+		m.changes.drop(m.nodes[i])
 	}
-	m.nodes = newNodes(members)
+	m.found(members)
 	for _, s := range m.clients {
 		s.conn = Conn{Number: 1} // incarnation 0 is never used by a node
 		m.changes.touch(s)

@@ -46,7 +46,7 @@ func (m *Machine) Trust(signed func(*event.Word) bool) { m.signed = signed }
 func (m *Machine) Level() uint64 { return m.level }
 
 func (m *Machine) rise(r *Rise) Outcome {
-	if m.signed == nil || r.Level <= m.level || !level.Carried(len(m.nodes), r.Level, m.Time(), r.Words, m.signed) {
+	if m.signed == nil || r.Level <= m.level || !level.Carried(len(m.list.Members), r.Level, m.Time(), r.Words, m.signed) {
 		return Invalid
 	}
 	if m.level < levelWithPlace && r.Level >= levelWithPlace {

@@ -36,7 +36,7 @@ func (m *Machine) Connected(client string) bool {
 
 // connect makes the connection the current one of its client ID.
 func (m *Machine) connect(c *Connect, res *Result) Outcome {
-	n := &m.nodes[res.Node]
+	n := m.nodes[res.Node]
 	old := m.clients[c.ClientID]
 	present := !c.Clean && m.Stored(c.ClientID)
 	if len(n.connections) >= m.limits.Connections || c.Expiry > 0 && !present && !m.roomForSession(old) ||

@@ -2,17 +2,15 @@ package replica
 
 import (
 	"slices"
-
-	"github.com/foxmq/foxmq/internal/event"
 )
 
 // suspect records or withdraws the submitter's suspicion that another member is down. If a supermajority suspects a
 // member at the same time, it is declared dead.
 func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
-	if c.Member >= len(m.nodes) || c.Member == res.Node {
+	if m.list.Place(c.Member) < 0 || c.Member == res.Node {
 		return Invalid
 	}
-	n := &m.nodes[c.Member]
+	n := m.nodes[c.Member]
 	if c.Incarnation != n.incarnation {
 		return Stale
 	}
@@ -25,7 +23,7 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 	if place, found := slices.BinarySearch(n.suspectedBy, res.Node); !found {
 		n.suspectedBy = slices.Insert(n.suspectedBy, place, res.Node)
 	}
-	if len(n.suspectedBy) >= event.Members(len(m.nodes)).Quorum() {
+	if len(n.suspectedBy) >= m.list.Size().Quorum() {
 		n.deaths++
 		m.bury(n, res)
 	}
@@ -55,10 +53,10 @@ func (m *Machine) bury(n *node, res *Result) {
 }
 
 // Incarnation returns the member's latest incarnation, or 0 if it has not submitted a transaction yet.
-func (m *Machine) Incarnation(member int) uint64 { return m.nodes[member].incarnation }
+func (m *Machine) Incarnation(member int) uint64 { return m.member(member).incarnation }
 
 // Suspected returns the members that consider the member down, in ascending order. The list is valid until the next Apply.
-func (m *Machine) Suspected(member int) []int { return m.nodes[member].suspectedBy }
+func (m *Machine) Suspected(member int) []int { return m.member(member).suspectedBy }
 
 // Deaths returns how often the member was declared dead since this node created the machine.
-func (m *Machine) Deaths(member int) uint64 { return m.nodes[member].deaths }
+func (m *Machine) Deaths(member int) uint64 { return m.member(member).deaths }

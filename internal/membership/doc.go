@@ -1,0 +1,12 @@
+// Package membership has the rules by which the members of a cluster change while it runs.
+//
+// The members are a [List]. A [Poll], which is part of the replicated state, collects approvals of the next list and decides
+// on one. The graph then ends with the next round at which members compare their states. Their votes on that round make a
+// [Change], with which the new list begins another epoch (package epoch) on the same state.
+//
+// The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
+// docs/decisions/0009-members.md explains why this is safe.
+package membership
+
+// Level is the machine level from which on members can change.
+const Level = 5
