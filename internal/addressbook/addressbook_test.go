@@ -115,7 +115,7 @@ func TestTheHashIsOfWhatMatters(t *testing.T) {
 		"spelling":     strings.ReplaceAll(written, "2001:db8::1", "2001:0DB8:0::1"),
 		"case":         strings.ReplaceAll(written, "b.example", "B.Example."),
 	} {
-		got, err := parse("f", []byte(same))
+		got, err := Parse("f", []byte(same))
 		if err != nil || got.Hash() != b.Hash() {
 			t.Errorf("%s change the hash (%v)", what, err)
 		}
@@ -193,7 +193,7 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 			"f: an address book has 1 to 256 addresses, this one has 0",
 		},
 	} {
-		_, err := parse("f", []byte(test.in))
+		_, err := Parse("f", []byte(test.in))
 		if err == nil || !strings.HasPrefix(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %s", what, err, test.want)
 		}
@@ -209,7 +209,7 @@ func TestOnlyP256(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = parse("f", fmt.Appendf(nil, "[[addresses]]\nkey = '''\n%s'''\naddr = 'a:1'\n", public))
+	_, err = Parse("f", fmt.Appendf(nil, "[[addresses]]\nkey = '''\n%s'''\naddr = 'a:1'\n", public))
 	if err == nil || err.Error() != "f:2: addresses[0].key: not a P-256 key" {
 		t.Errorf("a book with a P-384 key: %v", err)
 	}
@@ -285,7 +285,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(text(f, b, keys)))
 	f.Add([]byte("addresses = [{ key = '', addr = 'a:1' }]"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		b, err := parse("f", data)
+		b, err := Parse("f", data)
 		if err != nil {
 			return
 		}

@@ -22,10 +22,11 @@ type Member struct {
 	Addr string           // host:port (UDP) for its peers, in canonical form
 }
 
-// Book is the list of members; a member's index is its number. A book returned by Load or Generate is valid. It is
+// Book is the list of members; in a founding book a member's index is its number. A book returned by Load or Generate is valid. It is
 // immutable and safe for concurrent use.
 type Book struct {
 	Members []Member
+	Later   *Later // nil: the book names no cluster; it is no part of the encoding
 }
 
 // Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash names the cluster.

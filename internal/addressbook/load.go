@@ -10,7 +10,9 @@ import (
 
 // file is the form of address-book.toml.
 type file struct {
+	Cluster   *laterTable `toml:"cluster"`
 	Addresses []struct {
+		Node *int   `toml:"node"`
 		Key  string `toml:"key"`
 		Addr string `toml:"addr"`
 	} `toml:"addresses"`
@@ -22,10 +24,11 @@ func Load(path string) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read address book: %w", err)
 	}
-	return parse(path, data)
+	return Parse(path, data)
 }
 
-func parse(path string, data []byte) (*Book, error) {
+// Parse is Load for the text of a book. The path is for errors.
+func Parse(path string, data []byte) (*Book, error) {
 	var f file
 	if err := tomlfile.Decode(path, data, &f); err != nil {
 		return nil, err
@@ -46,6 +49,10 @@ func parse(path string, data []byte) (*Book, error) {
 		if err != nil {
 			errs = append(errs, locate(path, data, err))
 		}
+	}
+	var err error
+	if b.Later, err = f.later(); err != nil {
+		errs = append(errs, locate(path, data, err))
 	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)

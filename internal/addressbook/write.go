@@ -1,7 +1,6 @@
 package addressbook
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
@@ -12,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/atomicfile"
 )
 
-// Write writes address-book.toml and key_0.pem, key_1.pem, … into dir, which it creates if necessary. It writes all
+// Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all
 // files or none. Existing files are replaced, or without replace cause an error for which IsExist is true.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	files, err := encode(dir, b, keys)
@@ -29,23 +28,38 @@ func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 // encode returns the files. The book is the last one, since it needs its keys.
-func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) ([]atomicfile.File, error) {
-	var book bytes.Buffer
-	book.WriteString("# The nodes of this cluster. The file is the same on every node; each has its own key_N.pem.\n")
-	var files []atomicfile.File
-	for i, key := range keys {
-		name := fmt.Sprintf("key_%d.pem", i)
+func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (files []atomicfile.File, _ error) {
+	for _, key := range keys {
 		private, err := encodeKey(key)
 		if err != nil {
 			return nil, err
 		}
-		public, err := encodePublicKey(b.Members[i].Key)
+		index, _ := b.Find(&key.PublicKey)
+		files = append(files, atomicfile.File{Path: filepath.Join(dir, KeyFile(b.Number(index))), Data: private, Mode: 0o600})
+	}
+	text, err := b.Text()
+	return append(files, atomicfile.File{Path: filepath.Join(dir, "address-book.toml"), Data: text, Mode: 0o644}), err
+}
+
+// KeyFile returns the name of the file with the private key of the member with that number.
+func KeyFile(number int) string { return fmt.Sprintf("key_%d.pem", number) }
+
+// Text returns the contents of address-book.toml.
+func (b *Book) Text() ([]byte, error) {
+	text := []byte("# The nodes of this cluster. The file is the same on every node; each has its own key_N.pem.\n")
+	if b.Later != nil {
+		text = append(text, b.Later.text()...)
+	}
+	for i, m := range b.Members {
+		public, err := encodePublicKey(m.Key)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, atomicfile.File{Path: filepath.Join(dir, name), Data: private, Mode: 0o600})
-		fmt.Fprintf(&book, "\n# %s\n[[addresses]]\nkey = \"\"\"\n%s\"\"\"\naddr = %q\n", name, public, b.Members[i].Addr)
+		text = fmt.Appendf(text, "\n# %s\n[[addresses]]\n", KeyFile(b.Number(i)))
+		if b.Later != nil {
+			text = fmt.Appendf(text, "node = %d\n", b.Number(i))
+		}
+		text = fmt.Appendf(text, "key = \"\"\"\n%s\"\"\"\naddr = %q\n", public, m.Addr)
 	}
-	path := filepath.Join(dir, "address-book.toml")
-	return append(files, atomicfile.File{Path: path, Data: book.Bytes(), Mode: 0o644}), nil
+	return text, nil
 }

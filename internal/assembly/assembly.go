@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Errors with which the node ends.
@@ -51,6 +52,8 @@ type Node interface {
 	// AskStand sends a peer this node's report and returns the answer of at most limit bytes. Old is set if the peer's program knows no
 	// epochs.
 	AskStand(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
+	// Learn takes links from the present epoch on by which the members have changed. It must not call the Assembly.
+	Learn(peer int, links []epoch.Link)
 	// Wake has the loop look at the Assembly again.
 	Wake()
 	// Fail ends the node with an error.
@@ -59,23 +62,22 @@ type Node interface {
 
 // Config describes a node and its situation at the start.
 type Config struct {
-	Node    Node
-	Self    int
-	Keys    []*ecdsa.PublicKey // of all members
-	Key     *ecdsa.PrivateKey
-	First   event.Domain // of the first epoch
-	Epoch   uint64       // the present one
-	Domain  event.Domain // of the present one
-	Notes   epoch.Notes  // as they are on the disk
-	Durable bool         // there is a disk
-	Empty   bool         // it has no data
-	Past    string       // where the node's data was before; "": it never had any
-	Now     func() int64
-	Logger  *zap.Logger
+	Node     Node
+	Self     int // place in List; negative: the node is no member, and only follows links
+	List     *membership.List
+	Founders []*ecdsa.PublicKey
+	Key      *ecdsa.PrivateKey
+	First    event.Domain // of the first epoch
+	Epoch    uint64       // the present one
+	Domain   event.Domain // of the present one
+	Notes    epoch.Notes  // as they are on the disk
+	Durable  bool         // there is a disk
+	Empty    bool         // it has no data
+	Bare     bool         // the node has nothing of an epoch that others have begun
+	Past     string       // where the node's data was before; "": it never had any
+	Now      func() int64
+	Logger   *zap.Logger
 }
-
-// bare reports whether the node has nothing of an epoch that others have begun.
-func (c *Config) bare() bool { return c.Epoch > 0 && c.Empty }
 
 // Assembly is a node's part in this.
 //
@@ -95,6 +97,7 @@ type Assembly struct {
 	rules   *epoch.Assembly // guarded by mu
 	notes   epoch.Notes     // as they are on the disk; guarded by mu
 	left    bool            // the node has followed a link, and says nothing more in this epoch; guarded by mu
+	ended   bool            // see End; guarded by mu
 	stand   event.Stand     // this node's, signed; guarded by mu
 	heard   []event.Domain  // by member: that of the state that this node had sealed when the peer last heard it; guarded by mu
 	told    string          // what was last logged; guarded by mu
@@ -104,11 +107,11 @@ type Assembly struct {
 // New returns an Assembly. Run starts it.
 func New(cfg Config) *Assembly {
 	a := &Assembly{
-		cfg: cfg, members: event.Members(len(cfg.Keys)), notes: cfg.Notes, news: make(chan struct{}, 1), heard: make([]event.Domain, len(cfg.Keys)),
+		cfg: cfg, members: event.Members(len(cfg.List.Members)), notes: cfg.Notes, news: make(chan struct{}, 1), heard: make([]event.Domain, len(cfg.List.Members)),
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails
-	a.rules = epoch.New(cfg.Self, len(cfg.Keys), cfg.Domain, cfg.Notes.Sealed, random)
+	a.rules = epoch.New(cfg.Self, len(cfg.List.Members), cfg.Domain, cfg.Notes.Sealed, random)
 	a.waits.Store(cfg.Notes.Sealed)
 	return a
 }
@@ -124,7 +127,7 @@ func (a *Assembly) Barred() bool { return a.barred.Load() }
 
 // Run has this node and its peers tell each other how they stand, as long as that matters to one of them.
 func (a *Assembly) Run(ctx context.Context) error {
-	if !a.cfg.Durable {
+	if !a.cfg.Durable || a.cfg.Self < 0 {
 		return nil
 	}
 	for pause := time.Duration(0); ; {
@@ -164,6 +167,9 @@ func (a *Assembly) look(ctx context.Context) (s event.Stand, concerned bool, err
 		return a.stand, false, nil
 	}
 	now := a.cfg.Now()
+	if a.ended {
+		me.State = [sha256.Size]byte{}
+	}
 	s = a.rules.Stand(me, now)
 	if a.settled.Swap(a.rules.Settled()) != a.rules.Settled() {
 		a.cfg.Node.Wake()
@@ -196,10 +202,10 @@ func (a *Assembly) self(ctx context.Context) (me epoch.Self) {
 		return epoch.Self{Forgotten: forgotten || lost, Unsettled: true, Founding: lost}
 	}
 	me = epoch.Self{
-		Forgotten: p.Memory == driver.Forgotten || a.cfg.bare() || forgotten && p.Memory == driver.Unsettled,
+		Forgotten: p.Memory == driver.Forgotten || a.cfg.Bare && a.cfg.List.Number == 1 && a.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
 		Unsettled: p.Memory == driver.Unsettled, Founding: a.hasNothing(p), Round: p.Pending - 1,
 	}
-	if !waits || a.cfg.bare() {
+	if !waits || a.cfg.Bare {
 		return me
 	}
 	if round, state, ok := a.cfg.Node.Beginning(ctx); ok {
@@ -209,7 +215,7 @@ func (a *Assembly) self(ctx context.Context) (me epoch.Self) {
 }
 
 // hasNothing reports whether the node has no data, and knows of no member that has.
-func (a *Assembly) hasNothing(p *driver.Status) bool { return p.Founding && !a.cfg.bare() }
+func (a *Assembly) hasNothing(p *driver.Status) bool { return p.Founding && !a.cfg.Bare }
 
 // conclude ends the epoch if all members have sealed the state that this node has, and a correct one has heard that from it.
 // Otherwise, if this node did not come back, the others would go on without it, in another epoch than the one that it alone knew of.
@@ -236,16 +242,17 @@ func (a *Assembly) leave(links []epoch.Link) error {
 	if a.left {
 		return nil
 	}
-	next, err := a.cfg.Notes.Follow(links, a.cfg.Keys, a.cfg.First)
+	next, err := a.notes.Follow(links, a.cfg.Founders, a.cfg.First)
 	if err != nil {
 		return err
 	}
+	next.Behind = epoch.Changes(links) || a.cfg.Bare && a.notes.Behind
 	if links[0].Round() == 0 { // the others have begun anew with nothing
 		if p := a.cfg.Node.Picture(); !a.cfg.Empty || p != nil && !p.Founding {
 			a.cfg.Node.Fail(ErrHistories)
 			return nil
 		}
-		next.Anew = a.notes.Sealed
+		next.Anew = a.notes.Sealed && !next.Behind
 	}
 	if err := a.cfg.Node.Note(&next); err != nil {
 		return err
@@ -253,6 +260,37 @@ func (a *Assembly) leave(links []epoch.Link) error {
 	a.left = true
 	a.cfg.Node.Fail(ErrEpoch)
 	return nil
+}
+
+// Leave has the node follow links to an epoch whose state it has to find on its disk, or to fetch. It ends the node.
+func (a *Assembly) Leave(links []epoch.Link) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.leave(links)
+}
+
+// End reports whether the node may vote for a change of members, and then keeps it from sealing a state: an epoch must not end
+// in both ways.
+func (a *Assembly) End() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ended = !a.notes.Sealed && !a.stand.Sealed()
+	return a.ended
+}
+
+// Switch notes the link of a change of members whose state the node has, and returns the notes of the next epoch.
+func (a *Assembly) Switch(l epoch.Link) (epoch.Notes, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.left {
+		return epoch.Notes{}, ErrEpoch
+	}
+	next, err := a.notes.Follow([]epoch.Link{l}, a.cfg.Founders, a.cfg.First)
+	if err == nil {
+		err = a.cfg.Node.Note(&next)
+	}
+	a.left = err == nil
+	return next, err
 }
 
 // Forbids reports whether the node may make no events.
@@ -270,10 +308,10 @@ func (a *Assembly) Forgot() error {
 
 // note writes down what a start has to know. The caller holds mu.
 func (a *Assembly) note(forgotten, sealed bool) error {
-	if a.notes.Forgotten == forgotten && a.notes.Sealed == sealed {
+	if a.left || a.notes.Forgotten == forgotten && a.notes.Sealed == sealed {
 		return nil
 	}
-	next := epoch.Notes{Links: a.notes.Links, Forgotten: forgotten, Sealed: sealed}
+	next := epoch.Notes{Links: a.notes.Links, Forgotten: forgotten, Sealed: sealed, Behind: a.notes.Behind}
 	err := a.cfg.Node.Note(&next)
 	if err == nil {
 		a.notes = next

@@ -22,7 +22,7 @@ var (
 // members have lost events that they signed. Data that only the missing members have is lost.
 func (a *Assembly) Found() (without []int, err error) {
 	p := a.cfg.Node.Picture()
-	if p == nil {
+	if p == nil || a.cfg.Self < 0 {
 		return nil, ErrNotFounding
 	}
 	if a.waits.Load() {
@@ -57,7 +57,7 @@ func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 	if err := a.enough(without); err != nil {
 		return nil, err
 	}
-	a.cfg.Logger.Warn("continuing without missing members or data, as the operator asked", zap.Ints("without_members", without),
+	a.cfg.Logger.Warn("continuing without missing members or data, as the operator asked", zap.Ints("without_members", a.cfg.List.Numbers(without)),
 		zap.Bool("with_nothing", nothing))
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -67,15 +67,15 @@ func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 		a.rules.GiveUp(without)
 	}
 	a.Wake()
-	return without, nil
+	return a.cfg.List.Numbers(without), nil
 }
 
 // enough returns an error if too few members are left without these.
 func (a *Assembly) enough(without []int) error {
-	here, all := len(a.cfg.Keys)-len(without), len(a.cfg.Keys)
+	here, all := len(a.cfg.List.Members)-len(without), len(a.cfg.List.Members)
 	if here >= a.members.Quorum() {
 		return nil
 	}
 	return fmt.Errorf("only %d of %d members are here, and %d are needed: start %s first, even without data",
-		here, all, a.members.Quorum(), name(without))
+		here, all, a.members.Quorum(), a.name(without))
 }

@@ -19,7 +19,7 @@ const AllLost = "all members have lost their data"
 // Reason returns why a node with that status makes no events though it could, or nothing.
 func (a *Assembly) Reason(p *driver.Status) string {
 	if len(p.Absent) > 0 {
-		return "waiting for " + name(p.Absent) + " to found the cluster" + HowToFound
+		return "waiting for " + a.name(p.Absent) + " to found the cluster" + HowToFound
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -36,10 +36,10 @@ func (a *Assembly) reason() string {
 	}
 	const why = "waiting for %s: too many members have lost events that they signed"
 	if away := a.away(); len(away) > 0 {
-		return fmt.Sprintf(why+HowToFound, name(away))
+		return fmt.Sprintf(why+HowToFound, a.name(away))
 	}
 	if apart := a.rules.Awaited(a.cfg.Now()); len(apart) > 0 && len(apart) <= a.members.Faulty() {
-		return fmt.Sprintf(why, name(apart)+" to catch up")
+		return fmt.Sprintf(why, a.name(apart)+" to catch up")
 	}
 	return fmt.Sprintf(why, "all members to catch up")
 }
@@ -52,7 +52,7 @@ func (a *Assembly) lostAll(p *driver.Status) string {
 	}
 	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
 	if a.cfg.Past != "" {
-		return fmt.Sprintf(AllLost+": node %d's was in %s"+remedy, a.cfg.Self, a.cfg.Past)
+		return fmt.Sprintf(AllLost+": node %d's was in %s"+remedy, a.cfg.List.Members[a.cfg.Self].Number, a.cfg.Past)
 	}
 	return AllLost + remedy
 }
@@ -84,7 +84,8 @@ func (a *Assembly) away() (members []int) {
 }
 
 // name lists members in words.
-func name(members []int) string {
+func (a *Assembly) name(places []int) string {
+	members := a.cfg.List.Numbers(places)
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = strconv.Itoa(m)

@@ -23,7 +23,7 @@ func (a *Assembly) askAll(ctx context.Context, s *event.Stand) {
 	ctx, cancel := context.WithTimeout(ctx, standWithin)
 	defer cancel()
 	var all sync.WaitGroup
-	for peer := range a.cfg.Keys {
+	for peer := range a.cfg.List.Members {
 		if peer != a.cfg.Self {
 			all.Go(func() { a.ask(ctx, peer, s) })
 		}
@@ -45,9 +45,11 @@ func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
 	case old && a.cfg.Node.Level() == level.First: // no program speaks a higher one that knows no epochs
 		a.rules.Old(peer)
 	case err != nil: // what was heard before lapses
+	case epoch.Changes(links):
+		a.cfg.Node.Learn(peer, links)
 	case len(links) > 0:
 		if err := a.leave(links); err != nil {
-			a.cfg.Logger.Warn("cannot follow peer to a later epoch", zap.Int("member", peer), zap.Error(err))
+			a.cfg.Logger.Warn("cannot follow peer to a later epoch", zap.Int("member", a.cfg.List.Members[peer].Number), zap.Error(err))
 		}
 	case s != nil:
 		a.rules.Hear(s, a.cfg.Now())
@@ -92,7 +94,7 @@ func (a *Assembly) decodeStand(peer int, b []byte) (*event.Stand, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || s.Creator != peer || !s.Verify(a.cfg.Keys[peer], a.cfg.Domain) {
+	if len(rest) > 0 || s.Creator != peer || !s.Verify(a.cfg.List.Members[peer].Key, a.cfg.Domain) {
 		return nil, fmt.Errorf("%w: not a state signed by member %d", blocks.ErrMalformed, peer)
 	}
 	return &s, nil
@@ -113,7 +115,11 @@ func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte,
 			b = l.Append(b)
 		}
 		return b, nil
-	case at == a.cfg.Epoch:
+	case a.cfg.Self < 0 || peer >= len(a.cfg.List.Members):
+		return nil, errNotNoted
+	case at > a.cfg.Epoch:
+		a.ahead(peer)
+	default:
 		s, err := a.decodeStand(peer, rest)
 		if err != nil {
 			return nil, err
@@ -129,4 +135,13 @@ func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte,
 		return nil, errNotNoted // Run logs the reason
 	}
 	return a.encode(&s), nil
+}
+
+// ahead has a peer asked again that has gone on to a later epoch on the same connection.
+func (a *Assembly) ahead(peer int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.rules.Outdate(peer) {
+		a.Wake()
+	}
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
 // Install puts the backup into an empty store, for a member of the cluster that it is of. The member then knows that it may
 // have signed events since. After an error the store must be deleted; otherwise it has the backup when it is opened again.
 func (f *File) Install(s *store.Store) error {
-	if err := note(s, f.links, len(f.Founding.Members)); err != nil {
+	if err := note(s, f.links, len(f.List.Members)); err != nil {
 		return err
 	}
 	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.certified)
@@ -37,14 +38,18 @@ func (f *File) InstallAnew(s *store.Store, members int) error {
 	if machine.Hash() != f.position.State {
 		return checkpoint.ErrUncertified
 	}
+	return Resettle(s, machine, *f.position, f.base.Time, members)
+}
+
+// Resettle puts a machine, which is at that position and consensus time, into an empty store as InstallAnew does.
+func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
 	machine.Resettle(members)
 	machine.Flush(func(_, _ []byte) {})
 	type record struct{ key, value []byte }
 	var records []record
 	machine.EachRecord(func(key, value []byte) { records = append(records, record{key, value}) })
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
-	base := driver.Beginning(f.position.Round, f.base.Time)
-	p := *f.position
+	base := driver.Beginning(p.Round, time)
 	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
 	if err := note(s, nil, members); err != nil { // the same backup may have been put there before
 		return err

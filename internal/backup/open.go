@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/signatures"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -25,6 +26,7 @@ import (
 // Concurrency: one goroutine at a time, except for Percent.
 type File struct {
 	Founding *addressbook.Book // of the cluster
+	List     *membership.List  // its members at the time
 	Index    uint64            // of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that
 	Records  uint64            // how many there are
@@ -79,7 +81,8 @@ func (f *File) open() error {
 	if _, err := (&epoch.Notes{}).Follow(notes.Links, keys, domain); err != nil {
 		return err
 	}
-	domain = notes.Domain(domain)
+	f.List = notes.List(keys)
+	keys, domain = f.List.Keys(), notes.Domain(domain)
 	o, err := checkpoint.ReadOffer(f.in, domain)
 	if err != nil {
 		return err

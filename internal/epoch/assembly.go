@@ -73,6 +73,13 @@ func (a *Assembly) Left(member int) {
 	*o = other{stand: o.stand, used: o.used}
 }
 
+// Outdate records that a member's latest report does not hold any more, and reports whether it did until now.
+func (a *Assembly) Outdate(member int) bool {
+	held := a.others[member].at > 0
+	a.others[member].at = 0
+	return held
+}
+
 // Old records that a member's program does not support epochs. While such a member is connected, the current epoch continues
 // even if events were lost, because the old program would continue it too.
 func (a *Assembly) Old(member int) {

@@ -133,3 +133,8 @@ func DecodeLinks(b []byte) (links []Link, err error) {
 	}
 	return links, nil
 }
+
+// Changes reports whether the members change by any of the links.
+func Changes(links []Link) bool {
+	return slices.ContainsFunc(links, func(l Link) bool { return l.Change != nil })
+}

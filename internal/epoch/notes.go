@@ -17,6 +17,7 @@ type Notes struct {
 	Forgotten bool   // it lost events that it signed in this epoch, and has created none since
 	Sealed    bool   // it has sealed a state, and must not create events in this epoch any more
 	Anew      bool   // it has sealed that the current epoch starts empty
+	Behind    bool   // it has missed a change of members: data of an earlier epoch do not lead to the current one
 }
 
 // Number returns the number of the current epoch.
@@ -77,7 +78,8 @@ const (
 	noteForgotten byte = 1 << iota
 	noteSealed
 	noteAnew
-	allNotes = noteForgotten | noteSealed | noteAnew
+	noteBehind
+	allNotes = noteForgotten | noteSealed | noteAnew | noteBehind
 )
 
 // Append appends the notes' encoding.
@@ -91,6 +93,9 @@ func (n *Notes) Append(dst []byte) []byte {
 	}
 	if n.Anew {
 		flags |= noteAnew
+	}
+	if n.Behind {
+		flags |= noteBehind
 	}
 	dst = append(dst, notesVersion, flags)
 	for i := range n.Links {
@@ -111,6 +116,7 @@ func DecodeNotes(b []byte) (n Notes, err error) {
 		return n, ErrNotes
 	}
 	n.Forgotten, n.Sealed, n.Anew = b[1]&noteForgotten != 0, b[1]&noteSealed != 0, b[1]&noteAnew != 0
+	n.Behind = b[1]&noteBehind != 0
 	if n.Links, err = DecodeLinks(b[2:]); err != nil {
 		return Notes{}, fmt.Errorf("%w: %w", ErrNotes, err)
 	}

@@ -35,7 +35,7 @@ func (t *Transport) accept(ctx context.Context, listener *quic.Listener) error {
 // welcome exchanges hellos on a connection that a peer opened, and offers the link to that peer.
 func (t *Transport) welcome(ctx context.Context, conn *quic.Conn) {
 	p, err := t.identify(conn.ConnectionState().TLS)
-	if err != nil { // impossible: the handshake has checked it
+	if err != nil { // the roster has changed since the handshake
 		_ = conn.CloseWithError(codeRefused, "unknown key")
 		return
 	}
@@ -76,7 +76,7 @@ func (p *peer) answer(ctx context.Context, conn *quic.Conn) (*link, error) {
 	_ = stream.SetDeadline(time.Time{})
 	return &link{
 		conn: conn, stream: stream, since: time.Now(), protocol: spoken(conn),
-		instance: theirs.instance, generation: theirs.generation, dialler: p.index,
+		instance: theirs.instance, generation: theirs.generation, dialler: p.rank,
 	}, nil
 }
 

@@ -30,8 +30,8 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
-// Server answers peers' requests. Calls are concurrent, also for one peer, but each begins and ends between the
-// handler's Connected and Disconnected for that peer.
+// Server answers peers' requests. Calls are concurrent, also for one peer, but for a member each begins and ends
+// between the handler's Connected and Disconnected.
 type Server interface {
 	// Serve writes the answer to an unchecked request. An error before anything was sent is reported to the peer as a
 	// text; a later one aborts the answer. Writing may wait for a full chunk, for Config.ServeRate, and for the peer to
@@ -39,7 +39,8 @@ type Server interface {
 	Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error
 }
 
-// Config configures a Transport. Book, Self, Key and Handler must be set, and one of Listen and Conn.
+// Config configures a Transport. Key must be set, one of Listen and Conn, and Cluster or Book. Book, Self, Handler and
+// Server are the roster of the first epoch; without a Book there are no peers before [Transport.Seat].
 type Config struct {
 	// Cluster is the founding address book; nil means Book. Its hash names the cluster, and a member's index in it is
 	// the member's number. Book has the same members in the same order, at their present addresses; see
@@ -55,18 +56,13 @@ type Config struct {
 	// all others.
 	Absent func() []int
 
-	// Epoch is the number of the graph whose messages are exchanged, and Domain the one under which its events are
-	// signed. Zero: the first epoch, under the hash of Cluster.
-	Epoch  uint64
-	Domain event.Domain
-
 	Self    int               // this node's index in the book
 	Key     *ecdsa.PrivateKey // of Book.Members[Self]
 	Handler Handler
 	Server  Server      // nil: requests are refused
 	Log     *zap.Logger // nil: silent
 
-	Listen string         // UDP host:port for listening and dialling
+	Listen string         // UDP host:port for listening and dialling; without a Book it defaults to the address in the roster
 	Conn   net.PacketConn // instead of a socket on Listen; Run closes it
 
 	// QueueMessages and QueueBytes limit what waits to be sent to one peer. Beyond either, the whole queue is dropped.
@@ -123,15 +119,18 @@ func setDefault[T comparable](field *T, value T) {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
-	case c.Book == nil || c.Key == nil || c.Handler == nil:
+	case c.Cluster == nil || c.Key == nil || c.Book != nil && c.Handler == nil:
 		return errors.New("book, key and handler must be set")
+	case c.Book == nil:
 	case !slices.EqualFunc(c.Cluster.Members, c.Book.Members, sameKey):
 		return errors.New("the address book has other members than the one that the cluster was founded with")
 	case c.Self < 0 || c.Self >= len(c.Book.Members):
 		return fmt.Errorf("member %d is not in an address book of %d", c.Self, len(c.Book.Members))
 	case !c.Book.Members[c.Self].Key.Equal(&c.Key.PublicKey):
 		return fmt.Errorf("the key is not that of member %d", c.Self)
-	case (c.Listen == "") == (c.Conn == nil):
+	}
+	switch {
+	case c.Listen != "" && c.Conn != nil, c.Listen == "" && c.Conn == nil && c.Book != nil:
 		return errors.New("exactly one of listen address and connection must be set")
 	case c.QueueMessages < 1 || c.QueueBytes < event.MaxMessage:
 		return fmt.Errorf("a queue must hold a message of %d bytes", event.MaxMessage)

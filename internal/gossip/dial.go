@@ -19,7 +19,7 @@ import (
 func (p *peer) dial(ctx context.Context) {
 	b := backoff{least: p.t.cfg.MinBackoff, most: p.t.cfg.MaxBackoff}
 	pause := time.Duration(0)
-	if p.index < p.t.cfg.Self {
+	if p.rank < 0 {
 		b.least = min(2*b.least, b.most)
 		pause = b.next()
 	}
@@ -47,7 +47,7 @@ func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool 
 			b.reset()
 			timer.Reset(p.shunnedFor())
 		case <-timer.C:
-			if !p.connected() {
+			if !p.connected() && p.addr() != "" {
 				return true
 			}
 		}
@@ -120,7 +120,7 @@ func (p *peer) greet(conn *quic.Conn) (*link, error) {
 	_ = stream.SetDeadline(time.Time{})
 	return &link{
 		conn: conn, stream: stream, since: time.Now(), protocol: spoken(conn),
-		instance: theirs.instance, generation: mine.generation, dialler: p.t.cfg.Self,
+		instance: theirs.instance, generation: mine.generation,
 	}, nil
 }
 

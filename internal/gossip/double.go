@@ -84,7 +84,7 @@ func (t *Transport) isSelf(who tlsutil.Peer) bool {
 // meetDouble logs and records another process that has proved this node's key.
 func (t *Transport) meetDouble(who tlsutil.Peer, remote net.Addr) {
 	t.doubles.note(remote.String())
-	t.doubles.notice.error(t.log, doubleFound, append(t.describe(who, remote), zap.Int("member", t.cfg.Self))...)
+	t.doubles.notice.error(t.log, doubleFound, append(t.describe(who, remote), zap.Int("member", t.home.Load().Number))...)
 }
 
 const doubleFound = "another node uses this node's key; stop one of the two"
@@ -111,7 +111,7 @@ func (t *Transport) checkHome(ctx context.Context) {
 func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
-	all, err := resolve(ctx, *t.home.Load(), t.quic.Conn.LocalAddr())
+	all, err := resolve(ctx, t.home.Load().Addr, t.quic.Conn.LocalAddr())
 	if err != nil {
 		return false
 	}
@@ -152,13 +152,13 @@ func (p *peer) suspect(l *link, reason error) {
 		return
 	}
 	t := p.t
-	if t.doubles.tell(p.index) < t.credible() {
+	if !p.seat.Load().member() || t.doubles.tell(p.number()) < t.credible() {
 		return
 	}
 	addr := toldAddr(closed.ErrorMessage)
 	t.doubles.note(addr)
 	t.doubles.notice.error(p.log(), doubleFound, zap.String("remote_addr", addr),
-		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.cfg.Self))
+		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.home.Load().Number))
 }
 
 // toldAddr returns the address in a reason for closing, or "": earlier releases send none.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/foxmq/foxmq/internal/event"
 )
 
 // errCrowded refuses a connection before its handshake.
@@ -35,9 +37,9 @@ const (
 // rest. Connections from a member's address can then also use that member's reserved places.
 type entrance struct {
 	mu      sync.Mutex
-	most    int        // limit of the general capacity
-	general capacity   // guarded by mu
-	own     []capacity // by member; guarded by mu
+	most    int                        // limit of the general capacity; guarded by mu
+	general capacity                   // guarded by mu
+	own     [event.MaxMembers]capacity // by member; guarded by mu
 }
 
 // capacity counts the places that a group of connections uses.
@@ -58,8 +60,9 @@ func (r *capacity) enter(now time.Time, most int, burst, perSecond float64) bool
 // open sets the capacities. The general one has two places for each member, since one connection may be replacing
 // another, and more for strangers' handshakes.
 func (e *entrance) open(members int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	e.most = 64 + 2*members
-	e.own = make([]capacity, members)
 }
 
 // crowded reports whether a new connection must prove its address.
@@ -135,7 +138,7 @@ func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	if !from.IsValid() {
 		return -1
 	}
-	return slices.IndexFunc(t.peers, func(p *peer) bool { return p != nil && p.comesFrom(from) })
+	return slices.IndexFunc(t.members(), func(p *peer) bool { return p != nil && p.comesFrom(from) })
 }
 
 // comesFrom reports whether the peer is known to be at an address: by its name in the address book, or because it last

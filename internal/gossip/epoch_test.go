@@ -9,11 +9,12 @@ import (
 // TestOtherEpochsAreNotHeard: messages of other epochs are dropped, without blaming the sender.
 func TestOtherEpochsAreNotHeard(t *testing.T) {
 	domain := event.Domain{'e'}
-	nodes := newStar(t, 3, func(cfg *Config) {
-		if cfg.Self < 2 {
-			cfg.Epoch, cfg.Domain = 300, domain
-		}
-	})
+	nodes := newStar(t, 3, asIs)
+	for _, n := range nodes[:2] {
+		r := n.view.Load().roster
+		r.Epoch, r.Domain = 300, domain
+		n.Seat(r)
+	}
 	for range 2 {
 		nodes[0].next(t, func(c call) bool { return c.kind == "connected" })
 	}

@@ -145,12 +145,12 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 // to.
 func (p *peer) learn(book *addressbook.Book, holds bool) {
 	t := p.t
-	if _, err := book.Relocate(t.cfg.Book); err != nil {
+	if _, err := book.Relocate(t.cfg.Cluster); err != nil {
 		p.notices.founding.warn(p.log(), "peer's cluster has other members than this node's address book", zap.Error(err))
 		return
 	}
 	hash, needed := book.Hash(), t.credible()
-	holders := t.founding.hear(p.index, word{hash, holds})
+	holders := t.founding.hear(p.number(), word{hash, holds})
 	p.notices.founding.info(p.log(), "received the founding address book from peer",
 		zap.String("peer_address_book", hex.EncodeToString(hash[:])), zap.Bool("holds_events", holds),
 		zap.Int("told", holders), zap.Int("needed", needed))
@@ -160,7 +160,7 @@ func (p *peer) learn(book *addressbook.Book, holds bool) {
 }
 
 // credible returns the number of peers of which at least one must be correct.
-func (t *Transport) credible() int { return event.Members(len(t.peers)).Faulty() + 1 }
+func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
 // yields reports whether this node should follow members with that book, though fewer than credible of them have
 // events. That needs an answer of every member, so that a liar cannot lure nodes away from events. If some members have
@@ -169,7 +169,7 @@ func (t *Transport) credible() int { return event.Members(len(t.peers)).Faulty()
 func (t *Transport) yields(book [sha256.Size]byte) bool {
 	apart := t.apart()
 	same, holders, others, complete := t.founding.count(apart, book)
-	switch left := len(t.peers) - len(apart); {
+	switch left := len(t.members()) - len(apart); {
 	case !complete || others > 0:
 		return false
 	case holders > 0 || same > left:
@@ -184,7 +184,7 @@ func (t *Transport) apart() (members []int) {
 	if t.cfg.Absent != nil {
 		return t.cfg.Absent()
 	}
-	for i, p := range t.peers {
+	for i, p := range t.members() {
 		if p != nil {
 			members = append(members, i)
 		}

@@ -223,7 +223,7 @@ func (n *node) awaitMessage(tb testing.TB, peer int) *event.Message {
 // babble writes raw bytes to a peer on the node's present connection.
 func (n *node) babble(tb testing.TB, peer int, b []byte) {
 	tb.Helper()
-	p := n.peers[peer]
+	p := n.peers()[peer]
 	p.mu.Lock()
 	l := p.link
 	p.mu.Unlock()

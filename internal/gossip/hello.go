@@ -16,7 +16,7 @@ const helloSize = 1 + 2 + 32 + 8 + 8
 // hello is the first frame of each side. The dialler sends first; the answer repeats the dialler's generation.
 type hello struct {
 	version    byte
-	member     uint16   // sender's number
+	member     uint16   // sender's number in the founding book, or newcomer
 	book       [32]byte // hash of the founding book
 	instance   uint64   // random for each process
 	generation uint64   // higher than that of any earlier connection of the dialler with this peer

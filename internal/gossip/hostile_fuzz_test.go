@@ -88,7 +88,7 @@ const hearings = 10
 
 // forgive removes all limits on connections and requests.
 func (n *node) forgive() {
-	p := n.peers[1]
+	p := n.peers()[1]
 	p.mu.Lock()
 	p.arrivals, p.asks, p.shunned = allowance{}, allowance{}, time.Time{}
 	p.mu.Unlock()

@@ -30,7 +30,7 @@ func (p *peer) clientTLS(remote net.Addr) *tls.Config {
 		}
 		p.notices.wrongKey.warn(p.log(), "peer's address answers with another key",
 			p.t.describe(who, remote)...)
-		return fmt.Errorf("%w: not the key of member %d", errRefused, p.index)
+		return fmt.Errorf("%w: not the key of member %d", errRefused, p.number())
 	})
 }
 
@@ -47,15 +47,14 @@ func (t *Transport) serverTLS() *tls.Config {
 // memberTLS returns the configuration for a connection that a member opens from the remote address.
 func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
 	return tlsutil.Mutual(t.cert, t.offered(), func(who tlsutil.Peer) error {
-		index, ok := t.cfg.Book.Find(who.Key)
-		switch {
-		case !ok:
+		switch own := t.cfg.Key.PublicKey.Equal(who.Key); {
+		case !own && t.view.Load().find(who.Key) == nil:
 			t.strangers.Add(1)
 			t.strange.warn(t.log, "peer's key is not in the address book", t.describe(who, remote)...)
 			return fmt.Errorf("%w: key is not in the address book", errRefused)
-		case index == t.cfg.Self && t.isSelf(who):
+		case own && t.isSelf(who):
 			return fmt.Errorf("%w: the other side is this process", errRefused)
-		case index == t.cfg.Self:
+		case own:
 			t.strangers.Add(1)
 			t.meetDouble(who, remote)
 			return fmt.Errorf("%w: key is this node's own", errRefused)
@@ -81,17 +80,17 @@ func (t *Transport) identify(state tls.ConnectionState) (*peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	index, ok := t.cfg.Book.Find(who.Key)
-	if !ok || index == t.cfg.Self {
+	p := t.view.Load().find(who.Key)
+	if p == nil {
 		return nil, errRefused
 	}
-	return t.peers[index], nil
+	return p, nil
 }
 
 // hello returns this node's hello for a connection of that generation.
 func (t *Transport) hello(generation uint64) *hello {
 	return &hello{
-		version: Version, member: uint16(t.cfg.Self), book: t.book,
+		version: Version, member: uint16(t.founder(&t.cfg.Key.PublicKey)), book: t.book,
 		instance: t.instance, generation: generation,
 	}
 }
@@ -106,7 +105,7 @@ func (p *peer) check(theirs hello, conn *quic.Conn) error {
 		return fmt.Errorf("%w: version %d", errRefused, theirs.version)
 	case theirs.book != p.t.book:
 		return p.refuseBook(theirs.book, conn)
-	case int(theirs.member) != p.index:
+	case int(theirs.member) != p.t.founder(p.key):
 		return fmt.Errorf("%w: claims to be member %d", errHello, theirs.member)
 	}
 	return nil

@@ -29,7 +29,7 @@ type link struct {
 	protocol   int    // 2 or 3
 	instance   uint64 // the peer's
 	generation uint64 // of the dialler's hello
-	dialler    int    // the member that dialled
+	dialler    int    // rank of the side that dialled: 0 for this node
 }
 
 // beats reports whether l replaces the connection old with the same peer. Both ends come to the same result, in whatever

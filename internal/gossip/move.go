@@ -4,13 +4,17 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // location is a peer's address according to the address book.
 type location struct {
-	addr string
-	log  *zap.Logger // has the peer's number and address
+	number int
+	addr   string
+	log    *zap.Logger // has the peer's number and address
 }
+
+func (p *peer) number() int { return p.location.Load().number }
 
 func (p *peer) addr() string { return p.location.Load().addr }
 
@@ -20,31 +24,33 @@ func (p *peer) log() *zap.Logger { return p.location.Load().log }
 // tried at once. Existing connections stay. Members are identified by their keys, so their order does not matter, and
 // one that is missing keeps its address.
 func (t *Transport) Move(book *addressbook.Book) {
+	t.seating.Lock()
+	defer t.seating.Unlock()
 	if at, ok := book.Find(&t.cfg.Key.PublicKey); ok {
-		t.home.Store(&book.Members[at].Addr)
+		t.home.Store(&membership.Member{Number: t.home.Load().Number, Addr: book.Members[at].Addr})
 	}
-	for _, p := range t.peers {
-		if p == nil {
+	for _, p := range t.peers() {
+		if p == nil || p.addr() == "" {
 			continue
 		}
 		if at, ok := book.Find(p.key); ok {
-			p.move(book.Members[at].Addr)
+			p.move(membership.Member{Number: p.number(), Addr: book.Members[at].Addr})
 		}
 	}
 }
 
-func (p *peer) locate(addr string) {
-	p.location.Store(&location{addr, p.t.log.With(zap.Int("peer", p.index), zap.String("peer_addr", addr))})
+func (p *peer) locate(m membership.Member) {
+	p.location.Store(&location{m.Number, m.Addr, p.t.log.With(zap.Int("peer", m.Number), zap.String("peer_addr", m.Addr))})
 }
 
 // move sets the peer's address, aborts an attempt to reach the old one, and dials again.
-func (p *peer) move(addr string) {
+func (p *peer) move(to membership.Member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.addr() == addr {
+	if p.addr() == to.Addr && p.number() == to.Number {
 		return
 	}
-	p.locate(addr)
+	p.locate(to)
 	p.places = nil
 	p.giveUp()
 	select {

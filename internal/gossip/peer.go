@@ -10,13 +10,20 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // peer is the state of one other member.
 type peer struct {
-	t     *Transport
-	index int
-	key   *ecdsa.PublicKey
+	t    *Transport
+	rank int // see Transport.rank
+	key  *ecdsa.PublicKey
+
+	seat    atomic.Pointer[seat]
+	cancel  context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.seating
+	telling sync.Mutex         // held while the handler is told of a session
+	told    *seat              // whose handler knows of the session; guarded by telling
 
 	location atomic.Pointer[location]
 	moved    chan struct{} // capacity 1: the location has changed, for dial
@@ -63,16 +70,15 @@ const (
 // maxDoublings limits how often a penalty doubles: from 1 ms it reaches more than a week.
 const maxDoublings = 30
 
-func newPeer(t *Transport, index int) *peer {
-	m := t.cfg.Book.Members[index]
+func newPeer(t *Transport, m membership.Member) *peer {
 	p := &peer{
-		t: t, index: index, key: m.Key, giveUp: func() {}, changed: time.Now(),
+		t: t, rank: t.rank(m.Key), key: m.Key, giveUp: func() {}, changed: time.Now(),
 		moved:   make(chan struct{}, 1),
 		wake:    make(chan struct{}, 1),
 		lost:    make(chan ending, 1),
 		serving: make(chan struct{}, 1),
 	}
-	p.locate(m.Addr)
+	p.locate(m)
 	return p
 }
 
@@ -189,8 +195,11 @@ func (p *peer) shunnedFor() time.Duration {
 	return time.Until(p.shunned)
 }
 
-// stop closes the link and admits no other.
+// stop closes the link and admits no other. The caller holds Transport.seating.
 func (p *peer) stop() {
+	if p.cancel != nil {
+		p.cancel()
+	}
 	p.mu.Lock()
 	p.stopped = true
 	l := p.link

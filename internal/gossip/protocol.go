@@ -33,7 +33,7 @@ func (t *Transport) offered() []string {
 // foxmq-gossip/2 are refused, and their connections end. It may be called before Run, and again.
 func (t *Transport) Raise() {
 	t.raised.Store(true)
-	for _, p := range t.peers {
+	for _, p := range t.peers() {
 		if p != nil {
 			p.leaveBehind()
 		}

@@ -52,13 +52,18 @@ const (
 // The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. Further requests than
 // a peer handles at a time wait here, until the context ends.
 func (t *Transport) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+	return t.view.Load().Request(ctx, peer, request)
+}
+
+// Request is [Transport.Request].
+func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	if len(request) == 0 || len(request) > MaxRequest {
 		return nil, fmt.Errorf("request: %w", &frameError{len(request), MaxRequest})
 	}
-	if !t.isPeer(peer) {
+	p := v.peer(peer)
+	if p == nil {
 		return nil, ErrNotConnected
 	}
-	p := t.peers[peer]
 	l := p.present()
 	if l == nil {
 		return nil, ErrNotConnected

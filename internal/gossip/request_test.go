@@ -186,7 +186,7 @@ func TestContextEndsARequest(t *testing.T) {
 		answer.Close()
 	}
 	kit.Await(t, "all have ended", func() bool { return nodes[1].Peers()[0].RequestsRefused == 4*peerRequests })
-	if len(nodes[1].serving)+len(nodes[1].peers[0].serving) != 0 {
+	if len(nodes[1].serving)+len(nodes[1].peers()[0].serving) != 0 {
 		t.Error("the server is still at one")
 	}
 }
@@ -283,7 +283,7 @@ func TestFewRequestsAreUnderWayAtATime(t *testing.T) {
 		go ask(nodes[1+i/peerRequests])
 	}
 	kit.Await(t, "all that may be are under way", func() bool {
-		return len(nodes[0].serving) == moreRequests && len(nodes[0].peers[3].serving) == 1
+		return len(nodes[0].serving) == moreRequests && len(nodes[0].peers()[3].serving) == 1
 	})
 	// One more of a peer with two under way has to wait for a stream; a second of another peer is refused.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)

@@ -137,8 +137,8 @@ func readRequest(r io.Reader) ([]byte, error) {
 
 // serveRequest passes the request to the server, if there is one and it is not too busy.
 func (p *peer) serveRequest(request []byte, r *reply) error {
-	server := p.t.cfg.Server
-	if server == nil {
+	s := p.introduce()
+	if s.Server == nil {
 		return errNoServer
 	}
 	place := p.place()
@@ -146,7 +146,7 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 		return errBusy
 	}
 	defer func() { <-place }()
-	return server.Serve(r.stream.Context(), p.index, request, r.buffer)
+	return s.Server.Serve(r.stream.Context(), s.index, request, r.buffer)
 }
 
 // place takes a place for a request, and returns the channel it was taken from, or nil if there is none.

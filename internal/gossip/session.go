@@ -37,10 +37,10 @@ func (p *peer) session() {
 		return
 	}
 	p.connects.Add(1)
-	p.t.founding.forget(p.index)
+	p.t.founding.forget(p.number())
 	p.notices.comes.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),
-		zap.Bool("dialled", l.dialler == p.t.cfg.Self))
-	p.t.cfg.Handler.Connected(p.index)
+		zap.Bool("dialled", l.dialler == 0))
+	p.introduce()
 
 	var others sync.WaitGroup
 	others.Go(func() { p.send(l, q) })
@@ -52,7 +52,7 @@ func (p *peer) session() {
 	others.Wait()
 
 	p.notices.goes.info(p.log(), "peer disconnected", zap.NamedError("reason", err))
-	p.t.cfg.Handler.Disconnected(p.index)
+	p.dismiss()
 	select {
 	case <-p.lost: // drop an older ending that nobody has read
 	default:
@@ -94,16 +94,17 @@ func (p *peer) receive(l *link) error {
 		if err != nil {
 			return err
 		}
-		if epoch != p.t.cfg.Epoch { // the epochs are compared elsewhere, when members exchange how they stand
+		s := p.introduce()
+		if epoch != s.Epoch || !s.member() { // the epochs are compared elsewhere, when members exchange how they stand
 			continue
 		}
-		m, err := event.DecodeMessage(message, p.t.cfg.Domain)
+		m, err := event.DecodeMessage(message, s.Domain)
 		if err != nil {
 			return err
 		}
 		p.messagesIn.Add(1)
 		p.bytesIn.Add(uint64(frameHeader + len(frame)))
-		if err = p.t.cfg.Handler.Message(p.index, m); err != nil {
+		if err = s.Handler.Message(s.index, m); err != nil {
 			return &breachError{err}
 		}
 	}

@@ -2,18 +2,22 @@ package gossip
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
 )
 
+// ErrSocket is wrapped by the error of a socket that cannot be opened.
+var ErrSocket = errors.New("open gossip socket")
+
 // openSocket opens the UDP socket that the QUIC transport uses for listening and dialling.
 func openSocket(ctx context.Context, addr string) (net.PacketConn, error) {
 	var config net.ListenConfig
 	conn, err := config.ListenPacket(ctx, "udp", addr)
 	if err != nil {
-		return nil, fmt.Errorf("open gossip socket: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrSocket, err)
 	}
 	return conn, nil
 }

@@ -70,8 +70,8 @@ type PeerStatus struct {
 
 // Peers returns the status of all other members, in the address book's order.
 func (t *Transport) Peers() []PeerStatus {
-	all := make([]PeerStatus, 0, len(t.peers))
-	for _, p := range t.peers {
+	all := make([]PeerStatus, 0, len(t.members()))
+	for _, p := range t.members() {
 		if p != nil {
 			all = append(all, p.status())
 		}
@@ -81,7 +81,7 @@ func (t *Transport) Peers() []PeerStatus {
 
 func (p *peer) status() PeerStatus {
 	s := PeerStatus{
-		Member: p.index, Addr: p.addr(), For: p.sinceChange(),
+		Member: p.number(), Addr: p.addr(), For: p.sinceChange(),
 		Connects:   p.connects.Load(),
 		MessagesIn: p.messagesIn.Load(), MessagesOut: p.messagesOut.Load(),
 		BytesIn: p.bytesIn.Load(), BytesOut: p.bytesOut.Load(),

@@ -16,10 +16,12 @@
 // All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts connections, one handles
 // each new connection, one looks for other processes with this node's key, and each peer has two: one dials, the other
 // receives and calls the [Handler]. While connected, a peer has one more that sends, one that accepts requests, and one
-// for each request, which calls the [Server]. No lock is held during I/O, encoding or a call of handler or server.
+// for each request, which calls the [Server]. No lock is held during I/O, encoding or a call of handler or server,
+// but for those that keep Connected and Disconnected in order while the [Roster] changes.
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
@@ -36,6 +38,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/udp"
 )
@@ -48,13 +51,16 @@ type Transport struct {
 	bookHex  string
 	cert     tls.Certificate
 	instance uint64
-	peers    []*peer // by member; nil at Self
-	strange  notice  // of unknown keys
-	refused  notice  // of peers that refuse this node's key
-	tooOld   notice  // of programs that cannot follow the cluster
+	strange  notice // of unknown keys
+	refused  notice // of peers that refuse this node's key
+	tooOld   notice // of programs that cannot follow the cluster
 
-	home        atomic.Pointer[string] // this node's address in the book
-	strangeHome notice                 // of another key at home
+	view    atomic.Pointer[View] // of the roster in force
+	seating sync.Mutex
+	running context.Context // of Run; nil before and after it; guarded by seating
+
+	home        atomic.Pointer[membership.Member] // this node in the roster
+	strangeHome notice                            // of another key at home
 	doubles     doubles
 
 	raised   atomic.Bool // see Raise
@@ -82,37 +88,35 @@ func New(cfg Config) (*Transport, error) {
 	}
 	t := &Transport{cfg: cfg.withDefaults(), instance: rand.Uint64()}
 	t.log, t.book = t.cfg.Log, t.cfg.Cluster.Hash()
-	if t.cfg.Epoch == 0 {
-		t.cfg.Domain = event.Domain(t.book)
-	}
 	t.failed = make(chan error, 1)
 	t.serving = make(chan struct{}, moreRequests)
 	t.pacer.rate = t.cfg.ServeRate
-	t.entrance.open(len(cfg.Book.Members))
 	t.bookHex = hex.EncodeToString(t.book[:])
 	// The certificate's name has the book's hash, so that a peer that refuses the key can log it.
 	var err error
 	if t.cert, err = tlsutil.Certificate(cfg.Key, t.bookHex); err != nil {
 		return nil, err
 	}
-	t.home.Store(&cfg.Book.Members[cfg.Self].Addr)
-	t.peers = make([]*peer, len(cfg.Book.Members))
-	for i := range t.peers {
-		if i != cfg.Self {
-			t.peers[i] = newPeer(t, i)
+	t.home.Store(&membership.Member{})
+	t.view.Store(&View{})
+	if cfg.Book != nil {
+		peers := membership.Founding(cfg.Book.Keys()).Members
+		for i := range peers {
+			peers[i].Addr = cfg.Book.Members[i].Addr
 		}
+		t.Seat(Roster{Domain: t.book, Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
 	}
 	return t, nil
 }
 
 // Run opens the socket and exchanges messages until the context ends, which is not an error. When it returns, the
-// socket is closed and the handler is not called any more. It can be called once.
+// socket is closed and the handler is not called any more. It can be called again only after [ErrSocket].
 func (t *Transport) Run(ctx context.Context) error {
 	udp.Quiet()
 	socket := t.cfg.Conn
 	if socket == nil {
 		var err error
-		if socket, err = openSocket(ctx, t.cfg.Listen); err != nil {
+		if socket, err = openSocket(ctx, cmp.Or(t.cfg.Listen, t.home.Load().Addr)); err != nil {
 			return err
 		}
 	}
@@ -133,7 +137,7 @@ func (t *Transport) Run(ctx context.Context) error {
 	}
 	udp.CheckBuffers(socket, t.log)
 	t.log.Info("listening for peers", zap.Stringer("listen_addr", socket.LocalAddr()),
-		zap.Int("member", t.cfg.Self), zap.String("address_book", t.bookHex))
+		zap.Int("member", t.home.Load().Number), zap.String("address_book", t.bookHex))
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -155,12 +159,10 @@ func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 		}
 	})
 	t.wg.Go(func() { t.checkHome(ctx) })
-	for _, p := range t.peers {
-		if p != nil {
-			t.wg.Go(func() { p.serve(ctx) })
-			t.wg.Go(func() { p.dial(ctx) })
-		}
-	}
+	t.seating.Lock()
+	defer t.seating.Unlock()
+	t.running = ctx
+	t.startPeers()
 }
 
 // fail ends Run with the error, unless another one already has.
@@ -173,11 +175,14 @@ func (t *Transport) fail(err error) {
 
 // stop closes all connections and waits for every goroutine.
 func (t *Transport) stop(listener *quic.Listener) {
-	for _, p := range t.peers {
+	t.seating.Lock()
+	t.running = nil
+	for _, p := range t.peers() {
 		if p != nil {
 			p.stop()
 		}
 	}
+	t.seating.Unlock()
 	_ = listener.Close()
 	_ = t.quic.Close()
 	t.wg.Wait()
@@ -232,24 +237,20 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 // Send queues a message for a peer without blocking. The message must not be changed any more; one sent to several
 // peers in a row is encoded once. It returns false if the message is lost, because the peer is not connected or its
 // queue overflowed and was dropped.
-func (t *Transport) Send(to int, m *event.Message) bool {
-	if !t.isPeer(to) {
-		return false
-	}
-	return t.peers[to].push(t.outgoing(m))
-}
+func (t *Transport) Send(to int, m *event.Message) bool { return t.view.Load().Send(to, m) }
 
-// isPeer reports whether the member exists and is not this node.
-func (t *Transport) isPeer(member int) bool {
-	return member >= 0 && member < len(t.peers) && t.peers[member] != nil
+// Send is [Transport.Send].
+func (v *View) Send(to int, m *event.Message) bool {
+	p := v.peer(to)
+	return p != nil && p.push(v.t.outgoing(m, v.roster.Epoch))
 }
 
 // outgoing returns the message's outgoing, shared by consecutive calls with the same message.
-func (t *Transport) outgoing(m *event.Message) *outgoing {
+func (t *Transport) outgoing(m *event.Message, epoch uint64) *outgoing {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.last == nil || t.last.message != m {
-		t.last = newOutgoing(m, t.cfg.Epoch)
+		t.last = newOutgoing(m, epoch)
 	}
 	return t.last
 }

@@ -13,32 +13,33 @@ import (
 // aloneAddr is in the address book of a node that runs alone. It is never used.
 const aloneAddr = "127.0.0.1:19793"
 
+// aloneKey is the name of its key file.
+const aloneKey = "key_0.pem"
+
 // aloneFile returns the path of a file that a node without an address book has created for itself.
 func aloneFile(dataDir, name string) string { return filepath.Join(dataDir, "alone", name) }
 
 // loadAlone loads the cluster of a node that runs alone from its data directory, or creates it. The log is signed for
 // that cluster.
-func loadAlone(cfg *Config) (*Identity, error) {
+func (id *Identity) loadAlone(cfg *Config) (err error) {
 	dir := cfg.nodeDataDir(0)
 	if err := mayBeAlone(cfg, dir); err != nil {
-		return nil, err
+		return err
 	}
+	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey) // where the key goes when others join
 	path := aloneFile(dir, config.AddressBookFile)
 	if cfg.LookOnly && !exists(path) {
-		return &Identity{Alone: true, DataDir: dir, KeyDir: cfg.Dir}, nil
+		return nil
 	}
 	if err := makeAlone(dir); err != nil {
-		return nil, fmt.Errorf("make a cluster of one node: %w", err)
+		return fmt.Errorf("make a cluster of one node: %w", err)
 	}
-	book, err := addressbook.Load(path)
-	if err != nil {
-		return nil, err
+	if id.Founding, err = addressbook.Load(path); err != nil {
+		return err
 	}
-	key, err := addressbook.LoadKey(aloneFile(dir, "key_0.pem"))
-	if err != nil {
-		return nil, err
-	}
-	return &Identity{Founding: book, Book: book, Key: key, Alone: true, DataDir: dir, KeyDir: cfg.Dir}, nil
+	id.chain = chainOf(dir, id.Founding)
+	id.Key, err = readKey(aloneFile(dir, aloneKey))
+	return err
 }
 
 // makeAlone creates the book and the key, unless they exist. Both appear at once: if two processes start at the same

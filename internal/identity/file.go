@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/tomlfile"
 )
@@ -50,7 +51,7 @@ func decodeNote(path string, data []byte) (*note, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: founding-book: %w", path, err)
 	}
-	if f.Node < 0 || f.Node >= len(founding.Members) {
+	if f.Node < 0 || f.Node >= event.MaxMembers {
 		return nil, fmt.Errorf("%s: there is no node %d", path, f.Node)
 	}
 	return &note{founding, f.Node}, nil
@@ -76,7 +77,7 @@ func (id *Identity) Save() error { return id.SaveIn(id.DataDir) }
 
 // SaveIn writes the identity into a directory that is to become the data directory.
 func (id *Identity) SaveIn(dir string) error {
-	if id.Alone {
+	if id.Book() == nil {
 		return nil // the data directory contains book and key
 	}
 	path := filepath.Join(dir, store.IdentityFile)

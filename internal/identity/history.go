@@ -37,7 +37,7 @@ func (id *Identity) HistoryFile() string {
 // Remember creates the history file, if necessary, before the node signs an event.
 func (id *Identity) Remember() error {
 	path := id.HistoryFile()
-	if id.Alone || exists(path) {
+	if id.Book() == nil || exists(path) {
 		return nil
 	}
 	dir, err := filepath.Abs(id.DataDir)
@@ -51,7 +51,7 @@ func (id *Identity) Remember() error {
 // Past returns where this node's data were, or "" if it never had any. An unreadable history file means that it had.
 func (id *Identity) Past() string {
 	path := id.HistoryFile()
-	if id.Alone || !exists(path) {
+	if id.Book() == nil || !exists(path) {
 		return ""
 	}
 	var h history

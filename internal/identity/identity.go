@@ -1,12 +1,13 @@
 // Package identity determines which node of which cluster this is.
 //
 // A cluster is identified by the hash of its founding book, and its members by their keys and their places in that
-// book. Both are stored in the data directory, so that a later address book can only change addresses. The events in
+// book. Both are stored in the data directory, so that a later address book can only change addresses. Members change
+// by the links in the directory (package membership), and the address book follows them. The events in
 // the directory are signed for their cluster: if a file contradicts them, the events count.
 //
 // # Concurrency
 //
-// An Identity belongs to one goroutine at a time, but Reload may be called from any.
+// Learn must not run beside any other use of an Identity. Everything else may be called from any goroutine.
 package identity
 
 import (
@@ -16,6 +17,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
@@ -24,15 +27,18 @@ import (
 
 // Identity says which node of which cluster this is.
 type Identity struct {
-	Founding *addressbook.Book // names the cluster, and numbers its members
-	Book     *addressbook.Book // the same members in the same order, at their present addresses
+	Founding *addressbook.Book // names the cluster, and numbers its first members
 	Key      *ecdsa.PrivateKey
 	Self     int    // this node's number
-	Alone    bool   // there is no address book: this node is the cluster
+	Alone    bool   // there was no address book at the start
 	DataDir  string // data directory, which need not exist
 	KeyDir   string // directory for files that belong to the key: beside it, or the configuration directory
 
-	present *addressbook.Book // the address book as in the file; nil: none
+	mu    sync.Mutex
+	chain chain // guarded by mu
+
+	keyFile string                           // "": the key is in none
+	present atomic.Pointer[addressbook.Book] // the address book as in the file; nil: none
 	file    *filewatch.File
 	watcher *filewatch.Watcher
 }
@@ -41,11 +47,11 @@ type Identity struct {
 // error of type *Refusal means that these do not belong together.
 func Load(cfg *Config) (*Identity, error) {
 	path := cfg.file(config.AddressBookFile)
-	if !exists(path) {
-		return loadAlone(cfg)
-	}
 	id := &Identity{file: filewatch.New(path), watcher: filewatch.NewWatcher(), KeyDir: cfg.Dir}
 	_, _ = id.file.Look() // detect changes from now on
+	if !exists(path) {
+		return id, id.loadAlone(cfg)
+	}
 	if err := mustBeFile(path); err != nil {
 		return nil, err
 	}
@@ -57,41 +63,53 @@ func Load(cfg *Config) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := book.Find(&key.PublicKey); !ok {
+	if _, ok := book.Find(&key.PublicKey); !ok && book.Later != nil {
+		return nil, refuse("if this node was removed, "+HowToReturn, "%s: the key from %s is not in list %d", path, source, book.Later.List)
+	} else if !ok {
 		return nil, refuse("each key_N.pem belongs to the address book that was written with it",
 			"%s: the key from %s is not in it", path, source)
 	}
 	id.Key = key
 	if cfg.SecretKey == "" {
-		id.KeyDir = filepath.Dir(source)
+		id.KeyDir, id.keyFile = filepath.Dir(source), source
 	}
 	return id, id.locate(cfg, book)
 }
 
 // Peers reports whether other nodes have this node's data, too.
-func (id *Identity) Peers() bool { return len(id.Founding.Members) > 1 }
+func (id *Identity) Peers() bool {
+	l := id.lists().last()
+	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
+}
 
 // Spare reports whether the cluster can do without this node, and so has a certified state for it to fetch. That takes
 // four members.
-func (id *Identity) Spare() bool { return len(id.Founding.Members) > 3 }
+func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
 
 // Moved reports whether the address book differs from the founding book in addresses or order. The first release would
 // take it for another cluster.
-func (id *Identity) Moved() bool { return !id.Alone && id.present.Hash() != id.Founding.Hash() }
+func (id *Identity) Moved() bool {
+	b := id.present.Load()
+	return b != nil && b.Hash() != id.Founding.Hash()
+}
+
+// Book returns the address book as it is in the file, or nil.
+func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
 
 // join makes the node a member of the cluster with that founding book, at the addresses of a later one.
-func (id *Identity) join(founding, present *addressbook.Book) error {
-	book, err := founding.Relocate(present)
-	if err != nil {
+func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
+	if err := lists.fits(founding, present); err != nil {
 		return err
 	}
-	id.Founding, id.Book, id.present = founding, book, present
-	id.Self, _ = founding.Find(&id.Key.PublicKey)
+	id.Founding, id.chain, id.Self = founding, lists, lists.number(&id.Key.PublicKey, present)
+	id.present.Store(present)
 	return nil
 }
 
 // Learn sets the founding book that the other members have reported, for a node without data.
-func (id *Identity) Learn(founding *addressbook.Book) error { return id.join(founding, id.present) }
+func (id *Identity) Learn(founding *addressbook.Book) error {
+	return id.join(founding, id.Book(), chain{ListOf(founding)})
+}
 
 // loadKey returns the node's key and its source.
 func loadKey(cfg *Config) (key *ecdsa.PrivateKey, source string, err error) {
@@ -110,7 +128,7 @@ func loadKey(cfg *Config) (key *ecdsa.PrivateKey, source string, err error) {
 	if err := mustBeFile(source); err != nil {
 		return nil, "", err
 	}
-	key, err = addressbook.LoadKey(source)
+	key, err = readKey(source)
 	return key, source, err
 }
 

@@ -15,18 +15,18 @@ import (
 // book. If the node seems new, but has data in a directory that does not match the present book, it is refused.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := survey(cfg, &id.Key.PublicKey, present)
-	if i := slices.IndexFunc(found, func(f finding) bool { return f.is(&id.Key.PublicKey) }); i >= 0 {
+	if i := slices.IndexFunc(found, func(f finding) bool { return f.is(&id.Key.PublicKey, present) }); i >= 0 {
 		id.DataDir = found[i].dir
-		return id.join(found[i].founding, present)
+		return id.join(found[i].founding, present, found[i].chain)
 	}
-	founding := present
+	founding := present.Origin()
 	for _, f := range found {
 		if f.err != nil {
 			return f.err
 		}
 		founding = f.founding
 	}
-	if err := id.join(founding, present); err != nil {
+	if err := id.join(founding, present, chain{ListOf(founding)}); err != nil {
 		return err
 	}
 	id.DataDir = cfg.nodeDataDir(id.Self)
@@ -44,14 +44,15 @@ type finding struct {
 	err error
 }
 
-// is reports whether the directory belongs to the member with the key.
-func (f *finding) is(key *ecdsa.PublicKey) bool {
-	return f.err == nil && f.node < len(f.founding.Members) && f.founding.Members[f.node].Key.Equal(key)
+// is reports whether the directory belongs to the member with the key, or to the one that it replaces.
+func (f *finding) is(key *ecdsa.PublicKey, present *addressbook.Book) bool {
+	return f.err == nil && f.node == f.chain.number(key, present)
 }
 
 // survey examines all directories that may have the data of the node with the key.
 func survey(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found []finding) {
-	place, _ := present.Find(key)
+	index, _ := present.Find(key)
+	place := present.Number(index)
 	first := cfg.nodeDataDir(place)
 	for _, dir := range dataDirs(cfg, first) {
 		o, err := ownerOf(dir, present)

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"crypto/ecdsa"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
@@ -14,6 +15,7 @@ import (
 // owner is the owner of a data directory, as far as its contents tell.
 type owner struct {
 	founding *addressbook.Book // of the cluster for which its events are signed; nil: none of the known books
+	chain    chain             // set by belongs
 	node     int               // the member's number; unknown: written by an earlier release
 	alone    bool              // the node ran without an address book
 	empty    bool              // there are no events
@@ -36,8 +38,8 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 		return owner{node: unknown, empty: true, alone: alone != nil && noted == nil}, nil
 	case noted != nil && c.signedFor(noted.founding):
 		return owner{founding: noted.founding, node: noted.node}, nil
-	case present != nil && c.signedFor(present):
-		return owner{founding: present, node: unknown}, nil
+	case present != nil && c.signedFor(present.Origin()):
+		return owner{founding: present.Origin(), node: unknown}, nil
 	case alone != nil && c.signedFor(alone):
 		return owner{founding: alone, alone: true}, nil
 	case noted != nil && unsigned(&sample):
@@ -58,8 +60,8 @@ func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 		return refuse("start this node once with the address book that it had before; then addresses may change",
 			"%s was written with another address book than %s", dir, path)
 	}
-	_, err := o.founding.Relocate(present)
-	return otherKeys(dir, path, o.founding, err)
+	o.chain = chainOf(dir, o.founding)
+	return otherKeys(dir, path, o.chain.last(), o.chain.fits(o.founding, present))
 }
 
 // contents has what identifies the cluster of a data directory.
@@ -83,11 +85,11 @@ func (c *contents) signedFor(founding *addressbook.Book) bool {
 		_, err := (&epoch.Notes{}).Follow(c.epochs.Links, founding.Keys(), founding.Domain())
 		return err == nil
 	}
-	return isMembers(firstEvent(&c.sample, founding.Domain()), founding)
+	return isMembers(firstEvent(&c.sample, founding.Domain()), founding.Keys())
 }
 
-func isMembers(e *event.Event, founding *addressbook.Book) bool {
-	return e != nil && e.Creator < len(founding.Members) && e.Verify(founding.Members[e.Creator].Key)
+func isMembers(e *event.Event, keys []*ecdsa.PublicKey) bool {
+	return e != nil && e.Creator < len(keys) && e.Verify(keys[e.Creator])
 }
 
 // unsigned reports whether nothing has been signed for the directory's cluster yet, since it was restored from another
@@ -120,13 +122,17 @@ func firstEvent(sample *store.Sample, domain event.Domain) *event.Event {
 // Ours reports whether a record of the log was signed for this node's cluster, in any of its epochs.
 func (id *Identity) Ours(record []byte) bool {
 	epochs := epochsOf(id.DataDir)
-	return slices.ContainsFunc(epochs.Domains(id.Founding.Domain()), func(domain event.Domain) bool {
-		return isMembers(firstEvent(&store.Sample{Record: record}, domain), id.Founding)
-	})
+	lists := epochs.Lists(id.Founding.Keys())
+	for i, domain := range slices.Backward(epochs.Domains(id.Founding.Domain())) {
+		if isMembers(firstEvent(&store.Sample{Record: record}, domain), lists[i].Keys()) {
+			return true
+		}
+	}
+	return false
 }
 
 // First reports whether a record can begin the log of a node without data: an event made before any other was known.
 func (id *Identity) First(record []byte) bool {
 	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
-	return isMembers(e, id.Founding) && e.BirthRound == 1 && len(e.Parents) == 0
+	return isMembers(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
 }

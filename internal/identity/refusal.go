@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Refusal explains why a node does not start with the given files, which are unchanged.
@@ -24,27 +25,27 @@ func (r *Refusal) Error() string { return r.cause }
 func (r *Refusal) Hint() string { return r.remedy }
 
 // otherKeys returns the Refusal of a data directory whose cluster has other keys than the address book.
-func otherKeys(dir, path string, founding *addressbook.Book, err error) error {
+func otherKeys(dir, path string, l *membership.List, err error) error {
 	differ, ok := errors.AsType[*addressbook.KeysError](err)
-	if !ok {
+	if !ok && !errors.Is(err, errOtherCluster) {
 		return err
 	}
-	if len(differ.Missing) == len(founding.Members) {
+	if !ok || len(differ.Missing) == len(l.Members) {
 		return refuse("use that cluster's address book, or a new directory: --data-dir",
 			"%s belongs to another cluster: no key of it is in %s", dir, path)
 	}
-	return refuse("restore the keys: addresses may change, keys may not. A new cluster needs new data directories",
-		"%s has other keys than the cluster of %s: %s", path, dir, difference(founding, differ))
+	return refuse("restore the keys: addresses may be edited, members change by foxmq members",
+		"%s has other keys than the cluster of %s: %s", path, dir, difference(l, differ))
 }
 
 // maxNamed limits the missing or added keys that an error names.
 const maxNamed = 4
 
 // difference names the keys that a book lacks or adds.
-func difference(founding *addressbook.Book, differ *addressbook.KeysError) string {
+func difference(l *membership.List, differ *addressbook.KeysError) string {
 	var parts []string
 	for _, key := range differ.Missing[:min(len(differ.Missing), maxNamed)] {
-		number, _ := founding.Find(key)
+		number := l.Members[l.Find(key)].Number
 		parts = append(parts, fmt.Sprintf("it lacks that of node %d (%s)", number, addressbook.Fingerprint(key)))
 	}
 	for _, key := range differ.Added[:min(len(differ.Added), maxNamed)] {

@@ -13,9 +13,6 @@ import (
 // Watch reads the address book when it changes, and on Reload, until ctx ends, which is not an error. It then calls
 // move, which applies id.Book. An unreadable book or one with other keys changes nothing.
 func (id *Identity) Watch(ctx context.Context, log *zap.Logger, move func() error) error {
-	if id.Alone {
-		return nil
-	}
 	id.file.Log = log
 	id.watcher.Run(ctx, func(force bool) { id.look(force, log, move) })
 	return nil
@@ -23,6 +20,9 @@ func (id *Identity) Watch(ctx context.Context, log *zap.Logger, move func() erro
 
 // look reads the address book if it has changed, or if force is set.
 func (id *Identity) look(force bool, log *zap.Logger, move func() error) {
+	if id.Book() == nil {
+		return
+	}
 	changed, err := id.file.Look()
 	if !changed && !force {
 		return
@@ -42,11 +42,7 @@ func (id *Identity) look(force bool, log *zap.Logger, move func() error) {
 }
 
 // Reload makes Watch read the address book now.
-func (id *Identity) Reload() {
-	if !id.Alone {
-		id.watcher.Reload()
-	}
-}
+func (id *Identity) Reload() { id.watcher.Reload() }
 
 // reload applies the members' addresses from the address book.
 func (id *Identity) reload(move func() error) error {
@@ -54,12 +50,13 @@ func (id *Identity) reload(move func() error) error {
 	if err != nil {
 		return err
 	}
-	before := id.present
-	if err := id.join(id.Founding, present); err != nil {
-		return otherKeys(id.DataDir, id.file.Path(), id.Founding, err)
+	lists := id.lists()
+	if err := lists.fits(id.Founding, present); err != nil {
+		return otherKeys(id.DataDir, id.file.Path(), lists.last(), err)
 	}
-	if err := move(); err != nil {
-		return errors.Join(err, id.join(id.Founding, before))
+	before := id.present.Swap(present)
+	if err = move(); err != nil {
+		id.present.Store(before)
 	}
-	return nil
+	return err
 }

@@ -345,6 +345,14 @@ func (s *Store) Rotate() (segment uint64, err error) {
 	return s.log.Rotate()
 }
 
+// Sync returns when everything that was appended is on the disk, whatever Config.Durability says. The appender calls it.
+func (s *Store) Sync() error {
+	if err := s.write(nil); err != nil {
+		return err
+	}
+	return s.log.flush()
+}
+
 // Run syncs the log periodically and scrubs now and then, until the context ends. With Config.StopOnDamage a damaged
 // state ends it too, with a *CorruptError.
 func (s *Store) Run(ctx context.Context) error {

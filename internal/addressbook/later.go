@@ -1,0 +1,72 @@
+package addressbook
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/event"
+)
+
+// Later is what a book says besides keys and addresses once the members of its cluster have changed. With it a node that has
+// only the book and its key knows which cluster it joins, and founds none.
+type Later struct {
+	Founding *Book  // names the cluster
+	List     uint64 // number of the list of members that the book has
+	Proposed bool   // the book was written before the cluster had decided on the list
+	Numbers  []int  // of the members, in the order of the book
+}
+
+// Origin returns the founding book as far as this one tells.
+func (b *Book) Origin() *Book {
+	if b.Later != nil {
+		return b.Later.Founding
+	}
+	return b
+}
+
+// Number returns the number of the member with the index, as far as the book tells.
+func (b *Book) Number(index int) int {
+	if b.Later != nil {
+		return b.Later.Numbers[index]
+	}
+	return index
+}
+
+// laterTable is the form of Later in the file. The founding book is in its canonical encoding, so that a search and replace of
+// addresses does not change it.
+type laterTable struct {
+	List     uint64 `toml:"list"`
+	Proposed bool   `toml:"proposed"`
+	Founding string `toml:"founding-book"`
+}
+
+// later checks the table [cluster] and the members' numbers, which count only with it.
+func (f *file) later() (*Later, error) {
+	if f.Cluster == nil {
+		return nil, nil
+	}
+	encoded, _ := base64.StdEncoding.DecodeString(f.Cluster.Founding) // Decode refuses a part
+	founding, err := Decode(encoded)
+	if err != nil || f.Cluster.List < 2 {
+		return nil, errors.New("[cluster] is not as foxmq wrote it; copy the address book of a member")
+	}
+	l := &Later{Founding: founding, List: f.Cluster.List, Proposed: f.Cluster.Proposed}
+	for i, a := range f.Addresses {
+		if a.Node == nil || *a.Node < 0 || *a.Node >= event.MaxMembers || slices.Contains(l.Numbers, *a.Node) {
+			return nil, &memberError{i, "node", fmt.Errorf("want a number from 0 to %d that no other member has", event.MaxMembers-1)}
+		}
+		l.Numbers = append(l.Numbers, *a.Node)
+	}
+	return l, nil
+}
+
+func (l *Later) text() string {
+	text := fmt.Sprintf("# Addresses may be edited. Members change by foxmq members, and the nodes then rewrite this file.\n\n"+
+		"[cluster]\nlist = %d\nfounding-book = %q\n", l.List, base64.StdEncoding.EncodeToString(l.Founding.Encode()))
+	if l.Proposed {
+		text += "proposed = true\n"
+	}
+	return text
+}
