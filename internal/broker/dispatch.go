@@ -212,7 +212,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 			}
 			properties = placed
 		}
-		e := entry(outgoing{message: m, body: shared, rare: extras(h.ids, properties)}, min(h.qos, m.QoS), expires)
+		e := entry(outgoing{message: m, body: shared, rare: extras(h.ids, properties), applied: now}, min(h.qos, m.QoS), expires)
 		if e.Retain = m.Retain && h.retain; c.outbox.takes(&e) {
 			c.outbox.push(e)
 			d.work++

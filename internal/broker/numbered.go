@@ -17,6 +17,9 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	}
 	e := d.addressed(effect.Delivery, now)
 	e.Free = e.Numbered || d.replay
+	if !d.replay {
+		e.Message.applied = now
+	}
 	if c.admits(&e) {
 		c.outbox.push(e)
 		d.work++

@@ -11,6 +11,7 @@ type outgoing struct {
 	message *replica.Message
 	body    *body // nil: the message's bytes count for this client alone
 	rare    *rare // nil for most
+	applied int64 // when, by the broker's clock; 0: before the client connected or subscribed
 }
 
 // rare holds what few entries have, to keep the others small.

@@ -1,6 +1,10 @@
 package broker
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/latency"
+)
 
 // Stats is what the broker has counted since it was made. Each refusal of semantics.md, "Bad input" has a counter.
 type Stats struct {
@@ -11,6 +15,8 @@ type Stats struct {
 
 	Received  uint64 // PUBLISH packets from clients
 	Delivered uint64 // PUBLISH packets to clients
+
+	DeliveryLatency latency.Histogram // from when a message was applied until it was written to a client that was connected then
 
 	BytesReceived uint64
 	BytesSent     uint64
@@ -48,6 +54,7 @@ type Stats struct {
 // counters is Stats while it counts.
 type counters struct {
 	clients, connections atomic.Int64
+	deliveryLatency      latency.Meter
 
 	received, delivered, bytesReceived, bytesSent        atomic.Uint64
 	refusedConnections, refusedConnects                  atomic.Uint64
@@ -70,6 +77,7 @@ func (b *Broker) Stats() Stats {
 		QueuedBytes:         max(0, b.queued.taken.Load()),
 		Received:            c.received.Load(),
 		Delivered:           c.delivered.Load(),
+		DeliveryLatency:     c.deliveryLatency.Read(),
 		BytesReceived:       c.bytesReceived.Load(),
 		BytesSent:           c.bytesSent.Load(),
 		RefusedConnections:  c.refusedConnections.Load(),

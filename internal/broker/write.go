@@ -140,11 +140,27 @@ func (o *outbox) send(out *output) error {
 	if err := o.flush(out); err != nil {
 		return err
 	}
+	o.written(out.batch)
 	c.observer.delivered(c.ctx, out)
 	if out.replay == nil {
 		return nil
 	}
 	return o.continueReplay(out.replay)
+}
+
+// written records how long the messages of a batch have waited.
+func (o *outbox) written(batch []session.Sending[outgoing]) {
+	if len(batch) == 0 {
+		return
+	}
+	b := o.client.broker
+	now, waits := b.elapsed(), b.counters.deliveryLatency.Batch()
+	for i := range batch {
+		if s := &batch[i]; s.Message.applied != 0 && !s.Expired && !s.Withheld {
+			waits.Observe(time.Duration(now - s.Message.applied))
+		}
+	}
+	waits.Flush()
 }
 
 // flush writes the buffer. Each piece that the network accepts restarts the write time-out.

@@ -37,6 +37,7 @@ var packages = []struct {
 	{"internal/chunked", nil},
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
+	{"internal/latency", nil},
 	{"internal/signatures", []string{"internal/event"}},
 	{"internal/udp", nil},
 	{"internal/clock", []string{"internal/atomicfile"}},
@@ -93,7 +94,9 @@ var packages = []struct {
 		"internal/addressbook", "internal/blocks", "internal/checkpoint", "internal/chunked", "internal/consensus/driver", "internal/epoch",
 		"internal/event", "internal/level", "internal/signatures", "internal/store",
 	}},
-	{"internal/pending", []string{"internal/event", "internal/fair", "internal/queues", "internal/replica"}},
+	{"internal/graph", []string{"internal/consensus", "internal/event", "internal/queues", "internal/replica"}},
+	{"internal/trace", []string{"internal/graph"}},
+	{"internal/pending", []string{"internal/event", "internal/fair", "internal/latency", "internal/queues", "internal/replica"}},
 	// L3: the two halves of a node. They do not know each other; only the package at the root knows both.
 	{"internal/assembly", []string{
 		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level",
@@ -101,18 +104,21 @@ var packages = []struct {
 	{"internal/node", []string{
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
-		"internal/signatures", "internal/store",
+		"internal/graph", "internal/latency", "internal/signatures", "internal/store",
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
 		"internal/filewatch", "internal/store", "internal/tomlfile",
 	}},
-	{"internal/broker", []string{"internal/fair", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session", "internal/users"}},
+	{"internal/broker", []string{
+		"internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
+		"internal/trace", "internal/users",
+	}},
 	// L4: what looks at all of it.
 	{"internal/admin", nil},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
-		"internal/quiclistener", "internal/sources", "internal/store", "internal/users",
+		"internal/latency", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 	}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",

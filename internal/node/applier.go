@@ -120,6 +120,7 @@ func (a *applier) rounds(ctx context.Context) {
 }
 
 func (a *applier) event(o *consensus.Ordered) {
+	a.node.graph.Applying(o.Event, a.machine.Index()+1)
 	a.effects = a.effects[:0]
 	o.Event.EachTransaction(func(i int, tx []byte) {
 		if a.beyond() {
@@ -166,6 +167,7 @@ func (a *applier) flush() {
 		a.watchMembers()
 		a.node.pool.Complete(a.results, a.node.cfg.Self)
 		a.node.ownDone(a.results)
+		a.node.graph.Applied(a.results)
 		a.consumer.Applied(a.results)
 		a.publishProgress()
 		a.release()

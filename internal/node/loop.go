@@ -67,7 +67,7 @@ func (l *loop) config() driver.Config {
 
 		Forgotten: n.notes.Forgotten || n.past() != "",
 		Durable:   n.cfg.Disk != nil,
-		Sign:      func(e *event.Event) error { return e.Sign(n.cfg.Key) },
+		Sign:      n.sign,
 		Coin:      coin,
 		Ahead:     n.cfg.Clock.Ahead,
 		Engine:    consensus.Config{SnapshotEvery: snapshotEvery},
@@ -76,6 +76,13 @@ func (l *loop) config() driver.Config {
 
 		Exclusive: true,
 	}
+}
+
+// sign signs an event that the driver has just made.
+func (n *Node) sign(e *event.Event) error {
+	n.graph.Seen(e)
+	n.pool.Packed(e.ID())
+	return e.Sign(n.cfg.Key)
 }
 
 // coin returns a random byte for an own event, which counts in coin rounds.
@@ -171,6 +178,7 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
 	dropped := l.driver.Dropped()
+	l.node.graph.Seen(m.message.Events...)
 	l.driver.Receive(peer, m.message, now)
 	nowHanded, nowAgain := l.driver.Handed(peer)
 	cost := handCost*int64(nowHanded-handed) + (againCost-handCost)*int64(nowAgain-again)
@@ -190,6 +198,7 @@ func (l *loop) act() {
 	if l.stuck = err != nil; l.stuck {
 		return
 	}
+	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
 	l.node.backlog.put(stages(&r, l.segment))
 	l.segment = 0

@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/pending"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -113,6 +114,7 @@ type Node struct {
 	quorum  int               // size of a supermajority
 	pool    *pending.Pool
 	backlog *backlog
+	graph   *graph.Recorder
 	peers   []*mailbox    // by member; this node's is unused
 	calls   chan call     // functions for the applier
 	wakes   chan struct{} // capacity 1: something happened that the loop should look at
@@ -196,6 +198,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.pool = pending.New(cfg.PoolBytes, n.wake)
 	n.backlog = newBacklog(n.wake)
+	n.graph = graph.NewRecorder(cfg.Self, n.wake)
 	n.level.Store(level.First)
 	n.levels = newLevels(n)
 	n.assembly = n.newAssembly()
@@ -315,6 +318,9 @@ func (n *Node) isStopped() bool {
 		return false
 	}
 }
+
+// Graph returns the recorder of the hashgraph as this node sees it.
+func (n *Node) Graph() *graph.Recorder { return n.graph }
 
 // Mine reports whether the connection was made on this node since its start.
 func (n *Node) Mine(c replica.Conn) bool {

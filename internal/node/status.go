@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -27,6 +28,8 @@ type Status struct {
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
 	PoolBytes    int `json:"pool_bytes"`    // and what they count
 	BacklogBytes int `json:"backlog_bytes"` // ordered and not applied yet
+
+	OrderLatency latency.Histogram `json:"order_latency"` // of transactions submitted here, until they were applied
 
 	StaleEvents   uint64         `json:"stale_events"`          // own events that were never ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
@@ -83,6 +86,7 @@ func (n *Node) Status() Status {
 		Index:         n.applied.Load(),
 		Stream:        markOf(n.chain.Load()),
 		BacklogBytes:  n.backlog.Bytes(),
+		OrderLatency:  n.pool.Latency(),
 		StaleEvents:   n.stale.Load(),
 		BadSignatures: n.verifier.Refused.Load(),
 		Level:         n.levels.status(),

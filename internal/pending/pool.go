@@ -6,9 +6,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/queues"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -29,6 +31,9 @@ type Pool struct {
 	room        *room  // taken by Submit, given back when the transaction is applied
 	wake        func() // called without mu held when there is news
 	incarnation atomic.Uint64
+	epoch       time.Time // zero of transaction.since
+	latency     latency.Meter
+	filled      []Follower // of the last Fill; its caller's
 
 	mu      sync.Mutex
 	waiting *fair.Queue[transaction] // guarded by mu
@@ -45,7 +50,8 @@ type transaction struct {
 	command []byte
 	token   replica.Token
 	connect bool
-	cost    int // the room that it has taken
+	cost    int           // the room that it has taken
+	since   time.Duration // when it was submitted
 }
 
 // New returns an empty pool with room for so many bytes. It calls wake when there is news for the loop that makes events.
@@ -53,6 +59,7 @@ func New(bytes int, wake func()) *Pool {
 	return &Pool{
 		room:    newRoom(bytes),
 		wake:    wake,
+		epoch:   time.Now(),
 		waiting: fair.NewQueue[transaction](credit),
 		window:  window{size: firstWindow},
 	}
@@ -125,7 +132,11 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	for i := first; i < p.next; i++ {
 		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
 		number = header.Append(number[:0])
-		payload = event.AppendTransaction(payload, number, p.flying.At(i).command)
+		t := p.flying.At(i)
+		payload = event.AppendTransaction(payload, number, t.command)
+		if f, ok := t.token.Owner.(Follower); ok {
+			p.filled = append(p.filled, f)
+		}
 	}
 	return payload
 }
@@ -148,6 +159,8 @@ func (p *Pool) Complete(results []replica.Result, self int) {
 
 // complete reports whether what waits need not be held any more.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
+	now, waits := time.Since(p.epoch), p.latency.Batch()
+	defer waits.Flush()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	incarnation := p.incarnation.Load()
@@ -160,6 +173,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		t := *p.flying.First()
 		p.flying.Pop()
 		r.Own, r.Token = true, t.token
+		waits.Observe(now - t.since)
 		p.bytes -= t.cost
 		p.window.give(t.cost)
 		p.room.give(int64(t.cost))
@@ -199,6 +213,9 @@ func (p *Pool) Oldest() (number uint64, ok bool) {
 
 // Incarnation returns that of this boot, 0 before its first event is made.
 func (p *Pool) Incarnation() uint64 { return p.incarnation.Load() }
+
+// Latency returns how long transactions took from their submission until they were applied.
+func (p *Pool) Latency() latency.Histogram { return p.latency.Read() }
 
 // Load returns how many transactions the pool holds, and their bytes with overhead.
 func (p *Pool) Load() (count, bytes int) {

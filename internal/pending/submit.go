@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -27,6 +28,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	if size := publishSize(cmd); size >= largeCost {
 		return p.submitLarge(from, cmd, token, size, acquire)
 	}
+	since := time.Since(p.epoch)
 	buf := scratch.Get().(*[]byte)
 	defer scratch.Put(buf)
 	*buf = cmd.Append((*buf)[:0])
@@ -39,13 +41,14 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	}
 	_, connect := cmd.(*replica.Connect)
 	// A copy of its own: in memory that it shared with others, it would keep all of that while they come and go.
-	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: cost})
+	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: cost, since: since})
 	return nil
 }
 
 // submitLarge encodes a publish of at most size bytes when there is room for it, so that of those that wait there is no
 // second copy.
 func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
+	since := time.Since(p.epoch)
 	cost := size + transactionOverhead
 	if int64(cost) > p.room.size {
 		return tooLarge(size)
@@ -58,7 +61,7 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
-	p.add(from, transaction{command: command, token: token, cost: cost})
+	p.add(from, transaction{command: command, token: token, cost: cost, since: since})
 	return nil
 }
 
@@ -93,6 +96,9 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 
 // add puts a transaction behind the client's others.
 func (p *Pool) add(from fair.Key, t transaction) {
+	if f, ok := t.token.Owner.(Follower); ok {
+		f.Pooled()
+	}
 	if p.put(from, t) {
 		p.wake()
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/sources"
 )
 
 // metric shows one number of the status. A name that ends in _total is a counter's, any other a gauge's; a duration
-// shows in seconds, a time in seconds since 1970 with 0 for none, and true as 1.
+// shows in seconds, a time in seconds since 1970 with 0 for none, and true as 1. A latency.Histogram shows as a histogram.
 type metric struct {
 	field string // path of Go field names in Status, or in one of the two PeerStatus
 	name  string // without foxmq_
@@ -76,7 +77,7 @@ func collect(to chan<- prometheus.Metric, all []column, of reflect.Value, labels
 			v = v.Elem()
 		}
 		if err == nil && v.IsValid() { // else it is a part that this node has not, or does not know
-			to <- prometheus.MustNewConstMetric(m.desc, m.kind, number(v), labels...)
+			to <- m.metric(v, labels)
 		}
 	}
 }
@@ -86,6 +87,14 @@ type column struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
 	index []int // for reflect.Value.FieldByIndexErr
+}
+
+// metric returns the metric for a value of the column's field.
+func (c column) metric(v reflect.Value, labels []string) prometheus.Metric {
+	if h, ok := v.Interface().(latency.Histogram); ok {
+		return prometheus.MustNewConstHistogram(c.desc, h.Count(), h.Seconds, h.Cumulative(), labels...)
+	}
+	return prometheus.MustNewConstMetric(c.desc, c.kind, number(v), labels...)
 }
 
 // columns finds the fields of a table in t. A field that t has not is a mistake in the table.

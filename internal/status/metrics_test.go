@@ -2,7 +2,9 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/sources"
 )
@@ -45,7 +48,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			is = is.Elem()
 		}
 		switch {
-		case is == reflect.TypeFor[time.Time]():
+		case is == reflect.TypeFor[time.Time](), is == reflect.TypeFor[latency.Histogram]():
 			all = append(all, path)
 		case is.Kind() == reflect.Struct:
 			all = append(all, numbers(t, is, path+".")...)
@@ -77,6 +80,10 @@ func fill(v reflect.Value, next *int) {
 			fill(v.Field(i), next)
 		}
 		return
+	case v.Kind() == reflect.Array:
+		for i := range v.Len() {
+			fill(v.Index(i), next)
+		}
 	case v.Type() == reflect.TypeFor[time.Duration]():
 		v.SetInt(int64(*next) * int64(time.Second))
 	case v.CanInt():
@@ -116,6 +123,10 @@ func TestMetricsShowTheirFields(t *testing.T) {
 			for name := range strings.SplitSeq(m.field, ".") {
 				v = reflect.Indirect(v).FieldByName(name)
 			}
+			if h, ok := v.Interface().(latency.Histogram); ok {
+				want.WriteString(plainHistogram("foxmq_"+m.name, m.help, h))
+				continue
+			}
 			fmt.Fprintf(&want, "# HELP foxmq_%s %s\n# TYPE foxmq_%s %s\nfoxmq_%s%s %s\n",
 				m.name, m.help, m.name, kind, m.name, labels, plain(v))
 		}
@@ -133,6 +144,14 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+func plainHistogram(name, help string, h latency.Histogram) string {
+	text, buckets := fmt.Sprintf("# HELP %s %s\n# TYPE %[1]s histogram\n", name, help), h.Cumulative()
+	for _, bound := range slices.Sorted(maps.Keys(buckets)) {
+		text += fmt.Sprintf("%s_bucket{le=\"%v\"} %d\n", name, bound, buckets[bound])
+	}
+	return text + fmt.Sprintf("%s_sum %v\n%[1]s_count %[3]d\n", name, h.Seconds, h.Count())
 }
 
 // plain writes a number as the exposition format does.
