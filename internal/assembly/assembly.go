@@ -127,7 +127,7 @@ func (a *Assembly) Barred() bool { return a.barred.Load() }
 
 // Run has this node and its peers tell each other how they stand, as long as that matters to one of them.
 func (a *Assembly) Run(ctx context.Context) error {
-	if !a.cfg.Durable || a.cfg.Self < 0 {
+	if !a.cfg.Durable {
 		return nil
 	}
 	for pause := time.Duration(0); ; {

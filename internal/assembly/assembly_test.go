@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // lonely is a node that reaches no peer.
@@ -37,6 +38,8 @@ func (*lonely) AskStand(context.Context, int, []byte, int64) (answer []byte, old
 	return nil, false, errors.New("not connected")
 }
 
+func (*lonely) Learn(int, []epoch.Link) {}
+
 func (*lonely) Wake() {}
 
 func (l *lonely) Fail(err error) { l.ended = err }
@@ -53,7 +56,7 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	}
 	node := &lonely{}
 	a := New(Config{
-		Node: node, Keys: public, Key: keys[0], Notes: epoch.Notes{Forgotten: true}, Durable: true,
+		Node: node, Founders: public, List: membership.Founding(public), Key: keys[0], Notes: epoch.Notes{Forgotten: true}, Durable: true,
 		Now: func() int64 { return time.Now().UnixNano() }, Logger: zap.NewNop(),
 	})
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}

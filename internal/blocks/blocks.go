@@ -78,7 +78,13 @@ func (w *Writer) Record(key, value []byte) error {
 
 // End writes an empty block and empties the buffer.
 func (w *Writer) End() error {
-	if w.Number(0) == nil {
+	_ = w.Number(0) // Flush returns the error
+	return w.Flush()
+}
+
+// Flush empties the buffer. If NewWriter was given a bufio.Writer of 64 KiB or more, it is that one.
+func (w *Writer) Flush() error {
+	if w.err == nil {
 		w.err = w.to.Flush()
 	}
 	return w.err

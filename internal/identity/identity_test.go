@@ -58,7 +58,7 @@ func TestNumbersAreThoseOfTheFoundingBook(t *testing.T) {
 		if id.Self != 1 || id.DataDir != first.DataDir || id.Founding.Hash() != founding.book.Hash() || !id.Moved() {
 			t.Errorf("order %v: %+v", order, id)
 		}
-		for i, m := range id.Book.Members {
+		for i, m := range id.Locate(ListOf(id.Founding).Members) {
 			if at, _ := later.book.Find(m.Key); !m.Key.Equal(founding.book.Members[i].Key) || m.Addr != later.book.Members[at].Addr {
 				t.Errorf("order %v: member %d is at %s", order, i, m.Addr)
 			}
@@ -139,7 +139,7 @@ func TestLearnTakesNumberAndAddresses(t *testing.T) {
 	n := newNode(t)
 	n.give(founding.moved(2, 0, 1), founding.keys[2])
 	id := n.load()
-	if err := id.Learn(founding.book); err != nil || id.Self != 2 || id.Book.Members[2].Addr != "moved-2:3" || !id.Moved() {
+	if err := id.Learn(founding.book); err != nil || id.Self != 2 || id.Locate(ListOf(id.Founding).Members)[2].Addr != "moved-2:3" || !id.Moved() {
 		t.Errorf("%+v, %v", id, err)
 	}
 	if err := id.Learn(newCluster(t, "a:1", "b:1", "c:1").book); err == nil || id.Self != 2 {

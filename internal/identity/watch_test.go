@@ -48,7 +48,7 @@ func TestBookIsReadAgain(t *testing.T) {
 		if (said == "") != (step.says == "") || !strings.HasPrefix(said, step.says) {
 			t.Errorf("%s: it says %q", step.what, said)
 		}
-		if addr := id.Book.Members[0].Addr; addr != step.addr {
+		if addr := id.Locate(ListOf(id.Founding).Members)[0].Addr; addr != step.addr {
 			t.Errorf("%s: node 0 is at %s", step.what, addr)
 		}
 	}

@@ -54,6 +54,14 @@ func (l *List) Numbers(places []int) []int {
 	return numbers
 }
 
+// Numbers returns the numbers of the members.
+func Numbers(members []Member) (numbers []int) {
+	for _, m := range members {
+		numbers = append(numbers, m.Number)
+	}
+	return numbers
+}
+
 // Place returns the place of the member with the number, or -1.
 func (l *List) Place(number int) int {
 	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Number == number })
@@ -71,6 +79,9 @@ func (l *List) Without(other *List) []Member {
 
 // Digest identifies the list.
 func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("foxmq members 1\n"))) }
+
+// ID returns the start of the digest, by which operators compare lists.
+func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
 // Next returns the list that follows if the members with the numbers in leave go, and those in join come. A newcomer with
 // the number of a member replaces it. One with a negative number gets the lowest that is in neither list.

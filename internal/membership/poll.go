@@ -105,11 +105,7 @@ func (p *Poll) approved(digest event.Domain) *List {
 
 // decide ends the poll if a supermajority of the present list has approved l, and one of l has approved it or is ready.
 func (p *Poll) decide(present, l *List) *Poll {
-	var leaving []int
-	for _, m := range present.Without(l) {
-		leaving = append(leaving, m.Number)
-	}
-	t := p.tally(l)
+	t, leaving := p.tally(l), Numbers(present.Without(l))
 	able := len(t.Ready)
 	for _, member := range t.Approved {
 		if !slices.Contains(leaving, member) {

@@ -31,21 +31,21 @@ type call struct {
 
 // Do runs f on the goroutine that owns the machine, between two transactions: every result up to Machine.Index has
 // been given to the Consumer, and none after. It returns when f has; ErrStopped if f is never run.
-func (n *Node) Do(f func(*replica.Machine)) error {
-	return n.call(context.Background(), func(a *applier) { f(a.machine) })
+func (b *boot) Do(f func(*replica.Machine)) error {
+	return b.call(context.Background(), func(a *applier) { f(a.machine) })
 }
 
 // call is Do with access to the whole applier. It gives up when ctx is done: goroutines that Run waits for need that, since the
 // applier may have ended already.
-func (n *Node) call(ctx context.Context, f func(*applier)) error {
+func (b *boot) call(ctx context.Context, f func(*applier)) error {
 	c := call{f: f, done: make(chan struct{})}
 	select {
-	case n.calls <- c:
+	case b.calls <- c:
 		<-c.done
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-n.stopped:
+	case <-b.over:
 		return ErrStopped
 	}
 }
@@ -71,13 +71,19 @@ func newApplier(n *Node, c Consumer, jobs chan<- job) *applier {
 	a := &applier{
 		node:     n,
 		consumer: c,
-		machine:  replica.New(len(n.cfg.Keys), replica.DefaultLimits),
 		results:  make([]replica.Result, 0, batchResults),
 		changes:  map[string][]byte{},
 		jobs:     jobs,
 	}
-	a.machine.Trust(n.signed)
+	a.adopt(replica.New(len(n.founders), replica.DefaultLimits))
 	return a
+}
+
+// adopt makes the machine that of this node's list.
+func (a *applier) adopt(m *replica.Machine) {
+	a.machine = m
+	m.Trust(a.node.signed)
+	m.Seat(a.node.list)
 }
 
 func (a *applier) run(ctx context.Context) {
@@ -101,6 +107,10 @@ func (a *applier) serve(c call) {
 // rounds applies the rounds in the backlog, until ctx is done.
 func (a *applier) rounds(ctx context.Context) {
 	for _, s := range a.node.backlog.take() {
+		if a.node.ended() {
+			a.done += s.weight()
+			continue
+		}
 		for i := range s.Events {
 			if ctx.Err() != nil {
 				a.flush()
@@ -128,7 +138,7 @@ func (a *applier) event(o *consensus.Ordered) {
 		}
 		last := len(a.results)
 		a.results = a.results[:last+1]
-		a.machine.Apply(o.Time+int64(i)*tick, o.Event.Creator, tx, &a.results[last])
+		a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &a.results[last])
 		a.effects = a.results[last].AppendDigest(a.effects)
 		a.bytes += len(tx)
 		if len(a.results) == batchResults || a.bytes >= batchBytes {
@@ -165,7 +175,8 @@ func (a *applier) flush() {
 		}
 		a.node.watchDeadline(a.machine)
 		a.watchMembers()
-		a.node.pool.Complete(a.results, a.node.cfg.Self)
+		a.node.pool.Complete(a.results, a.node.number())
+		a.watchPoll()
 		a.node.ownDone(a.results)
 		a.node.graph.Applied(a.results)
 		a.consumer.Applied(a.results)

@@ -36,10 +36,14 @@ func (a *applier) position(epoch uint64, base *driver.Snapshot) *checkpoint.Posi
 }
 
 // take votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
-// checkpointer.
+// checkpointer. If the next list of members is decided, the graph ends instead.
 func (a *applier) take(s *stage) {
 	n := a.node
 	if a.beyond() {
+		return
+	}
+	if next := a.machine.Poll().Decided; next != nil {
+		a.end(next)
 		return
 	}
 	a.collect()

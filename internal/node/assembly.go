@@ -14,16 +14,17 @@ type assembled struct{ *Node }
 
 func (n *Node) newAssembly() *assembly.Assembly {
 	return assembly.New(assembly.Config{
-		Node: assembled{n}, Self: n.cfg.Self, Keys: n.cfg.Keys, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
-		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.cfg.Disk != nil && n.cfg.Disk.Recovered().Empty, Past: n.past(),
+		Node: assembled{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
+		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.found.Empty, Bare: n.bare(), Past: n.past(),
 		Now: n.cfg.Now, Logger: n.cfg.Logger,
 	})
 }
 
-func (n assembled) Picture() *driver.Status       { return n.picture.Load() }
-func (n assembled) Note(notes *epoch.Notes) error { return n.write(notes) }
-func (n assembled) Wake()                         { n.wake() }
-func (n assembled) Fail(err error)                { n.fail(err) }
+func (n assembled) Picture() *driver.Status            { return n.picture.Load() }
+func (n assembled) Note(notes *epoch.Notes) error      { return n.write(notes) }
+func (n assembled) Learn(peer int, links []epoch.Link) { n.hearLinks(peer, links) }
+func (n assembled) Wake()                              { n.wake() }
+func (n assembled) Fail(err error)                     { n.fail(err) }
 
 func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
 	_ = n.call(ctx, func(a *applier) { // fails when the node stops

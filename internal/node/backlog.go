@@ -63,9 +63,7 @@ func (b *backlog) put(stages []stage) {
 	}
 	size := 0
 	for i := range stages {
-		for j := range stages[i].Events {
-			size += weight(&stages[i].Events[j])
-		}
+		size += stages[i].weight()
 	}
 	b.mu.Lock()
 	b.stages = append(b.stages, stages...)
@@ -109,3 +107,10 @@ func (b *backlog) Bytes() int {
 
 // weight is the size at which an event counts in the backlog.
 func weight(o *consensus.Ordered) int { return len(o.Event.Payload) + eventOverhead }
+
+func (s *stage) weight() (sum int) {
+	for i := range s.Events {
+		sum += weight(&s.Events[i])
+	}
+	return sum
+}

@@ -91,10 +91,9 @@ func (b *ballots) certificate(round uint64, digest [sha256.Size]byte) []event.Vo
 
 // own returns this node's votes, the latest last.
 func (b *ballots) own() []checkpoint.OwnVote {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	list := make([]checkpoint.OwnVote, len(b.votes[b.self]))
-	for i, v := range b.votes[b.self] {
+	votes := b.signed()
+	list := make([]checkpoint.OwnVote, len(votes))
+	for i, v := range votes {
 		list[i] = checkpoint.OwnVote{Round: v.Round, Digest: v.Digest}
 	}
 	return list
@@ -102,6 +101,9 @@ func (b *ballots) own() []checkpoint.OwnVote {
 
 // signed returns the same with their signatures, to be sent to a peer.
 func (b *ballots) signed() []event.Vote {
+	if b.self < 0 {
+		return nil
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.votes[b.self])
@@ -145,6 +147,9 @@ func (b *ballots) judge(round uint64) verdict {
 
 // vote casts this node's vote on its state at a round and tells all peers.
 func (n *Node) vote(round uint64, digest [sha256.Size]byte) {
+	if !n.member() {
+		return
+	}
 	v := event.Vote{Creator: n.cfg.Self, Round: round, Digest: digest}
 	if err := v.Sign(n.cfg.Key, n.domain); err != nil {
 		n.cfg.Logger.Error("vote cannot be signed", zap.Error(err))
@@ -188,6 +193,9 @@ func (n *Node) hearVotes(from int, votes []event.Vote) error {
 		}
 		n.ballots.add(*v)
 		n.compare(v.Round)
+		if n.ended() {
+			n.change.news.raise()
+		}
 	}
 	return nil
 }

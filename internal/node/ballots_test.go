@@ -144,7 +144,7 @@ func TestVoteIsReplaced(t *testing.T) {
 // TestOutvotedNodeSaysWhere: a node that is outvoted ends, and says how far it had applied the stream, if it had.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
-		n := &Node{ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
+		n := &Node{boot: &boot{}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
 		n.applied.Store(index)
 		n.compare(32)
 		if err := <-n.fatal; !errors.Is(err, ErrDiverged) || !strings.HasSuffix(err.Error(), want) {

@@ -8,31 +8,42 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// barrier receives the index of a replica.Tick when that has been applied on this node.
-type barrier chan uint64
+// barrier receives the result of a command when that has been applied on this node.
+type barrier chan passage
+
+type passage struct {
+	index   uint64
+	outcome replica.Outcome
+}
 
 // barrier returns when everything that was acknowledged on any node before the call has been applied here, and up to which
 // index that is. What was acknowledged is in a decided round, and an event that is made now comes in a later one.
 func (n *Node) barrier(ctx context.Context) (index uint64, err error) {
+	p, err := n.order(ctx, &replica.Tick{})
+	return p.index, err
+}
+
+// order submits a command and returns when it has been applied here.
+func (n *Node) order(ctx context.Context, cmd replica.Command) (p passage, err error) {
 	passed := make(barrier, 1)
 	n.barriers.Add(1)
-	if err := n.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{Owner: passed}); err != nil {
+	if err := n.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: passed}); err != nil {
 		n.barriers.Add(-1)
-		return 0, err
+		return p, err
 	}
 	select {
-	case index = <-passed:
-		return index, nil
+	case p = <-passed:
+		return p, nil
 	case <-ctx.Done():
-		return 0, ctx.Err()
-	case <-n.stopped:
-		return 0, ErrStopped
+		return p, ctx.Err()
+	case <-n.over:
+		return p, ErrStopped
 	}
 }
 
 // pass reports a barrier that has been applied.
 func (n *Node) pass(b barrier, r *replica.Result) {
-	b <- r.Index
+	b <- passage{r.Index, r.Outcome}
 	r.Token = replica.Token{}
 	n.barriers.Add(-1)
 }

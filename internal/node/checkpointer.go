@@ -31,6 +31,7 @@ type job struct {
 type checkpointer struct {
 	node *Node
 	jobs chan job
+	left map[string][]byte // changes of a job that was interrupted
 }
 
 // run writes checkpoints until ctx is done.
@@ -48,7 +49,21 @@ func (c *checkpointer) run(ctx context.Context) {
 				c.node.unkept.Store(nil)
 				c.node.kept.Store(&j.kept)
 				c.node.checkpointing.Store(false)
+			} else {
+				c.left = j.changes
 			}
+		}
+	}
+}
+
+// giveBack adds the changes that were not written to the later ones, after run has returned.
+func (c *checkpointer) giveBack(later map[string][]byte) {
+	if len(c.jobs) > 0 {
+		c.left = (<-c.jobs).changes
+	}
+	for key, value := range c.left {
+		if _, changed := later[key]; !changed {
+			later[key] = value
 		}
 	}
 }
@@ -114,9 +129,8 @@ func (n *Node) certify(ctx context.Context, of checkpoint.OwnVote) []byte {
 		if votes := n.ballots.certificate(of.Round, of.Digest); votes != nil {
 			return checkpoint.EncodeVotes(votes)
 		}
-		if ctx.Err() != nil || time.Now().After(end) {
+		if !n.member() || time.Now().After(end) || !rest(ctx, nudgeEvery) {
 			return nil
 		}
-		time.Sleep(nudgeEvery)
 	}
 }

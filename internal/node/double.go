@@ -25,5 +25,5 @@ func (l *loop) showDouble(d driver.Double) {
 	}
 	l.doubled = true
 	l.node.cfg.Logger.Error(keyInUse+"; this node makes no more events until it restarts",
-		zap.Int("shown_by", d.Member), zap.Uint64("event", d.Seq))
+		zap.Int("shown_by", l.node.list.Members[d.Member].Number), zap.Uint64("event", d.Seq))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/store"
@@ -26,11 +27,11 @@ var (
 
 // openEpoch determines the epoch of the node: that of its data, or without data the latest in its notes.
 func (n *Node) openEpoch() (err error) {
-	n.domain = n.cfg.Domain
 	if n.cfg.Disk == nil {
 		return nil
 	}
-	r := n.cfg.Disk.Recovered()
+	n.found = n.cfg.Disk.Recovered()
+	r := &n.found
 	if n.notes, err = epoch.DecodeNotes(r.Notes); err != nil {
 		return err
 	}
@@ -47,9 +48,8 @@ func (n *Node) openEpoch() (err error) {
 	} else if m, err := checkpoint.DecodeMeta(r.Meta); err == nil { // otherwise restore returns the error
 		n.epoch = min(m.Epoch, n.notes.Number())
 	}
-	n.domain = n.notes.Domains(n.cfg.Domain)[n.epoch]
-	if n.epoch > 0 {
-		n.begun = n.notes.Links[n.epoch-1].State()
+	if n.behind = n.notes.Behind && n.outdated(); n.behind {
+		n.epoch = n.notes.Number()
 	}
 	return nil
 }
@@ -58,11 +58,13 @@ func (n *Node) openEpoch() (err error) {
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
 // bare reports whether the node has no data of an epoch that others have begun. It must fetch a checkpoint first.
-func (n *Node) bare() bool { return n.epoch > 0 && n.cfg.Disk.Recovered().Empty }
+func (n *Node) bare() bool {
+	return n.behind || n.found.Empty && (n.epoch > 0 || n.cfg.Expected != nil && n.cfg.Expected.Number > 1)
+}
 
 // past returns where the data was that this node has lost, or "" if it is new or has data.
 func (n *Node) past() string {
-	if n.cfg.Disk == nil || !n.cfg.Disk.Recovered().Empty {
+	if !n.found.Empty {
 		return ""
 	}
 	return n.cfg.Past
@@ -78,6 +80,15 @@ func (n *Node) cross(a *applier) error {
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
 		return ErrPast
 	}
+	if err := n.begin(a, p, base); err != nil {
+		return err
+	}
+	n.cfg.Logger.Info("epoch begun", zap.Uint64("epoch", p.Epoch), zap.Uint64("round", p.Round), zap.Uint64("index", p.Chain.Index))
+	return ErrEpoch
+}
+
+// begin writes the checkpoint with which the next epoch begins.
+func (n *Node) begin(a *applier, p *checkpoint.Position, base *driver.Snapshot) error {
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {
 		return fmt.Errorf("begin a log: %w", err)
@@ -89,8 +100,7 @@ func (n *Node) cross(a *applier) error {
 	if err != nil {
 		return fmt.Errorf("write the initial state of the epoch: %w", err)
 	}
-	n.cfg.Logger.Info("epoch begun", zap.Uint64("epoch", m.Epoch), zap.Uint64("round", p.Round), zap.Uint64("index", p.Chain.Index))
-	return ErrEpoch
+	return nil
 }
 
 // write stores notes on the disk. SetEpoch keeps out programs that do not support epochs: they would make events in an epoch

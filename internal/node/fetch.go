@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,8 +43,10 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 	defer func() { n.turn++ }()
 	n.follow(ctx)
 	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.follow(ctx) {
-		for i := 1; i < len(n.peers) && n.lost(); i++ {
-			peer := n.toAsk(i)
+		for _, peer := range n.toAsk() {
+			if !n.lost() {
+				break
+			}
 			err := within(ctx, limit, func(ctx context.Context) error { return n.fetchFrom(ctx, peer) })
 			if err == nil {
 				return ErrInstalled
@@ -51,25 +54,27 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 			if errors.Is(err, errTooLong) {
 				limit *= 2
 			}
-			n.cfg.Logger.Info("checkpoint cannot be fetched", zap.Int("member", peer), zap.Error(err))
+			n.cfg.Logger.Info("checkpoint cannot be fetched", n.named(peer), zap.Error(err))
 		}
-		pause(ctx)
+		rest(ctx, fetchPause)
 	}
 	return nil
 }
 
-// toAsk returns the i-th peer to ask, from 1 on. The order changes each time. Otherwise a malicious peer that always came first
+// toAsk returns the peers to ask. The order changes each time. Otherwise a malicious peer that always came first
 // could keep this node busy with old certified checkpoints, or with logs that are just long enough.
-func (n *Node) toAsk(i int) int {
-	return (n.cfg.Self + 1 + (n.turn+i-1)%(len(n.peers)-1)) % len(n.peers)
-}
-
-// pause waits for fetchPause.
-func pause(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(fetchPause):
+func (n *Node) toAsk() (peers []int) {
+	all := len(n.peers)
+	if n.bare() && n.epoch > 0 { // those that have just left may be the only ones with the state
+		all += len(n.lists[n.epoch-1].Without(n.list))
 	}
+	for i := range all {
+		if peer := (n.cfg.Self + 1 + i) % all; peer != n.cfg.Self {
+			peers = append(peers, peer)
+		}
+	}
+	first := n.turn % max(1, len(peers))
+	return slices.Concat(peers[first:], peers[:first])
 }
 
 // within calls f with a time limit.
@@ -85,7 +90,18 @@ func within(ctx context.Context, limit time.Duration, f func(ctx context.Context
 
 func (n *Node) lost() bool {
 	p := n.picture.Load()
-	return p != nil && (p.State == driver.Lost || n.bare() || n.assembly.Barred())
+	return p != nil && n.lostIn(p.State, p.Pending)
+}
+
+// lostIn reports whether the node needs a log or a checkpoint if its driver is in that state and decides that round.
+func (n *Node) lostIn(s driver.State, pending uint64) bool {
+	switch {
+	case n.left || n.ended() || n.early():
+		return false
+	case n.learner():
+		return n.bare() || n.adrift.Load() == pending
+	}
+	return s == driver.Lost || n.bare() || n.assembly.Barred()
 }
 
 // active reports whether the node takes part, as far as it knows, or would if it were allowed to.
@@ -106,10 +122,11 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 	if err != nil {
 		return fmt.Errorf("check the offer: %w", err)
 	}
+	p.Epoch = n.epoch // the votes say so, whatever the peer does
 	if p.Round < round {
 		return fmt.Errorf("check the offer: %w", errBackwards)
 	}
-	n.cfg.Logger.Info("fetching a checkpoint", zap.Int("member", peer), zap.Uint64("round", p.Round),
+	n.cfg.Logger.Info("fetching a checkpoint", n.named(peer), zap.Uint64("round", p.Round),
 		zap.Uint64("index", p.Chain.Index), zap.Uint64("records", o.Records))
 	digest := p.Digest()
 	i, err := n.cfg.Disk.NewImport(digest[:])

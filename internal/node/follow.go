@@ -45,10 +45,12 @@ var (
 // follow reads the logs of peers, one after the other, if this node is lost or has installed a checkpoint. The peers need not
 // be trusted: the driver treats the events as if they came by gossip.
 func (n *Node) follow(ctx context.Context) {
-	for i := 1; i < len(n.peers) && n.needsLog() && ctx.Err() == nil; i++ {
-		peer := n.toAsk(i)
+	for _, peer := range n.toAsk() {
+		if !n.needsLog() || ctx.Err() != nil {
+			return
+		}
 		if err := n.followOn(ctx, peer); err != nil {
-			n.cfg.Logger.Debug("log of a peer cannot be read", zap.Int("member", peer), zap.Error(err))
+			n.cfg.Logger.Debug("log of a peer cannot be read", n.named(peer), zap.Error(err))
 		}
 	}
 }
@@ -67,7 +69,7 @@ func (n *Node) followOn(ctx context.Context, peer int) error {
 			return err
 		}
 		if err == nil {
-			pause(ctx) // for the driver to process the last events
+			rest(ctx, fetchPause) // for the driver to process the last events
 		}
 		after := n.picture.Load().Pending
 		if after == before && !n.active() {
@@ -93,7 +95,7 @@ func (n *Node) followPeer(ctx context.Context, peer int) error {
 	if err != nil {
 		return err
 	}
-	n.cfg.Logger.Info("reading the log of a peer", zap.Int("member", peer), zap.Uint64("round", before.Pending),
+	n.cfg.Logger.Info("reading the log of a peer", n.named(peer), zap.Uint64("round", before.Pending),
 		zap.Uint64("to_round", target))
 	f := &follower{
 		node: n, peer: peer, birth: before.Ancient, target: target, begin: before.Pending, pending: before.Pending,
@@ -103,7 +105,7 @@ func (n *Node) followPeer(ctx context.Context, peer int) error {
 	n.following.Store(true)
 	defer n.unmute()
 	err = f.read(ctx, in)
-	n.cfg.Logger.Info("read the log of a peer", zap.Int("member", peer), zap.Uint64("round", f.pending), zap.Error(err))
+	n.cfg.Logger.Info("read the log of a peer", n.named(peer), zap.Uint64("round", f.pending), zap.Error(err))
 	return err
 }
 
@@ -185,9 +187,9 @@ func (f *follower) take(ctx context.Context, events []*event.Event) error {
 	return nil
 }
 
-// readPiece reads events from an answer, and reports whether more may follow.
+// readPiece reads those events of an answer that have come, at least one, and reports whether more may follow.
 func readPiece(in *bufio.Reader, domain event.Domain) (events []*event.Event, more bool, err error) {
-	for size := 0; len(events) < pieceEvents && size < pieceBytes; {
+	for size := 0; len(events) < pieceEvents && size < pieceBytes && (size == 0 || in.Buffered() > 0); {
 		b, err := blocks.Read(in, maxEvent)
 		if err != nil || len(b) == 0 {
 			return events, false, err

@@ -57,7 +57,7 @@ func (l *loop) install(i *installation) bool {
 // installable returns why a checkpoint is not useful any more, or nil.
 func (l *loop) installable(i *installation) error {
 	switch {
-	case l.driver.State() != driver.Lost && !l.node.bare() && !l.node.assembly.Barred():
+	case !l.node.lostIn(l.driver.State(), l.driver.Engine().Pending()):
 		return errFound
 	case i.position.Round < l.driver.Engine().Pending():
 		return errBackwards

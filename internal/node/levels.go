@@ -53,13 +53,13 @@ func newLevels(n *Node) *levels {
 	}
 	speaks := uint64(level.Highest)
 	if v.held {
-		speaks = level.First
+		speaks = n.Level()
 	}
 	delay := n.cfg.RiseAfter
-	if v.young = !v.held && n.cfg.Disk != nil && n.cfg.Disk.Recovered().Empty; v.young {
+	if v.young = !v.held && n.found.Empty; v.young {
 		delay = 0
 	}
-	v.roster = level.NewRoster(n.cfg.Self, len(n.cfg.Keys), speaks, delay)
+	v.roster = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), speaks, delay)
 	return v
 }
 
@@ -201,7 +201,7 @@ func (v *levels) wordOf(ctx context.Context, member int, next uint64, now int64)
 		w, err = v.node.askWord(ctx, member, next, now)
 	}
 	if err != nil {
-		v.node.cfg.Logger.Debug("member does not confirm the next machine level", zap.Int("member", member), zap.Error(err))
+		v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.named(member), zap.Error(err))
 		return nil
 	}
 	return w
@@ -238,7 +238,7 @@ func (v *levels) tell() {
 	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+settled: // they may not have answered yet
 	case s.Held || s.Level >= level.Highest:
 	case s.Next > s.Level && len(v.lacks) > 0:
-		words, waits = "cannot raise the machine level yet; retrying", v.lacks
+		words, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.lacks)
 	case s.Next > s.Level:
 		words = fmt.Sprintf("all members speak machine level %d; the cluster will rise to it", s.Next)
 	default:
@@ -269,9 +269,9 @@ func (v *levels) status() LevelStatus {
 	if next, at := v.roster.Next(now); next > s.Level {
 		s.Next, s.RisesIn = next, time.Duration(max(0, at-now))
 	} else if s.Level < level.Highest {
-		s.WaitsFor = v.roster.Silent(s.Level+1, now)
+		s.WaitsFor = v.node.list.Numbers(v.roster.Silent(s.Level+1, now))
 	}
-	s.Without = v.roster.LeftOut(now)
+	s.Without = v.node.list.Numbers(v.roster.LeftOut(now))
 	return s
 }
 
@@ -297,14 +297,14 @@ func (v *levels) others() []*time.Duration {
 }
 
 // Level returns the level of the replicated machine.
-func (n *Node) Level() uint64 { return n.level.Load() }
+func (b *boot) Level() uint64 { return b.level.Load() }
 
 // LeaveOut records for an hour that the operator agrees to a rise without these members. It takes a supermajority of operators.
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
-	for _, m := range members {
-		if m < 0 || m >= len(n.cfg.Keys) || m == n.cfg.Self {
-			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d", m, len(n.cfg.Keys)-1)
+	for i, m := range members {
+		if members[i] = n.list.Place(m); members[i] < 0 || members[i] == n.cfg.Self {
+			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d", m, n.list.Members[len(n.peers)-1].Number)
 		}
 	}
 	if most := len(n.cfg.Keys) - n.quorum; len(members) > most {

@@ -34,7 +34,7 @@ func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word,
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	without, ready := v.ready(next)
-	if next <= n.Level() || !ready || v.keep(next) != nil {
+	if !n.member() || next <= n.Level() || !ready || v.keep(next) != nil {
 		return nil, errNotReady
 	}
 	at := n.reached.Load()
@@ -120,6 +120,13 @@ func (v *levels) opened(least uint64) {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
 	v.promise.kept = max(v.promise.kept, least)
+}
+
+// secured returns that level.
+func (v *levels) secured() uint64 {
+	v.promise.mu.Lock()
+	defer v.promise.mu.Unlock()
+	return v.promise.kept
 }
 
 // secure is keep for callers that do not hold promise.mu. It must succeed before anything is written that only programs of that

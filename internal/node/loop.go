@@ -32,7 +32,7 @@ type loop struct {
 	settled   bool           // the disk has everything from before the node was about to seal a state
 	stuck     bool           // what Ready lists cannot be written
 	silent    bool           // messages were not sent while the node was mute
-	orphans   bool           // the machine has connections of an earlier boot of this node
+	orphans   bool           // the machine has connections of an earlier boot of this node, or of members that left
 	failed    bool           // it has been logged that ordering has stopped
 	doubled   bool           // it has been logged that another process uses this node's key
 	memory    driver.Memory  // as it was last shown
@@ -59,11 +59,11 @@ func (l *loop) config() driver.Config {
 	n := l.node
 	return driver.Config{
 		Members: len(n.cfg.Keys),
-		Self:    n.cfg.Self,
+		Self:    max(0, n.cfg.Self), // the driver of a node that is no member is held and mute for good
 		Domain:  n.domain,
 		Epoch:   n.epoch,
 		Source:  source{n},
-		Unsure:  n.cfg.Disk != nil && n.cfg.Disk.Recovered().Unsure,
+		Unsure:  n.found.Unsure,
 
 		Forgotten: n.notes.Forgotten || n.past() != "",
 		Durable:   n.cfg.Disk != nil,
@@ -140,7 +140,7 @@ func (l *loop) hear() {
 func (l *loop) hold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.picture.Load()
-		l.driver.Hold(p == nil || !p.Ready || l.node.assembly.Forbids(p))
+		l.driver.Hold(p == nil || !p.Ready || l.node.assembly.Forbids(p) || !l.node.member() || l.node.early() || l.node.bare())
 	}
 }
 
@@ -158,11 +158,19 @@ func (l *loop) open(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
 	case m.message != nil && l.node.bare(): // its events build on a state that this node does not have
 	case m.message != nil:
+		if !box.heard && l.node.list.Number > 1 && l.node.member() { // what was sent before the peer switched is lost
+			box.heard = true
+			l.repeat(peer, now)
+			l.node.links.asks[peer].raise()
+		}
 		l.receive(peer, m, now)
 	case m.connected && !box.connected:
 		box.connected, l.joined, l.doubt = true, true, true
 		l.node.connected.Add(1)
-		l.driver.Connected(peer, now)
+		l.node.links.asks[peer].raise()
+		if l.node.member() {
+			l.driver.Connected(peer, now)
+		}
 		l.node.tellVotes(peer)
 		l.node.assembly.Came(peer)
 	case !m.connected && box.connected:
@@ -193,13 +201,17 @@ func (l *loop) receive(peer int, m mail, now int64) {
 // succeeds.
 func (l *loop) act() {
 	r := l.driver.Ready()
-	err := l.persist(&r)
+	err := l.conclude()
+	if err == nil {
+		err = l.persist(&r)
+	}
 	l.showDisk(err)
 	if l.stuck = err != nil; l.stuck {
 		return
 	}
 	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
+	l.node.feed.add(r.Persist)
 	l.node.backlog.put(stages(&r, l.segment))
 	l.segment = 0
 	l.again(r.Stale)
@@ -222,6 +234,9 @@ func (l *loop) starve() {
 
 // send gives messages to the transport, and returns the peers to which one was lost. It sends nothing while the node is mute.
 func (l *loop) send(messages []driver.Send) (lost []int) {
+	if !l.node.member() {
+		return nil
+	}
 	if l.mute() {
 		l.silent = true
 		return nil

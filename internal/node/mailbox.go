@@ -15,6 +15,7 @@ const mailboxSize = 8
 type mailbox struct {
 	mail      chan mail
 	connected bool        // owned by the loop
+	heard     bool        // a message of this epoch has come; owned by the loop
 	dropped   atomic.Bool // messages to the peer were lost, and the driver has not been told
 	throttle  throttle
 	bad       atomic.Uint64 // events and votes of the peer that were refused

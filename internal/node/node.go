@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/clock"
@@ -20,12 +23,10 @@ import (
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/signatures"
-	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
+	"github.com/foxmq/foxmq/internal/store"
 )
 
 // Transport carries messages to peers.
@@ -60,10 +61,14 @@ var ErrStopped = errors.New("node stopped")
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
-	Self   int                // this node's index in the address book
-	Keys   []*ecdsa.PublicKey // of all members, in the order of the address book
+	Self   int                // this node's index in Keys, or -1 if it is none of them
+	Keys   []*ecdsa.PublicKey // of the founding members, in the order of their address book
 	Key    *ecdsa.PrivateKey  // of this node
 	Domain event.Domain       // of the address book: events of the first epoch are signed under it
+
+	// Expected is the latest list of members that the address book knows, which may be only Proposed; nil: the founding one.
+	Expected *membership.List
+	Proposed bool
 
 	Disk   Disk          // nil: everything is kept in memory only
 	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
@@ -96,6 +101,7 @@ func (c *Config) validate() error {
 	switch {
 	case len(c.Keys) == 0 || len(c.Keys) > event.MaxMembers:
 		return fmt.Errorf("%d members", len(c.Keys))
+	case c.Self == -1 && c.Key != nil:
 	case c.Self < 0 || c.Self >= len(c.Keys):
 		return fmt.Errorf("self %d of %d members", c.Self, len(c.Keys))
 	case c.Key == nil || !c.Key.PublicKey.Equal(c.Keys[c.Self]):
@@ -104,22 +110,37 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Node is one member of the cluster. Fields that are neither atomic nor marked otherwise are immutable.
+// Node is one member of a list, or a node that follows its graph. Fields that are neither atomic nor marked otherwise are immutable.
 type Node struct {
-	cfg     Config
-	notes   epoch.Notes       // about epochs, as the disk had them at the start
-	epoch   uint64            // the current epoch
-	domain  event.Domain      // under which its events are signed
-	begun   [sha256.Size]byte // digest of the state with which the epoch began, which is certified by the link to the epoch; zero in the first
-	quorum  int               // size of a supermajority
-	pool    *pending.Pool
-	backlog *backlog
-	graph   *graph.Recorder
-	peers   []*mailbox    // by member; this node's is unused
-	calls   chan call     // functions for the applier
-	wakes   chan struct{} // capacity 1: something happened that the loop should look at
-	stopped chan struct{} // closed when Run returns
-	once    sync.Once     // closes stopped
+	*boot
+	cfg      Config // with Self and Keys by the places of the present list; Self is -1 if this node has none
+	founders []*ecdsa.PublicKey
+	lists    []*membership.List // by epoch, up to the present one
+	list     *membership.List   // the present one
+	left     bool               // this node is in an earlier list only
+	found    store.Recovered    // on the disk at the start; zero after a switch
+	behind   bool               // the data on the disk are of an earlier list, and do not lead to this one
+	notes    epoch.Notes        // about epochs, as the disk had them at the start
+	epoch    uint64             // the current epoch
+	domain   event.Domain       // under which its events are signed
+	begun    [sha256.Size]byte  // digest of the state with which the epoch began, which is certified by the link to the epoch; zero in the first
+	quorum   int                // size of a supermajority
+	backlog  *backlog
+	peers    []*mailbox    // by member; this node's is unused
+	stopped  chan struct{} // closed when Run returns
+
+	change   change
+	links    *links
+	feed     *feed
+	remains  atomic.Pointer[feed] // of the graph before; nil: none any more
+	roster   atomic.Pointer[Roster]
+	poll     atomic.Pointer[membership.Poll] // after the applier's last batch
+	adrift   atomic.Uint64                   // a round for which no feed had the events
+	seated   chan struct{}                   // closed when transport is set
+	heritage *heritage                       // nil: the node begins with the disk
+	switched int64                           // when it took over; 0: it did not
+	wasReady bool                            // the node before it was ready
+	next     *Node                           // takes over; set by Run
 
 	verifier  *signatures.Verifier
 	ballots   *ballots
@@ -139,23 +160,12 @@ type Node struct {
 	picture   atomic.Pointer[driver.Status]       // after the loop's last turn; nil before the first
 	waiting   atomic.Pointer[wait]                // since when the oldest transaction in the pool waits; nil: the pool is empty
 	lagging   atomic.Int64                        // since when the node is behind its peers, or the applier behind the loop; 0: neither
-	proof     proof                               // that the cluster orders what this node submits
-	chain     atomic.Pointer[checkpoint.Chain]    // after the last applied event
-	applied   atomic.Uint64                       // index of the last transaction that the Consumer has seen
-	reached   atomic.Int64                        // consensus time of the last transaction
-	gaps      atomic.Int64                        // Machine.Gaps at that time
-	level     atomic.Uint64                       // of the machine
-	stale     atomic.Uint64                       // own events that went stale
-	counts    atomic.Pointer[replica.Counts]      // after the applier's last batch
-	deadline  atomic.Pointer[deadline]            // likewise; nil: nothing will fall due
-	standings atomic.Pointer[[]standing]          // likewise, by member; nil before the state is restored
+	standings atomic.Pointer[[]standing]          // after the applier's last batch, by place; nil before the state is restored
 	last      atomic.Pointer[event.Event]         // the newest own event
 	disk      atomic.Pointer[string]              // why nothing can be written; nil: no problem
-	disputes  atomic.Uint64                       // votes by which a member disagreed with this node or others
 	kept      atomic.Pointer[checkpoint.OwnVote]  // the vote on the last checkpoint on the disk; nil: none, or not read yet
 	unkept    atomic.Pointer[error]               // why the last checkpoint could not be written; nil: no problem
 	replayed  atomic.Uint64                       // last index that was replayed
-	restored  atomic.Bool                         // the data on disk has been read
 	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
 	fetched   atomic.Pointer[checkpoint.Progress] // of a checkpoint or log that is being fetched; nil: none
 
@@ -166,9 +176,6 @@ type Node struct {
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
 	checkpointTook atomic.Int64 // how long the last one took to write, in ns
-	ticking        atomic.Bool  // a tick of this node is not applied yet; set by the loop, reset by the applier
-	suspecting     atomic.Int32 // suspicions of this node that are not applied yet; added by the loop, subtracted by the applier
-	barriers       atomic.Int32 // barriers that are not applied yet; subtracted by the applier
 }
 
 // New makes a node. It does nothing before Run.
@@ -177,37 +184,37 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("make node: %w", err)
 	}
 	cfg.defaults()
-	members := len(cfg.Keys)
-	n := &Node{
-		cfg:      cfg,
-		quorum:   event.Members(members).Quorum(),
-		peers:    make([]*mailbox, members),
-		calls:    make(chan call),
-		wakes:    make(chan struct{}, 1),
-		stopped:  make(chan struct{}),
-		fatal:    make(chan error, 1),
-		strays:   make(chan struct{}, 1),
-		installs: make(chan *installation),
-		verifier: signatures.NewVerifier(cfg.Keys),
-		ballots:  newBallots(cfg.Self, members),
-		served:   shelf[*certified]{keep: servedFor},
-		tails:    shelf[*tail]{keep: tailKept},
-	}
+	n := &Node{boot: newBoot(&cfg), cfg: cfg, founders: cfg.Keys}
 	if err := n.openEpoch(); err != nil {
 		return nil, fmt.Errorf("make node: %w", err)
 	}
-	n.pool = pending.New(cfg.PoolBytes, n.wake)
-	n.backlog = newBacklog(n.wake)
-	n.graph = graph.NewRecorder(cfg.Self, n.wake)
-	n.level.Store(level.First)
-	n.levels = newLevels(n)
-	n.assembly = n.newAssembly()
-	n.counts.Store(&replica.Counts{})
-	n.chain.Store(&checkpoint.Chain{})
+	n.init()
+	return n, nil
+}
+
+// init makes what belongs to the node's epoch.
+func (n *Node) init() {
+	n.lists, n.domain = n.notes.Lists(n.founders)[:n.epoch+1], n.notes.Domains(n.cfg.Domain)[n.epoch]
+	if n.list = n.lists[n.epoch]; n.epoch > 0 {
+		n.begun = n.notes.Links[n.epoch-1].State()
+	}
+	key := &n.cfg.Key.PublicKey
+	n.cfg.Keys, n.cfg.Self, n.left = n.list.Keys(), n.list.Find(key), n.wasMember(key)
+	n.quorum, n.peers = n.list.Size().Quorum(), make([]*mailbox, n.list.Size())
 	for i := range n.peers {
 		n.peers[i] = newMailbox()
 	}
-	return n, nil
+	n.stopped, n.seated, n.fatal = make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	n.strays, n.installs, n.change.news = make(chan struct{}, 1), make(chan *installation), make(signal, 1)
+	n.served.keep, n.tails.keep = servedFor, tailKept
+	n.verifier = signatures.NewVerifier(n.cfg.Keys)
+	n.ballots = newBallots(n.cfg.Self, len(n.peers))
+	n.backlog = newBacklog(n.wake)
+	n.levels = newLevels(n)
+	n.assembly = n.newAssembly()
+	n.poll.Store(&membership.Poll{})
+	n.roster.Store(n.newRoster(nil))
+	n.feed, n.links = &feed{}, newLinks(len(n.roster.Load().Peers))
 }
 
 func (c *Config) defaults() {
@@ -224,13 +231,16 @@ func (c *Config) defaults() {
 }
 
 // Run runs the node until ctx is done, which is no error, or the node cannot continue. First it restores the data on disk. It
-// is called once, and returns after all its goroutines have ended.
+// is called once, and returns after all its goroutines have ended. The node of a Host gets its transport from the Network.
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
-	n.transport = transport
+	if n.transport = transport; n.network != nil {
+		n.transport = n.network.Seat(n.roster.Load())
+	}
+	close(n.seated)
 	n.turn = rand.IntN(len(n.peers))
 	c := &checkpointer{node: n, jobs: make(chan job, 1)}
-	l := newLoop(n, transport)
+	l := newLoop(n, n.transport)
 	a := newApplier(n, consumer, c.jobs)
 	switch err := n.restore(ctx, l, a); {
 	case ctx.Err() != nil:
@@ -240,24 +250,49 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	}
 	n.rose(a.machine.Level())
 	a.watchMembers()
-	consumer.Restored(a.machine)
-	n.restored.Store(true)
+	a.watchPoll()
+	if !n.Restored() {
+		consumer.Restored(a.machine)
+		n.restored.Store(true)
+	}
+	err := n.work(ctx, l, a, c)
+	n.feed.close()
+	n.served.close()
+	n.tails.close()
+	if errors.Is(err, errSwitch) {
+		c.giveBack(a.changes)
+		err = n.switchOver(ctx, a)
+	}
+	if err != nil {
+		return fmt.Errorf("run node: %w", err)
+	}
+	return nil
+}
+
+// work runs the node's goroutines until one of them fails.
+func (n *Node) work(ctx context.Context, l *loop, a *applier, c *checkpointer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return l.run(ctx) })
 	group.Go(func() error { a.run(ctx); return nil })
 	group.Go(func() error { c.run(ctx); return nil })
 	group.Go(func() error { return n.fetch(ctx) })
-	group.Go(func() error { return n.levels.run(ctx) })
-	group.Go(func() error { return n.assembly.Run(ctx) })
 	group.Go(func() error { return n.awaitFatal(ctx) })
 	group.Go(func() error { return n.cfg.Clock.Run(ctx, n.wake) })
-	err := group.Wait()
-	n.served.close()
-	n.tails.close()
-	if err != nil {
-		return fmt.Errorf("run node: %w", err)
+	if n.member() {
+		group.Go(func() error { return n.levels.run(ctx) })
+		group.Go(func() error { return n.assembly.Run(ctx) })
 	}
-	return nil
+	if n.network != nil {
+		r := n.roster.Load()
+		for peer := range r.Peers {
+			if peer != n.cfg.Self && (peer < r.Members || r.Dials(peer)) {
+				group.Go(func() error { n.watchPeer(ctx, peer); return nil })
+			}
+		}
+		group.Go(func() error { return n.awaitSwitch(ctx) })
+		group.Go(func() error { return n.catchUp(ctx) })
+	}
+	return group.Wait()
 }
 
 // awaitFatal returns the error with which fail ends Run.
@@ -278,12 +313,17 @@ func (n *Node) fail(err error) {
 	}
 }
 
-func (n *Node) stop() { n.once.Do(func() { close(n.stopped) }) }
+func (n *Node) stop() {
+	close(n.stopped)
+	if n.next == nil {
+		close(n.over)
+	}
+}
 
 // wake makes the loop take another turn.
-func (n *Node) wake() {
+func (b *boot) wake() {
 	select {
-	case n.wakes <- struct{}{}:
+	case b.wakes <- struct{}{}:
 	default:
 	}
 }
@@ -291,28 +331,28 @@ func (n *Node) wake() {
 // Submit submits a command of a client; the node's own have a zero Key. It waits until there is room in the pool or ctx is
 // done, but not for the order: the command comes back to the Consumer as an Own result with the token. Clients take turns.
 // Commands that one goroutine submits for a client take effect in that order.
-func (n *Node) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
-	if n.isStopped() {
+func (b *boot) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
+	if closed(b.over) {
 		return ErrStopped
 	}
-	return n.pool.Submit(ctx, from, cmd, token)
+	return b.pool.Submit(ctx, from, cmd, token)
 }
 
 // TrySubmit is Submit that returns pending.ErrFull where Submit would wait.
-func (n *Node) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
-	if n.isStopped() {
+func (b *boot) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
+	if closed(b.over) {
 		return ErrStopped
 	}
-	return n.pool.TrySubmit(from, cmd, token)
+	return b.pool.TrySubmit(from, cmd, token)
 }
 
 // Withdraw withdraws the client's replica.Connect that was submitted with that token. It reports false if the command is
 // already in an event. The token's Owner must be comparable.
-func (n *Node) Withdraw(from fair.Key, token replica.Token) bool { return n.pool.Withdraw(from, token) }
+func (b *boot) Withdraw(from fair.Key, token replica.Token) bool { return b.pool.Withdraw(from, token) }
 
-func (n *Node) isStopped() bool {
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-n.stopped:
+	case <-c:
 		return true
 	default:
 		return false
@@ -320,9 +360,9 @@ func (n *Node) isStopped() bool {
 }
 
 // Graph returns the recorder of the hashgraph as this node sees it.
-func (n *Node) Graph() *graph.Recorder { return n.graph }
+func (b *boot) Graph() *graph.Recorder { return b.graph }
 
 // Mine reports whether the connection was made on this node since its start.
 func (n *Node) Mine(c replica.Conn) bool {
-	return c.Node == n.cfg.Self && c.Incarnation == n.pool.Incarnation()
+	return c.Node == n.number() && c.Incarnation == n.pool.Incarnation()
 }

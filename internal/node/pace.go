@@ -15,7 +15,7 @@ const extraShare = 50
 // pace measures how long it takes to verify an event, and tells the driver how far apart events that decide no round must be if
 // all members make as many.
 func (l *loop) pace() error {
-	e := &event.Event{Creator: l.node.cfg.Self, Seq: 1, BirthRound: 1}
+	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := e.Seal(l.node.domain); err != nil {
 		return fmt.Errorf("measure signature verification: %w", err)
 	}

@@ -16,6 +16,8 @@ const readyPatience = int64(3 * time.Second)
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.picture.Load()
 	switch disk, fetched := n.disk.Load(), n.fetched.Load(); {
+	case n.switching():
+		return true, ""
 	case p == nil && n.replayed.Load() > 0:
 		return false, fmt.Sprintf("replaying the log, at index %d", n.replayed.Load())
 	case p == nil:
@@ -24,6 +26,8 @@ func (n *Node) Ready() (ready bool, reason string) {
 		return false, "disk: " + *disk
 	case fetched != nil:
 		return false, fmt.Sprintf("catching up, %d %%", fetched.Percent())
+	case n.outside() != "":
+		return false, n.outside()
 	case p.Err != nil:
 		return false, "ordering has stopped: " + p.Err.Error()
 	case p.State == driver.Doubled:

@@ -1,13 +1,17 @@
 package node
 
 import (
-	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
 // show publishes the driver's status, and logs the changes that an operator should know.
 func (l *loop) show() {
 	s := l.driver.Status()
+	if l.node.outside() != "" {
+		s.Absent = nil // it founds no cluster
+	}
 	l.node.picture.Store(&s)
 	l.showProgress(&s)
 	l.prove()
@@ -44,6 +48,8 @@ func (l *loop) showMemory(s *driver.Status) {
 // showLost logs that the node is lost, and that it is no longer.
 func (l *loop) showLost(lost bool) {
 	switch {
+	case lost && !l.lost && l.node.outside() != "":
+		l.node.cfg.Logger.Info("this node needs the state of the cluster", zap.Uint64("list", l.node.list.Number))
 	case lost && !l.lost:
 		l.node.cfg.Logger.Warn("missing events are gone from all peers; fetching a checkpoint",
 			zap.Ints("missing_members", l.missing()))
@@ -71,7 +77,7 @@ func (l *loop) showForks(s *driver.Status) {
 		if p.Forks > 0 && !l.forked[i] {
 			l.forked[i] = true
 			l.node.cfg.Logger.Warn("equivocation: member signed two events with one sequence number",
-				zap.Int("member", i))
+				l.node.named(i))
 		}
 	}
 }
@@ -84,7 +90,7 @@ func (l *loop) missing() []int {
 			members = append(members, i)
 		}
 	}
-	return members
+	return l.node.list.Numbers(members)
 }
 
 // showDisk publishes whether the disk takes what is written, and logs when that changes.

@@ -26,6 +26,8 @@ type Disk interface {
 	// Append writes records to the log. After an error none of them counts, and the same may be appended again. Records that
 	// are not urgent may be lost in a power failure until the next urgent ones are written.
 	Append(records []store.Record, urgent bool) error
+	// Sync returns when all that was appended is safe.
+	Sync() error
 	// Rotate begins a new segment of the log.
 	Rotate() (segment uint64, err error)
 	// Commit writes a checkpoint: all changes of the state, and a base after which the log continues with the segment.
@@ -61,7 +63,10 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 	if n.cfg.Disk == nil {
 		return nil
 	}
-	r := n.cfg.Disk.Recovered()
+	if n.heritage != nil {
+		return n.inherit(l, a)
+	}
+	r := n.found
 	n.levels.opened(r.Level)
 	if n.bare() {
 		return nil
@@ -84,11 +89,11 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 	if n.outdated() {
 		return n.cross(a)
 	}
-	n.installed.Store(r.Base != nil && events == 0) // an own checkpoint is followed by the events that came with it
+	n.installed.Store(r.Base != nil && events == 0 && n.member()) // an own checkpoint is followed by the events that came with it
 	if err := n.recollect(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
-	l.orphans = a.machine.Connections(n.cfg.Self) > 0
+	l.orphans = n.member() && (a.machine.Connections(n.number()) > 0 || n.list.Number > 1)
 	a.publishProgress()
 	n.cfg.Clock.Agreed(a.machine.Time())
 	n.watchDeadline(a.machine)
@@ -132,9 +137,12 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier, r *st
 	if l.driver, err = driver.Restore(l.config(), *base, n.cfg.Now()); err != nil {
 		return corrupt(err)
 	}
-	if a.machine, err = n.load(ctx); err != nil {
+	machine, err := n.load(ctx)
+	if err != nil {
 		return err
 	}
+	a.adopt(machine)
+	n.feed.add(base.Events)
 	n.chain.Store(&m.Chain)
 	if a.position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
@@ -176,15 +184,11 @@ func corrupt(err error) error {
 func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 	m, err := checkpoint.Records(func(f func(key, value []byte) error) error {
 		return n.cfg.Disk.State(func(key, value []byte) error { return errors.Join(f(key, value), ctx.Err()) })
-	}).Machine(len(n.cfg.Keys))
+	}).Machine(len(n.founders))
 	if errors.Is(err, replica.ErrMalformed) {
 		err = corrupt(err)
 	}
-	if err != nil {
-		return nil, err
-	}
-	m.Trust(n.signed)
-	return m, nil
+	return m, err
 }
 
 // replay replays the log since the checkpoint, and applies the rounds that this decides. Their effects are dropped, since
@@ -195,6 +199,7 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier) (events int, err
 		for _, e := range piece {
 			n.note(e)
 		}
+		n.feed.add(piece)
 		l.driver.Replay(piece, n.cfg.Now())
 		r := l.driver.Ready()
 		for _, s := range stages(&r, 0) {
@@ -240,7 +245,7 @@ func (n *Node) note(e *event.Event) {
 
 // again applies a round of the replayed log. Rounds after the state with which the next epoch began do not count.
 func (a *applier) again(s *stage) {
-	if n := a.node; n.outdated() && s.Number > n.notes.Links[n.epoch].Round() {
+	if n := a.node; n.ended() || n.outdated() && s.Number > n.notes.Links[n.epoch].Round() {
 		return
 	}
 	for i := range s.Events {
@@ -251,7 +256,7 @@ func (a *applier) again(s *stage) {
 			if a.beyond() {
 				return
 			}
-			a.machine.Apply(o.Time+int64(i)*tick, o.Event.Creator, tx, &res)
+			a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &res)
 			a.effects = res.AppendDigest(a.effects)
 		})
 		a.link(o)

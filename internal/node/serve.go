@@ -35,7 +35,7 @@ var (
 )
 
 // Serve answers a peer's request: for an offer of the last checkpoint, for its records, for the log after it, or about machine
-// levels and epochs.
+// levels, epochs and members.
 func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	switch {
 	case len(request) == 1 && request[0] == askLevel:
@@ -52,7 +52,13 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 			_, err = answer.Write(b)
 		}
 		return err
-	case n.cfg.Disk == nil:
+	case request[0] == askLinks:
+		return n.serveLinks(request, answer)
+	case request[0] == askFeed:
+		return n.serveFeed(ctx, request, answer)
+	case request[0] == askReady:
+		return n.serveReady(request)
+	case n.cfg.Disk == nil || n.bare():
 		return errNothing
 	}
 	if r, err := decodeLogRequest(request); err == nil {
@@ -79,7 +85,7 @@ func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer
 	if err := n.keepLog(peer, c.View); err != nil {
 		return n.unreadable(err)
 	}
-	n.cfg.Logger.Info("offering a checkpoint", zap.Int("member", peer), zap.Uint64("round", c.round),
+	n.cfg.Logger.Info("offering a checkpoint", n.named(peer), zap.Uint64("round", c.round),
 		zap.Uint64("records", c.Count), zap.Int("base_bytes", len(c.Base)), zap.Duration("waited", time.Since(start)))
 	_, err = answer.Write(c.offer().Append(nil))
 	return err

@@ -58,7 +58,7 @@ func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 		return errNothing
 	}
 	defer n.tails.release(t)
-	n.cfg.Logger.Info("sending log to peer", zap.Int("member", peer), zap.Uint64("birth_round", birth))
+	n.cfg.Logger.Info("sending log to peer", n.named(peer), zap.Uint64("birth_round", birth))
 	w := blocks.NewWriter(answer)
 	_ = w.Number(p.Pending) // End returns the error
 	err := n.eachRecord(t.item, func(record []byte) error {

@@ -15,7 +15,7 @@ type Status struct {
 	Members   int    `json:"members"`   // in the address book
 	Connected int    `json:"connected"` // peers that messages can be sent to
 	Quorum    bool   `json:"quorum"`    // as Node.Quorum tells
-	State     string `json:"state"`     // observing, lost, behind, waiting, active or doubled
+	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled, learning or leaving
 	Round     uint64 `json:"round"`     // the round that is being decided
 	Epoch     uint64 `json:"epoch"`     // how often the members have begun anew from copies of different times
 	Index     uint64 `json:"index"`     // of the last applied transaction
@@ -24,6 +24,8 @@ type Status struct {
 	Unordered int    `json:"unordered"` // payload bytes in events that are known and not yet ordered
 	Waiting   int    `json:"waiting"`   // events that wait for a parent or a round
 	Missing   int    `json:"missing"`   // events that peers are asked for
+
+	List ListStatus `json:"list"` // of members
 
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
 	PoolBytes    int `json:"pool_bytes"`    // and what they count
@@ -82,6 +84,7 @@ func (n *Node) Status() Status {
 		Connected:     int(n.connected.Load()),
 		Quorum:        n.Quorum(),
 		State:         "starting",
+		List:          n.ListStatus(),
 		Epoch:         n.epoch,
 		Index:         n.applied.Load(),
 		Stream:        markOf(n.chain.Load()),
@@ -106,6 +109,11 @@ func (n *Node) Status() Status {
 		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
 	}
+	if n.learner() {
+		s.State = "learning"
+	} else if n.left {
+		s.State = "leaving"
+	}
 	return s
 }
 
@@ -113,7 +121,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 	for i, p := range of.Peers {
 		if i != n.cfg.Self {
 			peers = append(peers, PeerStatus{
-				Member: i, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
+				Member: n.list.Members[i].Number, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
 				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
 				Handed: p.Handed, Again: p.Again, Speaks: n.levels.speaks(i), ClockAhead: n.levels.clock(i),
 			})
@@ -123,7 +131,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 }
 
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
-func (n *Node) Restored() bool { return n.restored.Load() }
+func (b *boot) Restored() bool { return b.restored.Load() }
 
 // Quorum reports whether what is submitted now can be expected to be ordered soon: with this node, a supermajority
 // is up and connected, and the node may create events.

@@ -6,7 +6,6 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
-	"go.uber.org/zap"
 )
 
 // standing is what the machine knows about whether a member is alive.
@@ -24,13 +23,14 @@ func (a *applier) watchMembers() {
 	n, m := a.node, a.machine
 	last := n.standings.Load()
 	a.standings = a.standings[:0]
-	for member := range n.cfg.Keys {
+	for place := range n.peers {
+		member := n.list.Members[place].Number
 		by := m.Suspected(member)
 		a.standings = append(a.standings, standing{
 			incarnation: m.Incarnation(member),
 			connections: m.Connections(member) > 0,
 			suspected:   len(by) > 0,
-			mine:        slices.Contains(by, n.cfg.Self),
+			mine:        slices.Contains(by, n.number()),
 			deaths:      m.Deaths(member),
 		})
 	}
@@ -52,7 +52,7 @@ func (n *Node) logDeaths(last, next []standing) {
 		case member == n.cfg.Self:
 			n.cfg.Logger.Warn("the other members declared this node dead; connections that it had then are closed")
 		default:
-			n.cfg.Logger.Warn("a member is declared dead; its connections have ended", zap.Int("member", member))
+			n.cfg.Logger.Warn("a member is declared dead; its connections have ended", n.named(member))
 		}
 	}
 }
@@ -73,24 +73,24 @@ func (l *loop) suspect(now int64) {
 	}
 	for member, s := range *members {
 		if back := s.mine && l.node.peers[member].connected; back || l.absences.over(member, now) {
-			l.say(&replica.Suspect{Member: member, Incarnation: s.incarnation, Withdraw: back})
+			l.say(member, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
 		}
 	}
 }
 
 // say submits a suspicion. The next one of the same member needs another time-out.
-func (l *loop) say(s *replica.Suspect) {
+func (l *loop) say(place int, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
-	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node, Kind: tokenSuspect}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.boot, Kind: tokenSuspect}) != nil {
 		l.node.suspecting.Add(-1)
 		return
 	}
-	l.absences.since[s.Member] = 0
+	l.absences.since[place] = 0
 }
 
 // deaths returns how often a member was declared dead since this node started.
 func (n *Node) deaths(member int) uint64 {
-	if members := n.standings.Load(); members != nil {
+	if members := n.standings.Load(); members != nil && member >= 0 {
 		return (*members)[member].deaths
 	}
 	return 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/pending"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -32,7 +33,7 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		"here":                     {alive, true, 3, driver.Active, ""},
 		"back":                     {blamed, true, 3, driver.Active, "withdraw 3@7"},
 	} {
-		n := &Node{cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
+		n := &Node{boot: &boot{}, list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
 		n.pool = pending.New(1<<20, func() {})
 		for range n.cfg.Keys {
 			n.peers = append(n.peers, newMailbox())

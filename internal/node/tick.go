@@ -32,7 +32,7 @@ func (n *Node) watchDeadline(m *replica.Machine) {
 	n.wake()
 }
 
-// Kinds of tokens whose owner is a Node.
+// Kinds of tokens whose owner is a boot.
 const (
 	tokenTick = iota
 	tokenSuspect
@@ -49,7 +49,7 @@ func (n *Node) ownDone(results []replica.Result) {
 		if b, ok := r.Token.Owner.(barrier); ok && r.Own {
 			n.pass(b, r)
 		}
-		if !r.Own || r.Token.Owner != n {
+		if !r.Own || r.Token.Owner != n.boot {
 			continue
 		}
 		switch r.Token.Kind {
@@ -82,7 +82,7 @@ func (l *loop) nextTick() int64 {
 		return 0
 	}
 	members := len(l.node.peers)
-	rank := (l.node.cfg.Self - d.node + members) % members
+	rank := (l.node.cfg.Self - max(0, l.node.list.Place(d.node)) + members) % members
 	due := d.at - l.node.cfg.Clock.Ahead() + int64(rank)*tickInterval
 	return max(due, l.ticked+tickInterval)
 }
@@ -95,7 +95,7 @@ func (l *loop) tick(now int64) {
 	}
 	l.ticked = now
 	l.node.ticking.Store(true)
-	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node, Kind: tokenTick}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.boot, Kind: tokenTick}) != nil {
 		l.node.ticking.Store(false)
 	}
 }

@@ -102,9 +102,10 @@ func (p *Pool) News() bool {
 }
 
 // Fill appends to payload what waits, as transactions of that incarnation, as long as the payload stays within
-// limit bytes; but at least one.
+// limit bytes; but at least one. The incarnation of the first call stays, also in the graphs of later lists of members.
 func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
-	p.incarnation.Store(incarnation)
+	p.incarnation.CompareAndSwap(0, incarnation)
+	incarnation = p.incarnation.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	first, size := p.next, len(payload)

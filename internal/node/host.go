@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// boot is what the nodes of one start share. A Node is a member of one list; when the members change, the next one takes over
+// the machine and all of this, so that clients notice nothing but a pause.
+type boot struct {
+	network Network // nil: the Node runs without a Host, and its members cannot change
+	pool    *pending.Pool
+	graph   *graph.Recorder
+	calls   chan call     // functions for the applier
+	wakes   chan struct{} // capacity 1: something happened that the loop should look at
+	over    chan struct{} // closed when the last node has stopped
+
+	proof    proof                            // that the cluster orders what this node submits
+	chain    atomic.Pointer[checkpoint.Chain] // after the last applied event
+	applied  atomic.Uint64                    // index of the last transaction that the Consumer has seen
+	reached  atomic.Int64                     // consensus time of the last transaction
+	gaps     atomic.Int64                     // Machine.Gaps at that time
+	level    atomic.Uint64                    // of the machine
+	counts   atomic.Pointer[replica.Counts]   // after the applier's last batch
+	deadline atomic.Pointer[deadline]         // likewise; nil: nothing will fall due
+	stale    atomic.Uint64                    // own events that went stale
+	disputes atomic.Uint64                    // votes by which a member disagreed with this node or others
+	restored atomic.Bool                      // the data on disk has been read
+
+	ticking    atomic.Bool  // a tick of this node is not applied yet; set by the loop, reset by the applier
+	suspecting atomic.Int32 // suspicions of this node that are not applied yet; added by the loop, subtracted by the applier
+	barriers   atomic.Int32 // barriers that are not applied yet; subtracted by the applier
+}
+
+func newBoot(cfg *Config) *boot {
+	b := &boot{calls: make(chan call), wakes: make(chan struct{}, 1), over: make(chan struct{})}
+	b.pool = pending.New(cfg.PoolBytes, b.wake)
+	b.graph = graph.NewRecorder(cfg.Self, b.wake)
+	b.level.Store(level.First)
+	b.counts.Store(&replica.Counts{})
+	b.chain.Store(&checkpoint.Chain{})
+	return b
+}
+
+// Host runs one Node after the other as the members change. Its methods are those of the present one.
+//
+// Concurrency: safe for use by many goroutines.
+type Host struct {
+	*boot
+	present atomic.Pointer[Node]
+}
+
+// NewHost makes a host. It does nothing before Run.
+func NewHost(cfg Config, network Network) (*Host, error) {
+	n, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	n.network = network
+	h := &Host{boot: n.boot}
+	h.present.Store(n)
+	return h, nil
+}
+
+// Run is Node.Run for all lists of members. It returns ErrRemoved when the cluster needs this node no more.
+func (h *Host) Run(ctx context.Context, consumer Consumer) error {
+	for n := h.Node(); ; h.present.Store(n) {
+		if err := n.Run(ctx, nil, consumer); n.next == nil {
+			return err
+		}
+		n, n.next = n.next, nil
+	}
+}
+
+// Node returns the node of the present list.
+func (h *Host) Node() *Node { return h.present.Load() }
+
+// Ready is Node.Ready.
+func (h *Host) Ready() (ready bool, reason string) { return h.Node().Ready() }
+
+// Stalled is Node.Stalled.
+func (h *Host) Stalled() bool { return h.Node().Stalled() }
+
+// Status is Node.Status.
+func (h *Host) Status() Status { return h.Node().Status() }
+
+// SystemTime is Node.SystemTime.
+func (h *Host) SystemTime(at int64) time.Time { return h.Node().SystemTime(at) }
+
+// Absent is Node.Absent.
+func (h *Host) Absent() []int { return h.Node().Absent() }
+
+// Found is Node.Found.
+func (h *Host) Found() (without []int, err error) { return h.Node().Found() }
+
+// LeaveOut is Node.LeaveOut.
+func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members) }
+
+// Drain is Node.Drain.
+func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
+
+// Backup is Node.Backup. It begins again if the members change while it waits for a checkpoint.
+func (h *Host) Backup(ctx context.Context, founding *addressbook.Book, to io.Writer) error {
+	for {
+		err := h.Node().Backup(ctx, founding, to)
+		if !errors.Is(err, ErrStopped) || closed(h.over) {
+			return err
+		}
+	}
+}

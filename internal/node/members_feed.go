@@ -1,0 +1,162 @@
+package node
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/queues"
+)
+
+const (
+	// feedBytes bounds a feed, in which an event counts feedEach more than its payload. The driver keeps as much for peers that
+	// lag, so the feed of the present graph takes hardly any memory of its own.
+	feedBytes, feedEach = 64 << 20, 2 << 10
+	// remainsKept is how long the feed of the last graph is kept after a switch, in ns.
+	remainsKept = int64(time.Minute)
+)
+
+// feed holds the latest events of a graph, parents first, for nodes that do not gossip in it: learners, and members that have not
+// reached its end when the others switch.
+//
+// Concurrency: safe for use by many goroutines.
+type feed struct {
+	mu      sync.Mutex
+	events  queues.FIFO[*event.Event] // guarded by mu
+	dropped uint64                    // how many came before these; guarded by mu
+	bytes   int                       // guarded by mu
+	over    bool                      // no more will come; guarded by mu
+	grown   chan struct{}             // closed when there is news; nil: nobody waits; guarded by mu
+}
+
+func (f *feed) add(events []*event.Event) {
+	if len(events) == 0 {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, e := range events {
+		f.events.Push(e)
+		f.bytes += len(e.Payload) + feedEach
+	}
+	for ; f.bytes > feedBytes; f.dropped++ {
+		f.bytes -= len((*f.events.First()).Payload) + feedEach
+		f.events.Pop()
+	}
+	f.announce()
+}
+
+func (f *feed) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.over = true
+	f.announce()
+}
+
+// announce wakes the readers. The caller holds mu.
+func (f *feed) announce() {
+	if f.grown != nil {
+		close(f.grown)
+		f.grown = nil
+	}
+}
+
+// start returns the position of the oldest event. It is false if that is too young for a node that decides the round.
+func (f *feed) start(round uint64) (position uint64, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dropped, f.events.Len() == 0 || (*f.events.First()).BirthRound <= round
+}
+
+// at returns the event at a position, or else what is closed when it may be there. Both are nil if it never will.
+func (f *feed) at(position uint64) (*event.Event, <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case position < f.dropped:
+		return nil, nil
+	case position-f.dropped < uint64(f.events.Len()):
+		return *f.events.At(int(position - f.dropped)), nil
+	case f.grown == nil && !f.over:
+		f.grown = make(chan struct{})
+	}
+	return nil, f.grown
+}
+
+// feedRequest asks for the events of an epoch that were born in a round or later, and for those to come.
+type feedRequest struct {
+	Epoch, Birth uint64
+	Pending      uint64 // the round that the asking node decides
+}
+
+func (r *feedRequest) append(dst []byte) []byte {
+	dst, _ = binary.Append(append(dst, askFeed), binary.BigEndian, r) // fails only for types without a fixed size
+	return dst
+}
+
+// errGone is what a peer is told that needs a log or a checkpoint first.
+var errGone = errors.New("these events are no longer in memory")
+
+// serveFeed answers a feedRequest as serveLog does, but ends only with the graph.
+func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) error {
+	var r feedRequest
+	if _, err := binary.Decode(request[1:], binary.BigEndian, &r); err != nil {
+		return blocks.ErrMalformed
+	}
+	f, pending := n.remains.Load(), uint64(0)
+	if p := n.picture.Load(); r.Epoch == n.epoch && p != nil && !n.bare() {
+		f, pending = n.feed, p.Pending
+	} else if r.Epoch+1 != n.epoch || f == nil {
+		return errNothing
+	}
+	position, ok := f.start(r.Pending)
+	if !ok {
+		return errGone
+	}
+	w := blocks.NewWriter(answer)
+	for err := w.Number(pending); err == nil; err = cmp.Or(w.Err(), ctx.Err()) {
+		switch e, grown := f.at(position); {
+		case e != nil:
+			if position++; e.BirthRound >= r.Birth {
+				_ = w.Block(e.Append(nil)) // Err returns the error
+			}
+		case grown == nil:
+			return w.End()
+		case w.Flush() == nil:
+			select {
+			case <-grown:
+			case <-ctx.Done():
+			}
+		}
+	}
+	return cmp.Or(w.Err(), ctx.Err())
+}
+
+// readFeed gives the driver the events of a peer's feed, until that ends or stalls. It reports whether the peer seems to be too
+// far ahead for that.
+func (n *Node) readFeed(ctx context.Context, peer int) (tooFar bool) {
+	p := n.picture.Load()
+	answer, err := n.ask(ctx, peer, &feedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
+	if err != nil {
+		refused, ok := errors.AsType[refusal](err)
+		return ok && refused.Refusal() == errGone.Error()
+	}
+	defer answer.close()
+	in := bufio.NewReaderSize(answer, 64<<10)
+	target, err := binary.ReadUvarint(in)
+	f := &follower{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}
+	for more := true; more && err == nil; {
+		var events []*event.Event
+		if events, more, err = readPiece(in, n.domain); err == nil {
+			err = f.take(ctx, events)
+		}
+	}
+	return err != nil && target > p.Pending && f.pending == p.Pending
+}

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// feedLimit is how long a node reads from one peer before it turns to the next, which may be more honest.
+	feedLimit = 30 * time.Second
+	// underWay is how long a node that is shown a link waits for the events that were sent before it.
+	underWay = 30 * time.Millisecond
+	// readyEvery is how often a learner repeats that it is ready, in ns.
+	readyEvery = membership.ReadyFor / 4
+)
+
+// catchUp brings the node to the end of its graph where gossip does not: a learner all the time, a member when the others have
+// switched. If no peer has the events, the node starts again in the last epoch and fetches its state.
+func (n *Node) catchUp(ctx context.Context) error {
+	for n.picture.Load() == nil && rest(ctx, time.Millisecond) {
+	}
+	learning, stop := context.WithCancel(ctx)
+	var learner sync.WaitGroup
+	if n.learner() && !n.bare() {
+		learner.Go(func() { n.learn(learning) })
+		learner.Go(func() { n.sayReady(learning) })
+	}
+	select {
+	case <-ctx.Done():
+	case <-n.links.found:
+	}
+	rest(ctx, underWay)
+	stop()
+	learner.Wait()
+	if ctx.Err() != nil || n.left || n.reachEnd(ctx) || ctx.Err() != nil {
+		return nil
+	}
+	return n.insist(ctx, func() error { return n.assembly.Leave(n.links.known()) })
+}
+
+// reachEnd reads the rest of the graph from the peers that have left it, and reports whether the node has applied its last round.
+func (n *Node) reachEnd(ctx context.Context) bool {
+	c := n.links.known()[0].Change
+	if c == nil || n.bare() {
+		return false
+	}
+	decided := func() bool { return n.picture.Load().Pending > c.Round }
+	for range 2 { // the second time for peers that were slow to answer
+		for peer := range n.peers {
+			if ahead, _ := n.links.of(peer); ahead && !decided() {
+				_ = within(ctx, answerWithin, func(ctx context.Context) error { n.readFeed(ctx, peer); return nil })
+			}
+			n.links.asks[peer].raise()
+		}
+		for rest(ctx, lookChange) && n.busy() {
+		}
+	}
+	return n.ended()
+}
+
+// busy reports whether events or rounds are on their way to the machine.
+func (n *Node) busy() bool {
+	return n.backlog.Bytes() > 0 || slices.ContainsFunc(n.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
+}
+
+// learn reads the feed of one member after the other until ctx is done. If they are too far ahead, the node is lost until it
+// decides another round.
+func (n *Node) learn(ctx context.Context) {
+	for pause := time.Duration(0); rest(ctx, pause); pause = lookChange {
+		pending, tooFar := n.picture.Load().Pending, false
+		for _, peer := range rand.Perm(len(n.peers)) {
+			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = n.readFeed(ctx, peer) || tooFar; return nil })
+			n.links.asks[peer].raise() // a feed ends with its graph
+		}
+		if tooFar {
+			n.adrift.Store(pending)
+			n.wake()
+		}
+	}
+}
+
+// sayReady tells one member after the other how far this learner has come, for each list that would make it a member. The time
+// of an idle cluster is too old to count, but goes on by that very transaction.
+func (n *Node) sayReady(ctx context.Context) {
+	for turn := 0; rest(ctx, lookChange); turn++ {
+		for _, t := range n.poll.Load().At(n.clusterTime() + membership.ReadyFor - readyEvery).Tallies() {
+			place := t.List.Find(&n.cfg.Key.PublicKey)
+			if place < 0 || slices.Contains(t.Ready, t.List.Members[place].Number) {
+				continue
+			}
+			_ = within(ctx, time.Second, func(ctx context.Context) error { // the next member is told if this fails
+				w, err := membership.SignReady(t.List, n.cfg.Key, n.reached.Load())
+				if err == nil {
+					_, err = n.talk(ctx, turn%len(n.peers), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
+				}
+				return err
+			})
+		}
+	}
+}
+
+// serveReady submits a learner's word. The machine verifies it.
+func (n *Node) serveReady(request []byte) error {
+	cmd, _ := replica.DecodeCommand(request[1:])
+	if _, ok := cmd.(*replica.Confirm); !ok {
+		return blocks.ErrMalformed
+	}
+	if !n.Quorum() {
+		return errNothing
+	}
+	return n.TrySubmit(fair.Key{}, cmd, replica.Token{})
+}

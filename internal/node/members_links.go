@@ -1,0 +1,147 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/membership"
+)
+
+// ErrTwoLinks ends Run if an epoch has ended in two ways, which takes the keys of more members than may be faulty.
+var ErrTwoLinks = errors.New("peers show two different changes of the same list; this node follows neither")
+
+// maxLinks bounds an answer with links, in bytes.
+const maxLinks = 16 << 20
+
+// links is what a node knows of the epochs after its own, and where its peers are.
+//
+// Concurrency: safe for use by many goroutines.
+type links struct {
+	found chan struct{} // closed when there are later links
+	asks  []signal      // by peer: ask it now
+
+	mu    sync.Mutex
+	later []epoch.Link // verified, from the present epoch on; guarded by mu
+	ahead map[int]bool // peers that have shown such links; guarded by mu
+	holds map[int]bool // peers that have said that they have a state of this epoch or a later one; guarded by mu
+}
+
+func newLinks(peers int) *links {
+	l := &links{found: make(chan struct{}), ahead: map[int]bool{}, holds: map[int]bool{}}
+	for range peers {
+		l.asks = append(l.asks, make(signal, 1))
+	}
+	return l
+}
+
+// known returns the later links.
+func (l *links) known() []epoch.Link {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.later
+}
+
+// of returns what is known of a peer.
+func (l *links) of(peer int) (ahead, holds bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ahead[peer], l.holds[peer]
+}
+
+// notSwitched returns the places of the members that are not known to have a state of this epoch.
+func (n *Node) notSwitched() (places []int) {
+	for place := range n.peers {
+		if _, holds := n.links.of(place); !holds && (place != n.cfg.Self || n.bare()) {
+			places = append(places, place)
+		}
+	}
+	return places
+}
+
+// hearLinks takes links from the present epoch on that a peer has shown, if they hold.
+func (n *Node) hearLinks(peer int, shown []epoch.Link) {
+	if _, err := n.notes.Follow(shown, n.founders, n.cfg.Domain); err != nil || len(shown) == 0 {
+		return
+	}
+	n.links.mu.Lock()
+	n.links.ahead[peer] = true
+	n.links.mu.Unlock()
+	n.learnLinks(shown)
+	n.change.news.raise()
+}
+
+// learnLinks takes verified links from the present epoch on.
+func (n *Node) learnLinks(shown []epoch.Link) {
+	l := n.links
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range min(len(shown), len(l.later)) {
+		if shown[i].Next() != l.later[i].Next() {
+			n.fail(ErrTwoLinks)
+			return
+		}
+	}
+	if len(l.later) == 0 {
+		close(l.found)
+	}
+	if len(shown) > len(l.later) {
+		l.later = shown
+	}
+}
+
+// watchPeer asks a peer for links until ctx is done: often while the node waits for one, or for the peer to switch.
+func (n *Node) watchPeer(ctx context.Context, peer int) {
+	for pause := time.Duration(0); n.links.asks[peer].await(ctx, pause); {
+		later := n.list.Number > 1
+		if later || !n.member() || n.early() || n.Level() >= membership.Level {
+			n.askLinks(ctx, peer)
+		}
+		pause = askEvery
+		if _, holds := n.links.of(peer); later && !holds || !n.member() || n.early() || n.ended() {
+			pause = askSoonest
+		}
+	}
+}
+
+func (n *Node) askLinks(ctx context.Context, peer int) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	b, err := n.talk(ctx, peer, binary.AppendUvarint([]byte{askLinks}, n.epoch), maxLinks)
+	if err != nil || len(b) == 0 {
+		return
+	}
+	n.links.mu.Lock()
+	n.links.holds[peer] = b[0] == 1
+	n.links.mu.Unlock()
+	if shown, err := epoch.DecodeLinks(b[1:]); err == nil {
+		n.hearLinks(peer, shown)
+	}
+	if n.left {
+		n.change.news.raise()
+	}
+}
+
+// serveLinks answers askLinks: whether this node has a state of the peer's epoch or a later one, and the links from there on.
+func (n *Node) serveLinks(request []byte, answer io.Writer) error {
+	at, size := binary.Uvarint(request[1:])
+	if size <= 0 {
+		return blocks.ErrMalformed
+	}
+	b := []byte{0}
+	if n.epoch >= at && !n.bare() {
+		b[0] = 1
+	}
+	all := slices.Concat(n.notes.Links, n.links.known())
+	for _, l := range all[min(at, uint64(len(all))):] {
+		b = l.Append(b)
+	}
+	_, err := answer.Write(b)
+	return err
+}

@@ -1,0 +1,232 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+// ErrRemoved ends Run when the node is no member any more, and the members do not need its state.
+var ErrRemoved = errors.New("this node was removed from the cluster")
+
+// errSwitch ends the goroutines of a node that has the link to the next list, and its state.
+var errSwitch = errors.New("the members change")
+
+// lookChange is how often a node looks at a change of members that is under way, unless there is news.
+const lookChange = 250 * time.Millisecond
+
+// change is a node's way to the next list (docs/decisions/0009-members.md).
+type change struct {
+	news   signal
+	end    atomic.Pointer[ending] // nil: the last round has not been applied
+	synced atomic.Bool            // the log up to it is on the disk
+	told   []Proposal             // as they were last logged; awaitSwitch's own
+}
+
+// ending is how the graph ends, by this node's own state.
+type ending struct {
+	membership.Change
+	votes bool // this node may vote for it
+}
+
+// signal has capacity 1, and says that something is to be looked at.
+type signal chan struct{}
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// await waits for the signal, at most so long. It reports false if ctx is done.
+func (s signal) await(ctx context.Context, most time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-s:
+	case <-time.After(most):
+	}
+	return ctx.Err() == nil
+}
+
+// rest waits so long, and reports false if ctx is done.
+func rest(ctx context.Context, d time.Duration) bool { return signal(nil).await(ctx, d) }
+
+// ended reports whether the last round of the graph has been applied.
+func (n *Node) ended() bool { return n.change.end.Load() != nil }
+
+// end ends the graph after the round that has just been applied.
+func (a *applier) end(next *membership.List) {
+	n := a.node
+	p, _ := a.beginning()
+	n.change.end.Store(&ending{*membership.End(n.domain, next, a.at.round, p.Digest()), n.assembly.End()})
+	n.wake()
+}
+
+// conclude syncs the log of a graph that has ended, and then votes for that end: after a power loss the node must come to the
+// same one.
+func (l *loop) conclude() error {
+	n := l.node
+	e := n.change.end.Load()
+	if e == nil || n.change.synced.Load() || n.cfg.Disk == nil {
+		return nil
+	}
+	if err := n.cfg.Disk.Sync(); err != nil {
+		return err
+	}
+	if e.votes {
+		n.vote(e.Round, e.Next)
+	}
+	n.change.synced.Store(true)
+	n.change.news.raise()
+	return nil
+}
+
+// awaitSwitch follows the poll until the node can switch, or has to stop.
+func (n *Node) awaitSwitch(ctx context.Context) error {
+	for pause := time.Duration(0); n.change.news.await(ctx, pause); {
+		n.tellProposals()
+		if err := cmp.Or(n.switchDue(), n.released()); err != nil {
+			return err
+		}
+		n.admit()
+		if n.cfg.Now() > n.switched+remainsKept {
+			n.remains.Store(nil)
+		}
+		if pause = askEvery; !n.livePoll().Empty() {
+			pause = lookChange
+		}
+	}
+	return nil
+}
+
+// switchDue returns errSwitch if the node has the link for its end of the graph.
+func (n *Node) switchDue() error {
+	if !n.change.synced.Load() {
+		return nil
+	}
+	own := n.change.end.Load().Change
+	if own.Votes = n.ballots.certificate(own.Round, own.Next); own.Votes != nil {
+		n.learnLinks([]epoch.Link{{Change: &own}})
+	}
+	switch later := n.links.known(); {
+	case len(later) == 0 || later[0].Change == nil:
+		return nil
+	case later[0].Next() != own.Next:
+		return n.divergence(own.Round)
+	}
+	return errSwitch
+}
+
+// released returns ErrRemoved if this node has left, and has no state that the new members may still need.
+func (n *Node) released() error {
+	if n.left && (n.bare() || len(n.links.known()) > 0 || len(n.peers)-len(n.notSwitched()) >= n.quorum) {
+		return fmt.Errorf("%w: list %d does not have its key", ErrRemoved, n.list.Number)
+	}
+	return nil
+}
+
+// tellProposals logs those that have changed.
+func (n *Node) tellProposals() {
+	all := n.ListStatus().Proposals
+	for _, p := range all {
+		// A list that only faulty members approve is not worth a line each time that they change it.
+		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.faults && !slices.Contains(p.Approved, n.number()) ||
+			slices.ContainsFunc(n.change.told, func(told Proposal) bool { return reflect.DeepEqual(told, p) }) {
+			continue
+		}
+		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),
+			zap.Ints("leaving", p.Leaving))
+		if p.Decided {
+			log.Info("next list of members decided")
+		} else {
+			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp))
+		}
+	}
+	n.change.told = all
+}
+
+// switchOver puts the link and the state on the disk, and makes the node of the next list. No other goroutine of Run is left.
+func (n *Node) switchOver(ctx context.Context, a *applier) error {
+	began, link := n.cfg.Now(), n.links.known()[0]
+	ready, _ := n.Ready()
+	var notes epoch.Notes
+	p, base := a.beginning()
+	for _, step := range []func() error{
+		func() error { return n.levels.secure(p.Level) },
+		func() (err error) { notes, err = n.assembly.Switch(link); return err },
+		func() error { return n.begin(a, p, base) },
+	} {
+		if err := n.insist(ctx, step); err != nil {
+			return err
+		}
+	}
+	next := &Node{boot: n.boot, cfg: n.cfg, founders: n.founders, notes: notes, epoch: n.epoch + 1}
+	next.cfg.Prove = link.Change.List.Size() > 1
+	next.init()
+	next.heritage, next.switched, next.wasReady = &heritage{a.machine, base}, n.cfg.Now(), ready
+	next.levels.opened(n.levels.secured())
+	next.remains.Store(n.feed)
+	n.next = next
+	n.cfg.Logger.Info("members changed", zap.Uint64("list", next.list.Number), zap.Ints("members", membership.Numbers(next.list.Members)),
+		zap.Uint64("round", link.Round()), zap.Uint64("index", p.Chain.Index), zap.Duration("took", time.Duration(next.switched-began)))
+	return nil
+}
+
+// insist repeats a write for as long as the disk may take it later.
+func (n *Node) insist(ctx context.Context, write func() error) error {
+	for {
+		err := write()
+		_, damaged := errors.AsType[*store.CorruptError](err)
+		switch {
+		case errors.Is(err, store.ErrInstalled):
+			return ErrInstalled
+		case err == nil || damaged || errors.Is(err, ErrEpoch):
+			return err
+		case n.disk.Swap(new(err.Error())) == nil:
+			n.cfg.Logger.Error("cannot write the change of members; retrying", zap.Error(err))
+		}
+		if !rest(ctx, time.Duration(retryDisk)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// heritage is what a node begins with in place of the disk.
+type heritage struct {
+	machine *replica.Machine
+	base    *driver.Snapshot
+}
+
+// inherit is restore for a node that follows another.
+func (n *Node) inherit(l *loop, a *applier) (err error) {
+	base := n.heritage.base
+	a.adopt(n.heritage.machine)
+	a.at = standpoint{base.Round, base.Time}
+	n.kept.Store(&checkpoint.OwnVote{Round: base.Round, Digest: n.begun})
+	n.pool.Again()
+	l.orphans, l.checkpointed = true, n.cfg.Now()
+	l.driver, err = driver.Restore(l.config(), *base, n.cfg.Now())
+	return err
+}
+
+// switchPause is how long a member that was ready stays so after a switch, in ns, while the new graph begins.
+const switchPause = int64(time.Second)
+
+func (n *Node) switching() bool {
+	return n.wasReady && n.member() && n.cfg.Now() < n.switched+switchPause
+}

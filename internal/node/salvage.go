@@ -1,0 +1,44 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Salvage is the furthest state that the disk of a stopped node leads to.
+type Salvage struct {
+	List     *membership.List
+	Machine  *replica.Machine
+	Position checkpoint.Position // with which another graph would begin
+	Time     int64               // consensus time of the last transaction, in ns
+}
+
+// ReadSalvage reads the disk as a start does, and talks to nobody.
+func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
+	n, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if m, err := checkpoint.DecodeMeta(n.found.Meta); err == nil { // the data may be of an earlier epoch than the notes
+		n.epoch = min(n.epoch, m.Epoch)
+	} else {
+		n.epoch = 0
+	}
+	n.notes, n.behind = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
+	n.init()
+	n.cfg.Self = -1 // it casts no votes
+	a := newApplier(n, nil, nil)
+	if err := n.restore(ctx, newLoop(n, nil), a); err != nil {
+		return nil, err
+	}
+	if a.machine.Index() == 0 {
+		return nil, errors.New("the node has no data")
+	}
+	p, base := a.beginning()
+	return &Salvage{List: n.list, Machine: a.machine, Position: *p, Time: base.Time}, nil
+}
