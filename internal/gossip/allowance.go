@@ -17,6 +17,9 @@ func (a *allowance) take(now time.Time, burst, perSecond float64) bool {
 	return true
 }
 
+// giveBack undoes a take.
+func (a *allowance) giveBack() { a.spent = max(0, a.spent-1) }
+
 // reckon returns how much of the burst is used now.
 func (a *allowance) reckon(now time.Time, perSecond float64) float64 {
 	if elapsed := now.Sub(a.last).Seconds(); elapsed > 0 {

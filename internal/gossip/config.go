@@ -30,6 +30,13 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
+// Questions answers the requests that operators cause. They come more often than others, so it limits their rate itself.
+type Questions interface {
+	Server
+	// Takes reports whether a request is one of these.
+	Takes(request []byte) bool
+}
+
 // Server answers peers' requests. Calls are concurrent, also for one peer, but each begins and ends between the
 // handler's Connected and Disconnected for that peer.
 type Server interface {
@@ -60,11 +67,12 @@ type Config struct {
 	Epoch  uint64
 	Domain event.Domain
 
-	Self    int               // this node's index in the book
-	Key     *ecdsa.PrivateKey // of Book.Members[Self]
-	Handler Handler
-	Server  Server      // nil: requests are refused
-	Log     *zap.Logger // nil: silent
+	Self      int               // this node's index in the book
+	Key       *ecdsa.PrivateKey // of Book.Members[Self]
+	Handler   Handler
+	Questions Questions   // nil: they go to Server
+	Server    Server      // nil: requests are refused
+	Log       *zap.Logger // nil: silent
 
 	Listen string         // UDP host:port for listening and dialling
 	Conn   net.PacketConn // instead of a socket on Listen; Run closes it

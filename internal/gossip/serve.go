@@ -137,6 +137,12 @@ func readRequest(r io.Reader) ([]byte, error) {
 
 // serveRequest passes the request to the server, if there is one and it is not too busy.
 func (p *peer) serveRequest(request []byte, r *reply) error {
+	if questions := p.t.cfg.Questions; questions != nil && questions.Takes(request) {
+		p.mu.Lock()
+		p.asks.giveBack()
+		p.mu.Unlock()
+		return questions.Serve(r.stream.Context(), p.index, request, r.buffer)
+	}
 	server := p.t.cfg.Server
 	if server == nil {
 		return errNoServer
