@@ -157,5 +157,5 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 // caller holds mu.
 func (o *outbox) unannouncedMaximum() bool {
 	c := o.client
-	return c.version != mqtt.V5 && o.session.Unanswered() >= c.broker.config.MaxInflight
+	return c.version != mqtt.V5 && o.session.Unanswered() >= c.terms.MaxInflight
 }

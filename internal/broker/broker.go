@@ -22,7 +22,8 @@ import (
 // Broker serves MQTT clients. See the package comment.
 type Broker struct {
 	config     Config
-	refusals   *zap.Logger // what clients were refused
+	limits     atomic.Pointer[Config] // config with the changes of SetLimits
+	refusals   *zap.Logger            // what clients were refused
 	counters   counters
 	bans       *bans
 	epoch      time.Time // zero of the broker's clock, elapsed
@@ -61,10 +62,19 @@ func New(config Config) (*Broker, error) {
 	b.turns = fair.NewTurns(config.Readers, turnWork)
 	b.calls = newCalls(config.Readers)
 	b.queued.most = int64(config.MaxQueuedBytesTotal)
-	b.userQuotas = userQuotas{config: &b.config, byUser: map[string]*userQuota{}}
+	b.limits.Store(&b.config)
+	b.userQuotas = userQuotas{config: b.limits.Load, byUser: map[string]*userQuota{}}
 	b.quit, b.giveUp = context.WithCancel(context.Background())
 	b.initDispatcher(b)
 	return b, nil
+}
+
+// SetLimits changes the fields Max… of the Config, but for MaxQueuedBytesTotal. Connected clients keep the limits that CONNACK has
+// told them, and those of their queues.
+func (b *Broker) SetLimits(change func(*Config)) {
+	limits := b.config
+	change(&limits)
+	b.limits.Store(&limits)
 }
 
 // Run accepts connections from the listeners and serves them until ctx ends. Then it closes the listeners,
@@ -134,10 +144,10 @@ func (b *Broker) Handle(conn net.Conn) {
 func (b *Broker) enter(c *client) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.stopping || len(b.open) >= b.config.MaxConnections && c.program == nil {
+	if b.stopping || len(b.open) >= c.terms.MaxConnections && c.program == nil {
 		b.counters.refusedConnections.Add(1)
 		if !b.stopping {
-			c.tellRefusal("connection refused: connection limit reached", zap.Int("max_connections", b.config.MaxConnections))
+			c.tellRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.terms.MaxConnections))
 		}
 		return false
 	}

@@ -34,10 +34,13 @@ type client struct {
 	number  uint64          // names the connection in commands
 	ctx     context.Context // ends when closing begins
 	cancel  context.CancelFunc
+	since   int64   // when it was accepted, on the broker's clock
+	terms   *Config // the limits of that moment, for those that the client is told
 
 	// What CONNECT said: set by the reader before the client is known to any other goroutine, then constant.
 	version    mqtt.Version
-	bridge     bool // it is another broker and speaks MQTT 3
+	bridge     bool   // it is another broker and speaks MQTT 3
+	keepAlive  uint16 // seconds, as granted
 	id         string
 	from       fair.Key // stream key of its commands
 	program    *program // that embeds the broker and owns the client; nil for others
@@ -66,6 +69,9 @@ type client struct {
 	socket  syscall.RawConn // under conn; nil: there is none that can be looked at
 	handled atomic.Uint32   // packets
 
+	received, sent traffic
+	dropped        atomic.Uint64 // messages for which its queue had no room
+
 	helpers sync.WaitGroup // the goroutines beside the reader
 	ended   chan struct{}  // closed when the end of the connection has been submitted, if it had to be
 
@@ -82,7 +88,7 @@ type client struct {
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
-	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1)}
+	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), terms: b.limits.Load()}
 	c.handshake.admitted, c.publisher.caughtUp, c.ended = make(chan struct{}), make(chan struct{}, 1), make(chan struct{})
 	c.outbox.init(c)
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
@@ -90,8 +96,8 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.backlog.init(c)
 	c.deadlines.conn = conn
 	c.source = source{
-		conn: conn, deadlines: &c.deadlines, received: &b.counters.bytesReceived, client: c,
-		reader: mqtt.NewReader(nil, 0, b.config.MaxPacketSize),
+		conn: conn, deadlines: &c.deadlines, received: &b.counters.bytesReceived, own: &c.received.bytes, client: c,
+		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize),
 		turn:   b.turns.Turn(fair.Key{Address: fair.Host(c.address), Client: c.number}),
 	}
 	c.socket = socketOf(conn)

@@ -27,8 +27,10 @@ type Config struct {
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
-	Alone bool        // there is no other node to which clients could be connected
-	Log   *zap.Logger // nil logs nothing
+	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
+	Redirect Redirect
+	Alone    bool        // there is no other node to which clients could be connected
+	Log      *zap.Logger // nil logs nothing
 	// Entries takes the entries of the state at the start, and each change at its index, on the apply goroutine. It must
 	// not block. UsersChanged means that connected clients may have other rights, see Broker.UsersChanged. Nil means that
 	// nobody wants them.

@@ -25,11 +25,12 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	entrance fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
-	clean    bool             // the client starts clean
-	granted  UserLimits       // by a hook
-	will     *replica.Message // nil after announce
-	connack  *mqtt.Connack    // on success; nil once admitted
+	entrance  fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
+	clean     bool             // the client starts clean
+	granted   UserLimits       // by a hook
+	will      *replica.Message // nil after announce
+	connack   *mqtt.Connack    // on success; nil once admitted
+	reference string           // the server that a refused client is to use
 }
 
 // run connects the client or refuses it, and then returns an error.
@@ -105,6 +106,9 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		c.broker.counters.bannedConnects.Add(1)
 		return &mqtt.Error{Code: mqtt.Banned}
 	}
+	if err := h.redirect(); err != nil {
+		return err
+	}
 	c.introduce()
 	if err := h.checkWill(p.Will); err != nil {
 		return err
@@ -165,7 +169,7 @@ func (c *client) refuse(err error) {
 		if !known || p != connecting {
 			return dst
 		}
-		connack := (&mqtt.Connack{Code: answer.Code}).Append(nil, c.version)
+		connack := (&mqtt.Connack{Code: answer.Code, ServerReference: c.handshake.reference}).Append(nil, c.version)
 		if !c.outbox.fits(len(connack)) {
 			return dst
 		}
@@ -178,13 +182,14 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c := h.client
 	c.from = streamKey(c)
 	h.entrance = c.from
-	config := &c.broker.config
+	config := c.terms
 	keepAlive := p.KeepAlive
 	// MQTT 3 clients cannot be told of another one. One that asks for none may be silent for ever; that it has gone shows
 	// below MQTT, by TCP's own keep-alive probes. The end of a connection in memory is never missed.
 	if limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second); c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
+	c.keepAlive = keepAlive
 	// One and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.setPatience(time.Duration(keepAlive) * 1500 * time.Millisecond)
 	c.limits = session.Limits{
@@ -218,14 +223,14 @@ func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 
 // longest limits a session expiry interval to the longest one.
 func (b *Broker) longest(expiry uint32) uint32 {
-	return uint32(min(int64(expiry), int64(b.config.MaxSessionExpiry/time.Second)))
+	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }
 
 // acceptance returns the successful CONNACK. It contains what differs from the client's request or from MQTT's
 // defaults; whether a session is present is set later.
 func (h *handshake) acceptance(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
 	c := h.client
-	config := &c.broker.config
+	config := c.terms
 	ack := &mqtt.Connack{
 		HasSessionExpiry:   c.expiry != p.SessionExpiry,
 		SessionExpiry:      c.expiry,

@@ -1,13 +1,15 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
+	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Errors of Disconnect. Put returns the second, too.
+// Errors of Disconnect and EndSession. Put returns the second, too.
 var (
 	ErrNotConnected = errors.New("the client is not connected")
 	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
@@ -24,6 +26,35 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 		return ErrNotConnected
 	}
 	return err
+}
+
+// EndSession is Disconnect that also ends the client's session, whether it is connected or not.
+func (b *Broker) EndSession(ctx context.Context, clientID string) error {
+	absent := b.Disconnect(ctx, clientID) // once that is ordered, this node has all that came before the call
+	if absent != nil && !errors.Is(absent, ErrNotConnected) {
+		return absent
+	}
+	stored := false
+	if err := b.config.State.Do(func(m *replica.Machine) { stored = m.Stored(clientID) }); err != nil || !stored {
+		return cmp.Or(err, absent)
+	}
+	// A session ends as its client would end it: by a clean start. The End must follow, even if the caller has given up.
+	number := b.numbers.Add(1)
+	err := b.config.Stream.Submit(ctx, fair.Key{}, &replica.Connect{Connection: number, ClientID: clientID, Clean: true}, replica.Token{})
+	if err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() {
+		_, err := b.command(b.quit, &replica.End{Connection: number})
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // requires returns ErrLevel if the machine's level does not support something yet.

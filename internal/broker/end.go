@@ -28,15 +28,20 @@ var (
 
 // close starts to close the connection and does not block. A connected MQTT 5 client is sent a DISCONNECT with the
 // reason code, unless that is 0. Only the first call has an effect and returns true.
-func (c *client) close(reason mqtt.ReasonCode) bool { return c.outbox.close(reason) }
+func (c *client) close(reason mqtt.ReasonCode) bool {
+	return c.outbox.disconnect(mqtt.Disconnect{Code: reason})
+}
 
-func (o *outbox) close(reason mqtt.ReasonCode) bool {
+func (o *outbox) disconnect(last mqtt.Disconnect) bool {
 	return o.finish(func(dst []byte, p phase) []byte {
-		o.closedFor = reason
-		if p == connected && o.client.version == mqtt.V5 && reason != 0 {
-			return (&mqtt.Disconnect{Code: reason}).Append(dst, o.client.version)
+		o.closedFor = last.Code
+		if p != connected || o.client.version != mqtt.V5 || last.Code == 0 {
+			return dst
 		}
-		return dst
+		if last.ServerReference != "" && !o.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.1.2-24]
+			last.ServerReference = ""
+		}
+		return last.Append(dst, mqtt.V5)
 	})
 }
 

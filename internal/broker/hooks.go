@@ -105,7 +105,7 @@ func (c *client) askPublish(m *replica.Message) error {
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.hookErred("publish", "properties")
 	}
-	if len(m.Payload)+len(m.Properties)+len(m.Topic) > c.broker.config.MaxPacketSize {
+	if len(m.Payload)+len(m.Properties)+len(m.Topic) > c.terms.MaxPacketSize {
 		return c.hookErred("publish", "length")
 	}
 	return nil
@@ -169,7 +169,7 @@ func (c *client) askSubscribe(s *mqtt.Subscription) error {
 	}
 	group, plain, valid := topic.Parse(s.Filter)
 	switch {
-	case s.Filter != filter && (!valid || len(s.Filter) > c.broker.config.MaxTopicLength || !c.broker.takesTopic(plain)):
+	case s.Filter != filter && (!valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.takesTopic(plain)):
 		return c.hookErred("subscribe", "filter")
 	case s.QoS > 2 || s.RetainHandling > 2 || s.NoLocal && group != "":
 		return c.hookErred("subscribe", "options")

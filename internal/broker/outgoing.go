@@ -57,6 +57,7 @@ func (o *outbox) push(e session.Entry[outgoing]) {
 	switch verdict {
 	case session.Dropped:
 		c.broker.counters.queueDropped.Add(1)
+		c.dropped.Add(1)
 	case session.Overflow:
 		if c.close(mqtt.QuotaExceeded) {
 			c.broker.counters.slowReaders.Add(1)

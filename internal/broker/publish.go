@@ -121,7 +121,7 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 		return nil
 	}
 	alias := int(p.TopicAlias)
-	if alias > c.broker.config.MaxTopicAliases {
+	if alias > c.terms.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
 	known := &u.aliases
@@ -140,8 +140,9 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 
 // takesTopic reports whether a topic name or filter is within the limits.
 func (b *Broker) takesTopic(s string) bool {
-	return len(s) <= b.config.MaxTopicLength && // and a level takes a byte, but for the first one
-		(len(s) < b.config.MaxTopicLevels || strings.Count(s, "/") < b.config.MaxTopicLevels)
+	limits := b.limits.Load()
+	return len(s) <= limits.MaxTopicLength && // and a level takes a byte, but for the first one
+		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
 }
 
 // mayPublish reports whether the client may publish to a topic. Topics below $SYS are read-only, except for the one
@@ -237,7 +238,7 @@ func (c *client) order(cmd replica.Command, token replica.Token, size int) error
 	}
 	in.postponed = true
 	c.backlog.add(postponed{cmd: cmd, token: token, size: size})
-	c.awaitBacklog(c.broker.config.MaxPacketSize)
+	c.awaitBacklog(c.terms.MaxPacketSize)
 	return nil
 }
 
@@ -285,7 +286,7 @@ func (u *publisher) postpone(token replica.Token) {
 		size:     len(m.Topic) + len(m.Payload) + len(m.Properties),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.awaitBacklog(c.broker.config.MaxPacketSize)
+	c.awaitBacklog(c.terms.MaxPacketSize)
 }
 
 // forgetMessage drops the reference to the last message.

@@ -18,7 +18,8 @@ const deadlineSlack = 250 * time.Millisecond
 type source struct {
 	conn      net.Conn
 	deadlines *deadlines
-	received  *atomic.Uint64 // counts bytes
+	received  *atomic.Uint64 // counts the bytes of all clients
+	own       *atomic.Uint64 // and of this one
 	client    waiter
 	parked    atomic.Bool // the reader waits for a packet to begin
 
@@ -54,6 +55,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 		n, err = s.readOn(p)
 	}
 	s.received.Add(uint64(n))
+	s.own.Add(uint64(n))
 	s.turn.Spend(readWork + n)
 	return n, err
 }

@@ -34,6 +34,7 @@ type Stats struct {
 	SlowReaders        uint64 // connections closed because the client did not read: full queue or write time-out
 	TooFast            uint64 // connections closed because the client published too fast for a minute
 	Expelled           uint64 // connections closed because their user is gone, or has a new password
+	Redirected         uint64 // clients that were told to use another server, at CONNECT or later
 
 	TurnsAwaited        uint64 // times that a client's packets had to wait for a turn, since those of others were handled
 	HeldUp              uint64 // times that a client was not read on because it published too fast
@@ -63,7 +64,7 @@ type counters struct {
 	protocol, keepAlive, superseded, slowReaders         atomic.Uint64
 	deniedPublishes, deniedSubscriptions, refusedFilters atomic.Uint64
 	refusedPublishes, queueDropped, oversized, expired   atomic.Uint64
-	invalidPayloads, unknownAcks                         atomic.Uint64
+	invalidPayloads, unknownAcks, redirected             atomic.Uint64
 	expelled, deniedDeliveries, refusedTopics            atomic.Uint64
 	crowdedUsers, tooFast, heldUp, queueTotalFull        atomic.Uint64
 }
@@ -93,6 +94,7 @@ func (b *Broker) Stats() Stats {
 		SlowReaders:         c.slowReaders.Load(),
 		TooFast:             c.tooFast.Load(),
 		Expelled:            c.expelled.Load(),
+		Redirected:          c.redirected.Load(),
 		TurnsAwaited:        b.turns.Waits(),
 		HeldUp:              c.heldUp.Load(),
 		DeniedPublishes:     c.deniedPublishes.Load(),

@@ -84,7 +84,7 @@ func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	counters := &c.broker.counters
 	group, filter, valid := topic.Parse(s.Filter)
 	switch {
-	case !valid || len(s.Filter) > c.broker.config.MaxTopicLength || !c.broker.takesTopic(filter):
+	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.takesTopic(filter):
 		counters.refusedFilters.Add(1)
 		return mqtt.TopicFilterInvalid, nil
 	case group != "" && s.NoLocal: // [MQTT-3.8.3-4]
@@ -137,7 +137,7 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, places []int, inde
 // add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client has too many.
 func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok bool) {
 	old, known := c.routes.subscriptions[filter]
-	if !known && len(c.routes.subscriptions) >= d.broker.config.MaxSubscriptions {
+	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
 		return false, false
 	}
 	if c.routes.subscriptions == nil {

@@ -42,7 +42,7 @@ func (a *userQuota) take(size int, now int64) time.Duration {
 
 // userQuotas are those of the connected users.
 type userQuotas struct {
-	config *Config
+	config func() *Config
 
 	mu     sync.Mutex
 	byUser map[string]*userQuota // guarded by mu
@@ -51,11 +51,11 @@ type userQuotas struct {
 // limitsOf returns a user's limits: the first that is set of the login's, the user's and the general ones.
 func (t *userQuotas) limitsOf(user string, granted UserLimits) *UserLimits {
 	var said UserLimits
-	if t.config.UserLimits != nil {
-		said = t.config.UserLimits(user)
+	if t.config().UserLimits != nil {
+		said = t.config().UserLimits(user)
 	}
 	return &UserLimits{
-		Connections:  cmp.Or(granted.Connections, said.Connections, t.config.MaxConnectionsPerUser),
+		Connections:  cmp.Or(granted.Connections, said.Connections, t.config().MaxConnectionsPerUser),
 		PublishRate:  cmp.Or(granted.PublishRate, said.PublishRate),
 		PublishBytes: cmp.Or(granted.PublishBytes, said.PublishBytes),
 	}

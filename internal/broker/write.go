@@ -137,6 +137,7 @@ func (o *outbox) send(out *output) error {
 		}
 	}
 	c.broker.counters.delivered.Add(sent)
+	c.sent.add(sent, out.now)
 	if err := o.flush(out); err != nil {
 		return err
 	}
@@ -171,6 +172,7 @@ func (o *outbox) flush(out *output) error {
 		c.deadlines.write(time.Now().Add(c.broker.config.WriteTimeout))
 		n, err := c.conn.Write(piece)
 		c.broker.counters.bytesSent.Add(uint64(n))
+		c.sent.bytes.Add(uint64(n))
 		if err != nil {
 			return err
 		}

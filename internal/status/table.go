@@ -87,6 +87,7 @@ var metrics = []metric{
 	{"Broker.TooFast", "broker_too_fast_total", "Connections closed because the client published too fast for a minute."},
 	{"Broker.TurnsAwaited", "broker_turns_awaited_total", "Times that a client's packets waited for a turn, while those of others were handled."},
 	{"Broker.HeldUp", "broker_held_up_total", "Times that a client was not read on because it published too fast."},
+	{"Broker.Redirected", "broker_redirected_total", "Clients that were told to use another server, at CONNECT or later."},
 	{"Broker.Expelled", "broker_expelled_total", "Connections closed because their user is gone, or has a new password."},
 	{"Broker.DeniedPublishes", "broker_denied_publishes_total", "Messages refused by permission."},
 	{"Broker.DeniedSubscriptions", "broker_denied_subscriptions_total", "Subscriptions refused by permission."},

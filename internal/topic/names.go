@@ -53,6 +53,26 @@ func (n *Names[V]) Get(name string) (V, bool) {
 	return n.chunks[p.chunk][p.at].value, true
 }
 
+// From returns the value of the first name that is not less than the given one, if there is one.
+func (n *Names[V]) From(name string) (value V, ok bool) {
+	p, _ := n.find(name)
+	if e := n.entry(&p); e != nil {
+		return e.value, true
+	}
+	return value, false
+}
+
+// Below returns the number of names on the levels below one.
+func (n *Names[V]) Below(name string) int {
+	from, _ := n.find(name + "/")
+	to, _ := n.find(name + afterSlash)
+	count := to.at - from.at
+	for _, chunk := range n.chunks[from.chunk:to.chunk] {
+		count += len(chunk)
+	}
+	return count
+}
+
 // Set sets the value of a name, and reports whether the name is new.
 func (n *Names[V]) Set(name string, value V) bool {
 	p, found := n.find(name)

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"iter"
+	"strings"
+)
+
+// What operators see of the state. Nothing here changes it. Unless they say otherwise, the sequences have no order, and transactions
+// may be applied between two of their elements, as a map may change while it is ranged over.
+
+// SessionView describes a session, local or lasting.
+type SessionView struct {
+	ClientID      string
+	Node          int // of its connection, or of the last one
+	Connected     bool
+	Lasting       bool
+	Expiry        uint32 // seconds
+	Ends          int64  // on the clock of Result.Time; 0: it is connected, or never ends
+	Will          *Message
+	Subscriptions int // of a local session only the shared ones
+	Unfinished    int // deliveries
+}
+
+func (s *session) view() SessionView {
+	v := SessionView{
+		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Lasting: s.lasting, Expiry: s.expiry, Will: s.will,
+		Subscriptions: len(s.subscriptions), Unfinished: s.queue.live,
+	}
+	if !s.connected && s.expiry != Never {
+		v.Ends = s.endAt.at
+	}
+	return v
+}
+
+// ViewSession returns a client's session, if there is one.
+func (m *Machine) ViewSession(client string) (v SessionView, ok bool) {
+	if s := m.clients[client]; s != nil {
+		return s.view(), true
+	}
+	return v, false
+}
+
+// ViewSessions returns all sessions.
+func (m *Machine) ViewSessions() iter.Seq[SessionView] {
+	return func(yield func(SessionView) bool) {
+		for _, s := range m.clients {
+			if !yield(s.view()) {
+				return
+			}
+		}
+	}
+}
+
+// Sleeping returns the number of sessions without a connection.
+func (m *Machine) Sleeping() int { return len(m.clients) - m.counts.Connections }
+
+func (h *holding) view() Subscription {
+	return Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
+}
+
+// ViewSubscription returns a subscription of a session, if there is one.
+func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bool) {
+	if !m.Subscribed(client, filter) {
+		return v, false
+	}
+	return m.clients[client].subscriptions[filter].view(), true
+}
+
+// ViewSubscriptions returns the subscriptions of a session.
+func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
+	return func(yield func(Subscription) bool) {
+		if s := m.clients[client]; s != nil {
+			for _, h := range s.subscriptions {
+				if !yield(h.view()) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ViewQueue returns the unfinished deliveries of a session, oldest first. Nothing may be applied meanwhile.
+func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
+	return func(yield func(*Delivery) bool) {
+		if s := m.clients[client]; s != nil {
+			for _, slot := range s.queue.slots {
+				if slot.pending != nil && !yield(&slot.pending.Delivery) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// RetainedFrom returns the retained message with the first topic that has the prefix and is not less than from, if there is one.
+func (m *Machine) RetainedFrom(prefix, from string) (r Retained, ok bool) {
+	if e, found := m.retained.topics.From(max(prefix, from)); found && strings.HasPrefix(e.Message.Topic, prefix) {
+		return e.Retained, true
+	}
+	return r, false
+}
+
+// RetainedBelow returns the number of retained messages on the levels below a topic.
+func (m *Machine) RetainedBelow(name string) int { return m.retained.topics.Below(name) }

@@ -1,0 +1,53 @@
+package session
+
+import "iter"
+
+// What operators see of a session. Nothing here changes it.
+
+// Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
+func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
+
+// Queue returns the messages in the queue, oldest first.
+func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
+	return func(yield func(*Entry[M]) bool) {
+		for i := range len(s.front) + s.queue.Len() {
+			var e *Entry[M]
+			if i < len(s.front) {
+				e = &s.front[i]
+			} else {
+				e = s.queue.At(i - len(s.front))
+			}
+			if !e.Mark && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// Flight is a message that the client has not acknowledged.
+type Flight struct {
+	PacketID uint16
+	Awaits   string // the packet that comes next
+	Number   uint64 // of the delivery, only with Numbered
+	Numbered bool
+}
+
+var awaited = map[progress]string{awaitsAck: "PUBACK", awaitsRec: "PUBREC", awaitsOrder: "PUBREL", awaitsComp: "PUBCOMP"}
+
+// Flights returns the messages that the client has not acknowledged.
+func (s *Session[M]) Flights() iter.Seq[Flight] {
+	return func(yield func(Flight) bool) {
+		w := &s.out
+		for i := range w.flights.list.Len() {
+			if f := w.flights.list.At(i); awaited[f.state] != "" && !yield(Flight{PacketID(f.number), awaited[f.state], f.number, true}) {
+				return
+			}
+		}
+		for _, slot := range w.slots.taken {
+			number, numbered := w.numbers[slot.id]
+			if slot.state != idle && !yield(Flight{slot.id, awaited[slot.state], number, numbered}) {
+				return
+			}
+		}
+	}
+}
