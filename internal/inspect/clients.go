@@ -1,0 +1,225 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Client is a connected client, or a session that waits for one.
+type Client struct {
+	ClientID       string    `json:"clientid"`
+	Node           int       `json:"node" jsonschema:"where it is connected, or was last"`
+	Connected      bool      `json:"connected"`
+	Lasting        bool      `json:"is_persistent" jsonschema:"its session belongs to the cluster, and can outlive the connection"`
+	ExpiryInterval uint32    `json:"expiry_interval" jsonschema:"seconds that the session outlives the connection"`
+	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"of a session that will expire"`
+	ExpiresAt      time.Time `json:"expires_at,omitzero" jsonschema:"when it will"`
+	Subscriptions  int       `json:"subscriptions_cnt"`
+	Queued         int       `json:"mqueue_len" jsonschema:"messages that wait to be sent"`
+
+	// The rest is zero unless the client is connected and its node has answered.
+	ConnectedAt   time.Time `json:"connected_at,omitzero" jsonschema:"absent, and all that follows zero, unless it is connected and its node has answered"`
+	Username      string    `json:"username" jsonschema:"empty for an anonymous client"`
+	IPAddress     string    `json:"ip_address"`
+	Port          uint16    `json:"port"`
+	ProtoVer      int       `json:"proto_ver" jsonschema:"3 for MQTT 3.1, 4 for 3.1.1, or 5"`
+	KeepAlive     uint16    `json:"keepalive" jsonschema:"seconds"`
+	CleanStart    bool      `json:"clean_start"`
+	Bridge        bool      `json:"is_bridge"`
+	InFlight      int       `json:"inflight_cnt" jsonschema:"messages that it has not acknowledged"`
+	Dropped       uint64    `json:"mqueue_dropped" jsonschema:"messages at QoS 0 for which its queue had no room"`
+	Received      uint64    `json:"recv_msg" jsonschema:"messages from it"`
+	Sent          uint64    `json:"send_msg" jsonschema:"messages to it"`
+	BytesReceived uint64    `json:"recv_oct" jsonschema:"bytes from it"`
+	BytesSent     uint64    `json:"send_oct" jsonschema:"bytes to it"`
+	ReceiveRate   float64   `json:"recv_rate" jsonschema:"messages a second from it, over the last 4 to 9 s"`
+	SendRate      float64   `json:"send_rate" jsonschema:"messages a second to it"`
+}
+
+// ClientQuery filters and sorts clients.
+type ClientQuery struct {
+	Node         *int    `query:"node" to:"255"`
+	ClientID     *string `query:"clientid"`
+	LikeClientID string  `query:"like_clientid" jsonschema:"a part of the client id"`
+	ConnState    string  `query:"conn_state" of:"connected,disconnected"`
+	ConnectionQuery
+	Sort string `query:"sort" default:"clientid" of:"clientid,username,node,connected_at,subscriptions_cnt,mqueue_len,inflight_cnt,mqueue_dropped,recv_msg,send_msg,recv_rate,send_rate"`
+	Paging
+}
+
+// ConnectionQuery filters by what only a client's own node knows.
+type ConnectionQuery struct {
+	Username     *string    `query:"username"`
+	LikeUsername string     `query:"like_username" jsonschema:"a part of the user name"`
+	IPAddress    string     `query:"ip_address" jsonschema:"an address, or a prefix such as 192.0.2.0/24"`
+	CleanStart   *bool      `query:"clean_start"`
+	ProtoVer     *int       `query:"proto_ver" from:"3" to:"5"`
+	Since        *time.Time `query:"gte_connected_at"`
+	Until        *time.Time `query:"lte_connected_at"`
+}
+
+// Check says what is wrong with the query.
+func (q ClientQuery) Check() error {
+	if q.IPAddress != "" && !q.network().IsValid() {
+		return errors.New("ip_address: want an address, or a prefix such as 192.0.2.0/24")
+	}
+	return q.check()
+}
+
+func (q *ConnectionQuery) network() netip.Prefix {
+	if ip, err := netip.ParseAddr(q.IPAddress); err == nil {
+		return netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen())
+	}
+	network, _ := netip.ParsePrefix(q.IPAddress)
+	return network
+}
+
+func (q *ClientQuery) matches(id string, node int, connected bool) bool {
+	return is(q.Node, node) && is(q.ClientID, id) && strings.Contains(id, q.LikeClientID) && !strings.HasPrefix(id, OwnClients) &&
+		(q.ConnState == "" || connected == (q.ConnState == "connected"))
+}
+
+func (q *ConnectionQuery) matchesConnection(v broker.View, network netip.Prefix) bool {
+	return is(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) && (q.IPAddress == "" || network.Contains(v.Address())) &&
+		is(q.CleanStart, v.CleanStart()) && is(q.ProtoVer, int(v.Version())) &&
+		(q.Since == nil || !v.Since().Before(*q.Since)) && (q.Until == nil || !v.Since().After(*q.Until))
+}
+
+// Clients returns a page of the cluster's clients.
+func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], error) {
+	return c.clients.list(ctx, q)
+}
+
+// connectedClients are those of this node.
+func (c *Cluster) connectedClients() source[ClientQuery, Client] {
+	return source[ClientQuery, Client]{
+		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
+			self, network, all := c.cfg.Members.Self(), q.network(), q.ConnectionQuery == ConnectionQuery{}
+			for v := range c.cfg.Broker.Views() {
+				if q.matches(v.ID(), self, true) && (all || q.matchesConnection(v, network)) {
+					found(connectedKey(m, v, self, q.Sort))
+				}
+				if !goOn() {
+					return
+				}
+			}
+		},
+		row: func(m *replica.Machine, k key) *Client {
+			if v, ok := c.cfg.Broker.View(k.client); ok {
+				return c.describeConnected(m, v)
+			}
+			return nil
+		},
+	}
+}
+
+// storedClients are the sessions that no node has answered for.
+func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
+	return source[ClientQuery, Client]{
+		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
+			if q.ConnectionQuery != (ConnectionQuery{}) || m.Sleeping() == 0 && len(answered) == len(c.cfg.Members.Numbers()) {
+				return
+			}
+			for s := range m.ViewSessions() {
+				if (!s.Connected || !slices.Contains(answered, s.Node)) && q.matches(s.ClientID, s.Node, s.Connected) {
+					found(storedKey(&s, q.Sort))
+				}
+				if !goOn() {
+					return
+				}
+			}
+		},
+		row: func(m *replica.Machine, k key) *Client {
+			if s, ok := m.ViewSession(k.client); ok {
+				return c.describeStored(&s)
+			}
+			return nil
+		},
+	}
+}
+
+// connectedKey reads no more of a client than the order needs: that is most of what a list costs.
+func connectedKey(m *replica.Machine, v broker.View, node int, sort string) key {
+	k := key{client: v.ID()}
+	switch sort {
+	case "username":
+		k.text = v.User()
+	case "node":
+		k.number = uint64(node)
+	case "connected_at":
+		k.number = uint64(v.Since().UnixNano())
+	case "subscriptions_cnt":
+		s, _ := m.ViewSession(v.ID())
+		k.number = uint64(s.Subscriptions + v.SubscriptionCount())
+	case "mqueue_len":
+		queued, _ := v.Load()
+		k.number = uint64(queued)
+	case "inflight_cnt":
+		_, inFlight := v.Load()
+		k.number = uint64(inFlight)
+	case "mqueue_dropped":
+		k.number = v.Dropped()
+	case "recv_msg":
+		k.number = v.Received().Messages
+	case "send_msg":
+		k.number = v.Sent().Messages
+	case "recv_rate":
+		k.number = math.Float64bits(v.Received().Rate)
+	case "send_rate":
+		k.number = math.Float64bits(v.Sent().Rate)
+	}
+	return k
+}
+
+func storedKey(s *replica.SessionView, sort string) key {
+	k := key{client: s.ClientID}
+	switch sort {
+	case "node":
+		k.number = uint64(s.Node)
+	case "subscriptions_cnt":
+		k.number = uint64(s.Subscriptions)
+	case "mqueue_len":
+		k.number = uint64(s.Unfinished)
+	}
+	return k
+}
+
+func (c *Cluster) describeStored(s *replica.SessionView) *Client {
+	row := &Client{
+		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Lasting: s.Lasting, ExpiryInterval: s.Expiry,
+		Subscriptions: s.Subscriptions, Queued: s.Unfinished,
+	}
+	if s.Ends != 0 {
+		row.ExpiresAt = c.cfg.State.SystemTime(s.Ends)
+		row.DisconnectedAt = row.ExpiresAt.Add(-time.Duration(s.Expiry) * time.Second)
+	}
+	return row
+}
+
+func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
+	s, _ := m.ViewSession(v.ID()) // none if it was admitted without a quorum
+	in, out := v.Received(), v.Sent()
+	row := &Client{
+		ClientID: v.ID(), Node: c.cfg.Members.Self(), Connected: true, Lasting: s.Lasting, ExpiryInterval: s.Expiry,
+		Subscriptions: s.Subscriptions + v.SubscriptionCount(), ConnectedAt: v.Since(), Username: v.User(), ProtoVer: int(v.Version()),
+		KeepAlive: v.KeepAlive(), CleanStart: v.CleanStart(), Bridge: v.Bridge(), Dropped: v.Dropped(),
+		Received: in.Messages, BytesReceived: in.Bytes, ReceiveRate: round(in.Rate),
+		Sent: out.Messages, BytesSent: out.Bytes, SendRate: round(out.Rate),
+	}
+	row.Queued, row.InFlight = v.Load()
+	if v.Address().IsValid() {
+		row.IPAddress, row.Port = v.Address().String(), v.Port()
+	}
+	return row
+}
+
+// round keeps two decimals.
+func round(x float64) float64 { return math.Round(100*x) / 100 }

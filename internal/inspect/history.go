@@ -1,0 +1,101 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Each node keeps its rates of the last five minutes.
+const (
+	pointEvery = 2 * time.Second
+	keptPoints = 150
+	latelyOver = 5 // readings
+)
+
+// Point is what happened in two seconds.
+type Point struct {
+	Time        time.Time `json:"time" jsonschema:"the end of the two seconds"`
+	Connections int64     `json:"connections"`
+	Rates
+}
+
+// past is this node's last minutes, oldest first.
+type past struct {
+	mu       sync.Mutex
+	readings []Reading // guarded by mu
+	history  []Point   // guarded by mu
+}
+
+// Run takes readings until ctx ends.
+func (c *Cluster) Run(ctx context.Context) {
+	ticker := time.NewTicker(pointEvery)
+	defer ticker.Stop()
+	for {
+		c.past.add(c.read())
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+func (p *past) add(r Reading) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.readings); n > 0 {
+		p.history = last(append(p.history, Point{r.at.UTC(), r.Node.Connections, r.since(&p.readings[n-1])}), keptPoints)
+	}
+	p.readings = last(append(p.readings, r), latelyOver)
+}
+
+func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
+
+func (p *past) lately(now *Reading) Rates {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.readings) == 0 {
+		return Rates{}
+	}
+	return now.since(&p.readings[0])
+}
+
+func (p *past) points(context.Context, *struct{}) ([]Point, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.history), nil
+}
+
+// History is the cluster's last five minutes.
+type History struct {
+	Data []Point `json:"data" jsonschema:"oldest first; messages and connections of all nodes together, and the latency of the slowest"`
+	Meta Origin  `json:"meta"`
+}
+
+// History asks all nodes for their last minutes. Points are matched by their age, since clocks differ.
+func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
+	answers, silent := c.history.All(ctx, q)
+	now, all, known := time.Now().UTC().Truncate(pointEvery), make([]Point, keptPoints), 0
+	for _, a := range answers {
+		points := last(a.Value, keptPoints)
+		for i := range points {
+			last(all, len(points))[i].add(&points[i])
+		}
+		known = max(known, len(points))
+	}
+	for i := range all {
+		all[i].Time = now.Add(time.Duration(i+1-keptPoints) * pointEvery)
+	}
+	return History{last(all, known), Origin{c.cfg.State.Index(), silent}}, nil
+}
+
+func (p *Point) add(other *Point) {
+	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) } // JSON has no infinity
+	p.Connections += other.Connections
+	p.Received, p.Sent, p.Dropped = sum(p.Received, other.Received), sum(p.Sent, other.Sent), sum(p.Dropped, other.Dropped)
+	p.Rounds = max(p.Rounds, other.Rounds)
+	p.OrderP50, p.OrderP99 = max(p.OrderP50, other.OrderP50), max(p.OrderP99, other.OrderP99)
+	p.DeliveryP50, p.DeliveryP99 = max(p.DeliveryP50, other.DeliveryP50), max(p.DeliveryP99, other.DeliveryP99)
+}

@@ -1,0 +1,87 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+)
+
+// key is what a row is sorted by, and what finds it again.
+type key struct {
+	number uint64
+	text   string // without a zero byte
+	client string
+}
+
+func (k key) compare(other key) int {
+	if k.number != other.number {
+		return cmp.Compare(k.number, other.number)
+	}
+	if order := strings.Compare(k.text, other.text); order != 0 {
+		return order
+	}
+	return strings.Compare(k.client, other.client)
+}
+
+// maxKey is how many bytes of a key other nodes are sent. Rows of different nodes that agree in these are sorted by node.
+const maxKey = 120
+
+// encodeKeys returns keys as strings of bytes with the same order, each after its length.
+func encodeKeys(keys []key) (all []byte) {
+	for _, k := range keys {
+		start := len(all)
+		all = binary.BigEndian.AppendUint64(append(all, 0), k.number)
+		all = append(append(all, k.text[:min(len(k.text), maxKey)]...), 0)
+		all = append(all, k.client[:min(len(k.client), maxKey)]...)
+		all = all[:min(len(all), start+1+maxKey)]
+		all[start] = byte(len(all) - start - 1)
+	}
+	return all
+}
+
+// mergeKeys merges sorted lists of encoded keys, and returns from which of them each of the first n keys is. It consumes the lists.
+func mergeKeys(lists [][]byte, n, direction int) (from []int) {
+	head := func(list []byte) []byte { return list[1:min(len(list), 1+int(list[0]))] }
+	for len(from) < n {
+		best := -1
+		for i, list := range lists {
+			if len(list) > 0 && (best < 0 || direction*bytes.Compare(head(list), head(lists[best])) < 0) {
+				best = i
+			}
+		}
+		if best < 0 {
+			break
+		}
+		lists[best] = lists[best][1+len(head(lists[best])):]
+		from = append(from, best)
+	}
+	return from
+}
+
+// top collects the first n of many keys.
+type top struct {
+	n, direction int
+	count        int
+	keys         []key
+	trimmed      bool // the first n of keys are sorted, and nothing behind them matters
+}
+
+func (t *top) add(k key) {
+	if t.count++; !t.trimmed || t.direction*k.compare(t.keys[t.n-1]) < 0 {
+		t.keys = append(t.keys, k)
+	}
+}
+
+// tidy drops what is not among the first, if that is much.
+func (t *top) tidy() {
+	if len(t.keys) > 2*t.n {
+		t.keys, t.trimmed = t.sorted(), true
+	}
+}
+
+func (t *top) sorted() []key {
+	slices.SortFunc(t.keys, func(a, b key) int { return t.direction * a.compare(b) })
+	return t.keys[:min(len(t.keys), t.n)]
+}

@@ -1,0 +1,99 @@
+package inspect
+
+import (
+	"encoding/base64"
+	"time"
+	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Message is an MQTT message.
+type Message struct {
+	Topic      string     `json:"topic"`
+	QoS        byte       `json:"qos"`
+	Retain     bool       `json:"retain"`
+	Size       int        `json:"payload_size" jsonschema:"bytes of the whole payload"`
+	Payload    string     `json:"payload,omitzero"`
+	Encoding   string     `json:"payload_encoding" jsonschema:"plain; base64 if it is not UTF-8; hidden for viewers, who see no properties either"`
+	Truncated  bool       `json:"truncated,omitzero" jsonschema:"the payload is cut off, or long properties are left out"`
+	Properties Properties `json:"properties,omitzero"`
+	Index      uint64     `json:"index,omitzero" jsonschema:"its place in the stream, if that is known"`
+	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"its consensus time, if that is known"`
+	From       string     `json:"from_clientid,omitzero" jsonschema:"who has published a retained message"`
+	ExpiresAt  time.Time  `json:"expires_at,omitzero" jsonschema:"when a retained message expires"`
+}
+
+// Properties are the MQTT 5 properties of a message.
+type Properties struct {
+	PayloadFormat     byte              `json:"payload_format_indicator,omitzero" jsonschema:"1: the payload is UTF-8"`
+	Expiry            uint32            `json:"message_expiry_interval,omitzero" jsonschema:"seconds"`
+	ContentType       string            `json:"content_type,omitzero"`
+	ResponseTopic     string            `json:"response_topic,omitzero"`
+	Correlation       string            `json:"correlation_data,omitzero"`
+	BinaryCorrelation []byte            `json:"correlation_data_base64,omitzero" jsonschema:"instead, if it is not UTF-8"`
+	User              map[string]string `json:"user_properties,omitempty" jsonschema:"of a name that repeats, the last value"`
+}
+
+const (
+	maxPayloadLimit = 64 << 10
+	shownProperties = 4 << 10 // bytes, beyond the limit for the payload
+)
+
+// Payloads says how much of what messages say is shown.
+type Payloads struct {
+	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"bytes that are shown of each payload"`
+	Visible      bool // the caller may see payloads
+}
+
+// Show describes a message.
+func (p Payloads) Show(m *replica.Message) Message {
+	shown := Message{Topic: m.Topic, QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload), Encoding: "hidden"}
+	if !p.Visible {
+		return shown
+	}
+	head := m.Payload[:min(len(m.Payload), max(p.PayloadLimit, 0))]
+	shown.Truncated = len(head) < len(m.Payload)
+	text := head // without a character that the limit has cut
+	for shown.Truncated && len(text) > 0 && len(head)-len(text) < utf8.UTFMax-1 && !utf8.RuneStart(m.Payload[len(text)]) {
+		text = text[:len(text)-1]
+	}
+	if utf8.Valid(text) {
+		shown.Payload, shown.Encoding = string(text), "plain"
+	} else {
+		shown.Payload, shown.Encoding = base64.StdEncoding.EncodeToString(head), "base64"
+	}
+	if len(m.Properties)-shownProperties > p.PayloadLimit {
+		shown.Truncated = true
+	} else {
+		shown.Properties = propertiesOf(m)
+	}
+	return shown
+}
+
+func propertiesOf(m *replica.Message) Properties {
+	f, _ := mqtt.ParseForward(m.Properties) // the decoder has checked them
+	p := Properties{PayloadFormat: bit(f.Text), Expiry: m.Expiry, ContentType: f.ContentType, ResponseTopic: f.ResponseTopic}
+	if utf8.Valid(f.CorrelationData) {
+		p.Correlation = string(f.CorrelationData)
+	} else {
+		p.BinaryCorrelation = f.CorrelationData
+	}
+	for name, value := range f.UserProperties.All() {
+		if p.User == nil {
+			p.User = map[string]string{}
+		}
+		p.User[name] = value
+	}
+	return p
+}
+
+func (p Payloads) showDelivery(d *replica.Delivery) Message {
+	shown := p.Show(d.Message)
+	shown.QoS, shown.Retain = d.QoS, d.Retain
+	if shown.Index = d.Place.Index; shown.Index != 0 {
+		shown.Time = time.Unix(0, d.Time+d.Place.Gaps).UTC()
+	}
+	return shown
+}

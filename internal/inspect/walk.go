@@ -1,0 +1,61 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// stepTime is how long a walk keeps the apply goroutine at a time: about as long as a batch of transactions does.
+	stepTime = 500 * time.Microsecond
+	// stride is how many elements are visited between two looks at the clock.
+	stride = 128
+)
+
+var errStarting = errors.New("the node is still reading its disk")
+
+// look runs a short function on the apply goroutine.
+func (c *Cluster) look(f func(*replica.Machine)) error {
+	if !c.cfg.State.Restored() {
+		return errStarting
+	}
+	return c.cfg.State.Do(f)
+}
+
+// walk runs a long function on the apply goroutine, in steps. It calls goOn for each element that it visits, in which transactions
+// may be applied, and returns at once if that reports false. After each step between runs on the caller's goroutine, unless it is nil.
+func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func() bool), between func()) error {
+	select {
+	case c.walking <- struct{}{}:
+		defer func() { <-c.walking }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	var machine *replica.Machine
+	var begun time.Time
+	step, stop := iter.Pull(func(pause func(struct{}) bool) {
+		visited := 0
+		f(machine, func() bool {
+			visited++
+			return visited%stride != 0 || time.Since(begun) < stepTime || pause(struct{}{})
+		})
+	})
+	defer stop()
+	for more := true; more; {
+		err := c.look(func(m *replica.Machine) {
+			machine, begun = m, time.Now()
+			_, more = step()
+		})
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		if between != nil {
+			between()
+		}
+	}
+	return nil
+}
