@@ -21,6 +21,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Silent:         i.silent,
 
 		StallDispatchLocal: o.StallDispatch == "local",
+		Redirect:           i.server.offloader.Redirect,
 		System:             i.system,
 	}
 	config.Copy(&c, o)

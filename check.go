@@ -16,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // Check reads the files that a Server with valid options would read, and returns all that is wrong with them, not only the first mistake.
@@ -46,7 +47,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 		err = store.CheckVersion(i.id.DataDir, level.Highest)
 	}
 	_, usersErr := i.openUsers()
-	return errors.Join(err, usersErr)
+	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
+	return errors.Join(err, usersErr, tokensErr)
 }
 
 // warnBook warns of addresses by which the nodes will not find each other.

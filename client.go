@@ -102,16 +102,10 @@ func (c *Client) toPublish() (*client.Publisher, error) {
 // If the server loses its connections meanwhile, as it does when it starts again by itself, a message at QoS 1 is sent again
 // until it is ordered, perhaps twice; one at QoS 0 or 2 is never ordered twice, and may end with ErrUncertain.
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
-	select {
-	case <-p.sent.Done():
-	case <-ctx.Done():
-		select {
-		case <-p.sent.Done():
-		default:
-			return Place{}, fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())
-		}
+	at, err := p.sent.Wait(ctx)
+	if err != nil && errors.Is(err, ctx.Err()) {
+		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
-	at, err := p.sent.Result()
 	if err != nil {
 		return Place{}, explain(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
@@ -81,8 +82,19 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 	return userError(c.store.Remove(ctx, name))
 }
 
+// hashing has requests hash one password at a time, since each takes a processor and much memory.
+var hashing sync.Mutex
+
 // settle gives a user what a request says.
 func settle(u *clusterusers.User, request *admin.User) (err error) {
+	if request.Password != "" {
+		if request.Hash != "" {
+			return fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
+		}
+		hashing.Lock()
+		request.Hash = users.Hash([]byte(request.Password))
+		hashing.Unlock()
+	}
 	if request.Hash != "" {
 		u.Hash = request.Hash
 		u.Password++

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/clock"
@@ -20,13 +23,16 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
 	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/offload"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/status"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/tokens"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -37,9 +43,11 @@ const drainWithin = 5 * time.Second
 // instance is the parts of a node, put together. They start and end together; a Server may have several instances, one after the
 // other.
 type instance struct {
+	server  *Server
 	options *Options
 	log     *zap.Logger
 	id      *identity.Identity
+	book    atomic.Pointer[addressbook.Book] // that of id, for other goroutines than the one that watches it
 
 	users        *users.Store
 	clusterUsers *clusterusers.Store
@@ -51,11 +59,16 @@ type instance struct {
 	broker       *broker.Broker
 	listeners    *ports.Set    // for MQTT clients
 	admin        *admin.Server // nil: off
+	tokens       *tokens.Store // of admin
+	members      *ask.Members
+	cluster      *inspect.Cluster
+	offload      offload.Node
 }
 
 // open opens the data directory and makes the parts. After an error nothing is open.
 func (s *Server) open(id *identity.Identity) (*instance, error) {
-	i := &instance{options: &s.options, log: s.log, id: id, sources: s.sources}
+	i := &instance{server: s, options: &s.options, log: s.log, id: id, sources: s.sources}
+	i.book.Store(id.Book)
 	i.guard = guard.New(guard.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
 		Log: i.log.Named("mqtt::guard"),
@@ -130,21 +143,26 @@ func (i *instance) assemble() error {
 	if err != nil {
 		return err
 	}
+	i.members = i.newMembers()
 	if len(keys) > 1 {
 		epoch, domain := i.node.Epoch()
 		i.gossip, err = gossip.New(gossip.Config{
 			Cluster: id.Founding, Epoch: epoch, Domain: domain, Book: id.Book, Self: id.Self, Key: id.Key, Handler: i.node, Server: i.node,
-			Empty: i.store.Empty(), Holds: func() bool { return !i.store.Empty() }, Absent: i.node.Absent,
+			Empty: i.store.Empty(), Holds: func() bool { return !i.store.Empty() }, Absent: i.node.Absent, Questions: i.members,
 			Listen: cmp.Or(i.options.ClusterAddr, id.Book.Members[id.Self].Addr), Log: i.log.Named("gossip"),
 		})
 		if err != nil {
 			return inuse.Explain(err, "cluster-addr")
 		}
 	}
-	i.broker, err = broker.New(i.brokerConfig())
+	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
+		return err
+	}
+	i.server.limits.apply(i.options, i.broker)
+	i.defineQuestions()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(keys)),
 		zap.String("version", build.Version()), zap.String("data_dir", id.DataDir))
-	return err
+	return nil
 }
 
 // disk returns what the node writes to.
@@ -215,19 +233,21 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 		}
 	})()
 
-	book := i.id.Book // Watch may change it
 	group.Go(func() error { return i.node.Run(core, i.transport(), i.broker) })
 	group.Go(func() error { return i.store.Run(core) })
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
+	group.Go(func() error { i.cluster.Run(core); return nil })
+	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	if i.gossip != nil {
 		group.Go(func() error { return i.gossip.Run(core) })
-		group.Go(func() error { status.TellMissing(core, i.node, book, i.log); return nil })
+		group.Go(func() error { status.TellMissing(core, i.node, i.book.Load(), i.log); return nil })
 	}
 	if i.admin != nil {
 		group.Go(func() error { return i.admin.Run(core) })
+		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)
 	group.Go(func() error {
@@ -249,6 +269,9 @@ func (i *instance) reload() {
 	i.users.Reload()
 	i.sources.Reload()
 	i.id.Reload()
+	if i.admin != nil {
+		i.tokens.Reload()
+	}
 }
 
 // move puts the addresses in force that the address book has now.
@@ -256,6 +279,7 @@ func (i *instance) move() error {
 	if err := keepIdentity(i.store, i.id); err != nil {
 		return err
 	}
+	i.book.Store(i.id.Book)
 	if i.gossip != nil {
 		i.gossip.Move(i.id.Book)
 	}

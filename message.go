@@ -4,9 +4,9 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -76,12 +76,6 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 	}, nil
 }
 
-// The user properties in which a server tells a message's place.
-const (
-	indexProperty = "foxmq-index"
-	timeProperty  = "foxmq-time"
-)
-
 // messageOf returns what a packet holds, as a copy, and the message's place if the server has told it.
 func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	m = Message{Topic: p.Topic, QoS: p.QoS, Retain: p.Retain}
@@ -100,15 +94,9 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	}
 	m.Text, m.ContentType, m.ResponseTopic = f.Text, f.ContentType, f.ResponseTopic
 	m.CorrelationData = slices.Clone(f.CorrelationData)
+	at = Place(client.TakePlace(&f))
 	for name, value := range f.UserProperties.All() {
-		switch name {
-		case indexProperty:
-			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is none
-		case timeProperty:
-			at.Time, _ = time.Parse(time.RFC3339Nano, value)
-		default:
-			m.Properties = append(m.Properties, Property{name, value})
-		}
+		m.Properties = append(m.Properties, Property{name, value})
 	}
 	return m, at
 }

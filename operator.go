@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/build"
-	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -19,48 +17,25 @@ import (
 
 // openAdmin opens the listener for operators.
 func (i *instance) openAdmin() (*admin.Server, error) {
-	token, err := i.options.adminToken()
-	if err != nil {
+	cfg := admin.Config{
+		Addr: i.options.AdminAddr, Node: i, Logger: i.log.Named("admin"),
+		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status), Cluster: i.cluster, Members: i.memberList,
+		Bans: bans{i.broker}, Clients: clients{i.broker}, Users: clusterUsers{i.clusterUsers}, Files: i.users.Files, May: i.may,
+		Settings: &i.server.limits, Offloader: &i.server.offloader, Level: levels{i.node}, Found: i.node.Found,
+		Backup: func(ctx context.Context, to io.Writer) error { return i.node.Backup(ctx, i.id.Founding, to) },
+		Dial:   func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+	}
+	if i.id.Alone {
+		cfg.Note = status.AloneNote
+	}
+	if err := i.openTokens(&cfg); err != nil {
 		return nil, err
 	}
-	note := ""
-	if i.id.Alone {
-		note = status.AloneNote
+	s, err := admin.Listen(cfg)
+	if err == nil && cfg.Open {
+		i.keepToken(s)
 	}
-	s, err := admin.Listen(admin.Config{
-		Addr: i.options.AdminAddr, Token: token, Node: i.node, Note: note, Logger: i.log.Named("admin"),
-		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status),
-		Bans: bans{i.broker}, Clients: clients{i.broker}, Users: clusterUsers{i.clusterUsers}, May: i.may, Level: levels{i.node},
-		Found: i.node.Found, Backup: func(ctx context.Context, to io.Writer) error { return i.node.Backup(ctx, i.id.Founding, to) },
-	})
 	return s, inuse.Explain(err, "admin-addr")
-}
-
-// adminToken returns the token of the listener for operators, if the address may do with that.
-func (o *Options) adminToken() (string, error) {
-	token, err := config.Token(o.AdminToken, o.AdminTokenFile)
-	if err != nil || o.AdminAddr == "" {
-		return token, err
-	}
-	if _, err = admin.Resolve(o.AdminAddr, token); errors.Is(err, admin.ErrPublic) {
-		err = hint.With(err, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this "+
-			"machine alone")
-	}
-	return token, err
-}
-
-// status returns all that the node says about itself.
-func (i *instance) status() status.Status {
-	s := status.Status{
-		Version: build.Version(), Member: i.id.Self, Alone: i.id.Alone, Node: i.node.Status(), Broker: i.broker.Stats(),
-		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(), Admin: i.admin.Stats(),
-		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(),
-	}
-	s.Ready, s.Reason = i.node.Ready()
-	if i.gossip != nil {
-		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
-	}
-	return s
 }
 
 // bans shows the broker's bans to the admin listener.
@@ -124,11 +99,15 @@ func banTarget(kind, value string) (replica.BanTarget, error) {
 type clients struct{ broker *broker.Broker }
 
 // Disconnect implements admin.Clients.
-func (c clients) Disconnect(ctx context.Context, id string) error {
-	err := c.broker.Disconnect(ctx, id)
+func (c clients) Disconnect(ctx context.Context, id string, session bool) error {
+	end, absent := c.broker.Disconnect, admin.ErrNotConnected
+	if session {
+		end, absent = c.broker.EndSession, admin.ErrNoClient
+	}
+	err := end(ctx, id)
 	switch {
 	case errors.Is(err, broker.ErrNotConnected):
-		return admin.ErrNotConnected
+		return absent
 	case errors.Is(err, broker.ErrLevel):
 		return fmt.Errorf("%w: %w", admin.ErrLevel, err)
 	}

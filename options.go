@@ -47,10 +47,11 @@ type Options struct {
 	// Where the other nodes connect (UDP). It may differ from the address book's, behind NAT or in a container.
 	ClusterAddr string `flag:"cluster-addr" short:"C" is:"host:port" default:"0.0.0.0:19793" zero:"" help:"where the other nodes connect (UDP); need not be the address book's"`
 
-	// Where health, status and metrics are shown, and bans are made (HTTP). Elsewhere than on loopback it takes a token.
-	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"for health, status, metrics and bans (HTTP); not on loopback, it takes a token"`
+	// Where health, metrics, the API and the pages are (HTTP). Elsewhere than on loopback it takes a token.
+	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"for health, metrics, the API and the pages (HTTP); not on loopback, it takes a token"`
 
-	// A file with the token that requests to the admin listener must bear: one line of 16 to 1,024 characters. Default: none.
+	// A file with the token that requests to the admin listener must bear: one line of 16 to 1,024 characters. Default: the node makes
+	// one, as admin-token in its data directory, and asks for none for status, metrics and bans.
 	AdminTokenFile string `flag:"admin-token-file" is:"file" like:"/etc/foxmq/admin-token" help:"file with the token that requests to the admin listener must bear"`
 
 	// The token itself, instead of a file. Better given as the variable FOXMQ_ADMIN_TOKEN.
@@ -137,16 +138,20 @@ type Options struct {
 	// How often a node says how it is doing, to clients that subscribe to the topics below $SYS. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" default:"10s" from:"0" to:"1h" help:"time between two messages of each $SYS topic; 0: none"`
 
+	// The address by which MQTT 5 clients reach this node. Nodes that have one send clients to each other while they are near their
+	// limits, or are drained. Default: none.
+	ServerReference string `flag:"server-reference" is:"server" like:"node0.example.org:1883" help:"address by which MQTT 5 clients reach this node; nodes that have one send clients to each other when full or drained"`
+
 	// Open connections, those that have not sent CONNECT included. The system's limit of open files (ulimit -n) may allow
 	// fewer, which is then said in the log.
-	MaxConnections int `flag:"max-connections" default:"100000" from:"1" to:"1073741824" help:"open connections; no more than the system lets the process open files"`
+	MaxConnections int `flag:"max-connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"open connections; no more than the system lets the process open files"`
 
 	// Open connections from one address, where 0 is no bound; addresses of IPv6 count as one if their first 64 bits are the
 	// same. Mind that many clients may come from one address, behind a router or a proxy.
 	MaxConnectionsPerAddress int `flag:"max-connections-per-address" from:"0" to:"1073741824" help:"open connections from one IPv4 address or one /64 of IPv6; 0: no bound"`
 
 	// Clients that one user may have connected to this node. 0 is no bound. What users.toml says of a user comes first.
-	MaxConnectionsPerUser int `flag:"max-connections-per-user" from:"0" to:"1073741824" help:"clients that one user may have connected; 0: no bound, but for what users.toml says"`
+	MaxConnectionsPerUser int `flag:"max-connections-per-user" live:"new" from:"0" to:"1073741824" help:"clients that one user may have connected; 0: no bound, but for what users.toml says"`
 
 	// After how many offences within a minute an address, counted in the same way, is kept out of this node, and for how
 	// long. Offences are malformed packets, other protocols, wrong passwords, and connections without CONNECT. 0 is never.
@@ -157,37 +162,37 @@ type Options struct {
 	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"time a client has to connect, and a publish to find room"`
 
 	// The longest keep alive of MQTT 5 clients. Those that ask for none get it too. 0 is no cap.
-	MaxKeepAlive time.Duration `flag:"max-keep-alive" default:"1h" from:"0" to:"65535s" help:"longest keep alive of MQTT 5 clients, also for those that ask for none; 0: no cap"`
+	MaxKeepAlive time.Duration `flag:"max-keep-alive" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive of MQTT 5 clients, also for those that ask for none; 0: no cap"`
 
 	// The longest time that a session outlives its connection. Seconds, or with a unit, d for days.
-	MaxSessionExpiry time.Duration `flag:"max-session-expiry" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session outlives its connection"`
+	MaxSessionExpiry time.Duration `flag:"max-session-expiry" live:"new" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session outlives its connection"`
 
 	// The longest MQTT packet: topic and properties count, so the default lets a payload of 8 MiB pass. Bytes, or with a
 	// unit: KiB, MiB.
-	MaxPacketSize int `flag:"max-packet-size" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"longest MQTT packet, topic and properties included"`
+	MaxPacketSize int `flag:"max-packet-size" live:"new" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"longest MQTT packet, topic and properties included"`
 
 	// The longest topic name or filter in bytes, and how many levels it may have. Filters have at most 200 in any case.
-	MaxTopicLength int `flag:"max-topic-length" default:"65535" from:"1" to:"65535" help:"bytes of a topic name or filter"`
-	MaxTopicLevels int `flag:"max-topic-levels" default:"65536" from:"1" to:"65536" help:"levels of a topic name or filter; a filter has at most 200 in any case"`
+	MaxTopicLength int `flag:"max-topic-length" live:"all" default:"65535" from:"1" to:"65535" help:"bytes of a topic name or filter"`
+	MaxTopicLevels int `flag:"max-topic-levels" live:"all" default:"65536" from:"1" to:"65536" help:"levels of a topic name or filter; a filter has at most 200 in any case"`
 
 	// Subscriptions of a client whose session ends with its connection. Of a lasting session there are at most 10,000.
-	MaxSubscriptions int `flag:"max-subscriptions" default:"10000" from:"1" to:"1073741824" help:"subscriptions of a client whose session ends with its connection"`
+	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"subscriptions of a client whose session ends with its connection"`
 
 	// How many messages a second a client may publish, and how many bytes of topic, properties and payload. One that
 	// publishes more is read more slowly, and one that goes on like that for a minute is closed. 0 is no bound.
-	MaxPublishRate  int `flag:"max-publish-rate" from:"0" to:"1073741824" help:"messages a second that a client may publish; 0: no bound; beyond it the client has to wait"`
-	MaxPublishBytes int `flag:"max-publish-bytes" is:"bytes" from:"0" to:"1024GiB" help:"the same in bytes a second, of topic, properties and payload"`
+	MaxPublishRate  int `flag:"max-publish-rate" live:"all" from:"0" to:"1073741824" help:"messages a second that a client may publish; 0: no bound; beyond it the client has to wait"`
+	MaxPublishBytes int `flag:"max-publish-bytes" live:"all" is:"bytes" from:"0" to:"1024GiB" help:"the same in bytes a second, of topic, properties and payload"`
 
 	// Unacknowledged publishes at QoS 1 and 2 of one client: the Receive Maximum that it is told.
-	MaxInflight int `flag:"max-inflight" default:"1024" from:"1" to:"65535" help:"unacknowledged publishes of one client (Receive Maximum)"`
+	MaxInflight int `flag:"max-inflight" live:"new" default:"1024" from:"1" to:"65535" help:"unacknowledged publishes of one client (Receive Maximum)"`
 
 	// Topic aliases of one client in each direction, with which it and the node shorten the topics of what they publish.
-	MaxTopicAliases int `flag:"max-topic-aliases" default:"32" from:"1" to:"65535" help:"topic aliases of one client in each direction"`
+	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"topic aliases of one client in each direction"`
 
 	// What waits for one client to read it: messages and bytes. A full queue drops messages at QoS 0 and ends the
 	// connection at QoS 1 and 2.
-	MaxQueuedMessages int `flag:"max-queued-messages" default:"65536" from:"1" to:"1073741824" help:"messages that wait for one client to read them"`
-	MaxQueuedBytes    int `flag:"max-queued-bytes" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"the same in bytes; a full queue drops QoS 0 and ends the connection at QoS 1 and 2"`
+	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"messages that wait for one client to read them"`
+	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"the same in bytes; a full queue drops QoS 0 and ends the connection at QoS 1 and 2"`
 
 	// What waits for all clients together, in bytes; a message that waits for several counts once. Near the limit only
 	// those queues have room that hold no more than their fair share, or 64 KiB at most.
@@ -209,11 +214,16 @@ func (o *Options) Validate() error {
 	return resolved.resolve()
 }
 
-// resolve puts defaults in the place of zeros, and checks what no single field can tell.
+// resolve puts defaults in the place of zeros, and checks the values.
 func (o *Options) resolve() error {
 	if err := config.Resolve(o); err != nil {
 		return err
 	}
+	return o.agree()
+}
+
+// agree checks what no single field can tell.
+func (o *Options) agree() error {
 	longest := o.MaxPacketSize + messageOverhead
 	switch {
 	case o.SecretKey != "" && o.SecretKeyFile != "":

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/logging"
+	"github.com/foxmq/foxmq/internal/offload"
 	"github.com/foxmq/foxmq/internal/pipe"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
@@ -26,6 +27,12 @@ type Server struct {
 	log     *zap.Logger
 	inside  *ports.Inside // the program's own connections
 	sources *sources.Sources
+	made    time.Time
+
+	// What operators have done outlives the instances.
+	token     string // that the node has made itself; only Run uses it
+	limits    limits
+	offloader offload.Offloader
 
 	mu      sync.Mutex
 	ran     bool
@@ -40,7 +47,7 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	s := &Server{options: o, log: logging.Zap(o.Logger), inside: ports.NewInside(), changed: make(chan struct{})}
+	s := &Server{options: o, log: logging.Zap(o.Logger), inside: ports.NewInside(), made: time.Now(), changed: make(chan struct{})}
 	if o.SourcesFile != "" {
 		var err error
 		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
@@ -138,7 +145,7 @@ func (s *Server) Ready(ctx context.Context) error {
 		}
 		reason := "starting"
 		if i != nil {
-			ready, why := i.node.Ready()
+			ready, why := i.Ready()
 			if ready {
 				return nil
 			}

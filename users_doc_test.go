@@ -42,6 +42,8 @@ func documented(t *testing.T, section, language string) []string {
 	return all
 }
 
+const adminToken = "a-token-of-these-tests"
+
 // withSources runs a node with foxmq.toml and users.toml, in which alice is the only user.
 func withSources(t testing.TB, settings string) *foxmq.Server {
 	t.Helper()
@@ -52,7 +54,7 @@ func withSources(t testing.TB, settings string) *foxmq.Server {
 			t.Fatal(err)
 		}
 	}
-	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: filepath.Join(dir, "foxmq.toml"), AdminAddr: "127.0.0.1:0"})
+	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: filepath.Join(dir, "foxmq.toml"), AdminAddr: "127.0.0.1:0", AdminToken: adminToken})
 	ready(t, s)
 	return s
 }
@@ -199,7 +201,9 @@ func TestUsersOfTheClusterHaveADefault(t *testing.T) {
 	s := withSources(t, documented(t, "Users of the whole cluster", "toml")[0])
 	user := `{"name": "bob", "hash": "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==",
 		"acl": [{"permission": "deny", "action": "all", "topic": "bids/#"}]}`
-	answer, err := http.Post("http://"+s.Addr("admin").String()+"/v1/users", "application/json", strings.NewReader(user))
+	req, _ := http.NewRequest(http.MethodPost, "http://"+s.Addr("admin").String()+"/v1/users", strings.NewReader(user))
+	req.Header.Set("Authorization", "Bearer "+adminToken)
+	answer, err := http.DefaultClient.Do(req)
 	if err != nil || answer.StatusCode != http.StatusOK {
 		t.Fatal(answer, err)
 	}

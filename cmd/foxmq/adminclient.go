@@ -10,9 +10,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,12 +24,14 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // adminClient asks the admin listener of a node.
 type adminClient struct {
 	addr    string
-	token   string // "": none is needed
+	token   string       // that the command was given, or ""
+	found   atomic.Value // the token in the node's data directory, once the node has asked for it
 	timeout time.Duration
 }
 
@@ -117,13 +121,16 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 			return nil, err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method, adminURL(c.addr)+path, bytes.NewReader(encoded))
+	var peer string // the very address that answers, whatever name it was asked by
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { peer = i.Conn.RemoteAddr().String() }})
+	req, err := http.NewRequestWithContext(traced, method, adminURL(c.addr)+path, bytes.NewReader(encoded))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	if c.token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.token)
+	token := c.bearer()
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	resp, err := direct.Do(req)
 	if u, ok := errors.AsType[*url.Error](err); ok { // without the address, which is said already
@@ -136,14 +143,25 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAdminAnswer))
-	if err == nil {
-		err = refusal(resp.Status, answer)
+	refused := refusal(resp)
+	if resp.StatusCode != http.StatusUnauthorized {
+		return nil, refused
 	}
-	if resp.StatusCode == http.StatusUnauthorized {
-		err = hint.With(err, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN gives the node's token")
+	if token != "" || refused.TokenFile == "" {
+		return nil, hint.With(refused, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN gives the node's token")
 	}
-	return nil, err
+	if token, err = tokens.Find(refused.TokenFile, peer); err != nil {
+		return nil, hint.With(fmt.Errorf("cannot read the node's token: %w", err),
+			"run this on the node's machine as its user or root, or give a token: --admin-token-file FILE or FOXMQ_ADMIN_TOKEN")
+	}
+	c.found.Store(token)
+	return c.send(ctx, method, path, body)
+}
+
+// bearer returns the token to send, or "".
+func (c *adminClient) bearer() string {
+	found, _ := c.found.Load().(string)
+	return cmp.Or(c.token, found)
 }
 
 // adminURL returns the URL of an admin listener from what people type: host:port, a host alone, or a URL. An address to listen on
@@ -172,12 +190,9 @@ func adminURL(addr string) string {
 }
 
 // refusal returns the error that a node answered with.
-func refusal(status string, answer []byte) error {
-	var said struct {
-		Error string `json:"error"`
-	}
-	if json.Unmarshal(answer, &said) != nil || said.Error == "" {
-		return errors.New(status)
-	}
-	return errors.New(said.Error)
+func refusal(resp *http.Response) *admin.Error {
+	said := &admin.Error{Status: resp.StatusCode}
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(said) // then the status has to do
+	said.Message = cmp.Or(said.Message, said.Released, resp.Status)
+	return said
 }

@@ -70,6 +70,8 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newUser(),
 		newBan(),
 		newDisconnect(),
+		newDrain(),
+		newToken(),
 		newFound(),
 		newBackup(),
 		newRestore(),

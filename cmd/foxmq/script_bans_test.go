@@ -7,16 +7,21 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/status"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // banList starts the admin listener of a node that keeps two bans at most, and returns its address. It is the year 2026
 // there. Its token, if any, is the argument.
 func (s *shell) banList(token ...string) string {
+	known, err := tokens.Open(strings.Join(token, ""), "", zap.NewNop())
+	s.check(err)
 	server, err := admin.Listen(admin.Config{
-		Addr: "127.0.0.1:0", Token: strings.Join(token, ""), Bans: &listedBans{},
+		Addr: "127.0.0.1:0", Open: len(token) == 0, Identify: known.Identify, Node: readyNode{}, Bans: &listedBans{},
 		Status: func() any { return status.Status{Version: "1.0.0"} },
 	})
 	s.check(err)
@@ -29,6 +34,11 @@ func (s *shell) banList(token ...string) string {
 	})
 	return server.Addr().String()
 }
+
+type readyNode struct{}
+
+func (readyNode) Ready() (bool, string) { return true, "" }
+func (readyNode) Index() uint64         { return 7 }
 
 // listedBans is the bans of a cluster without a cluster. One request comes at a time.
 type listedBans struct{ all []admin.Ban }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,10 +27,23 @@ func (n *node) Ready() (bool, string) {
 	return reason == "", reason
 }
 
+func (*node) Index() uint64 { return 7 }
+
+// identify knows one token.
+func identify(theirs string) (admin.Caller, bool) {
+	if theirs != token {
+		return admin.Caller{}, false
+	}
+	return tokens.Owner, true
+}
+
+// bearing adds that token to a request.
+func bearing(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
+
 // serve runs a server for the test and returns its base URL and a function that stops it.
 func serve(t *testing.T, cfg admin.Config) (base string, stop func() error) {
 	t.Helper()
-	cfg.Addr = "127.0.0.1:0"
+	cfg.Addr, cfg.Open, cfg.Identify = "127.0.0.1:0", cfg.Identify == nil, identify
 	s, err := admin.Listen(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -1,11 +1,12 @@
 package admin
 
 import (
-	"errors"
 	"net/http"
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // The minimum speed of reading a backup: at most backupSlack behind this rate in bytes per second. The node must keep
@@ -15,11 +16,16 @@ const (
 	backupSlack   = 30 * time.Second
 )
 
+const backupMedia = "application/octet-stream"
+
+func (s *Server) backupRoutes() []route {
+	return when(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
+}
+
 // backup streams a backup of the cluster. Only one can run at a time.
-func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ *none) error {
 	if !s.backingUp.TryLock() {
-		s.refuse(w, http.StatusConflict, errors.New("another backup is being taken from this node"))
-		return
+		return conflict("another backup is being taken from this node")
 	}
 	defer s.backingUp.Unlock()
 	c := http.NewResponseController(w)
@@ -28,14 +34,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = s.cfg.Backup(r.Context(), stream)
 	}
-	switch {
-	case err == nil:
-	case stream.begun.IsZero():
-		s.refuse(w, http.StatusServiceUnavailable, err)
-	default:
+	s.audit(r, err)
+	if err != nil && !stream.begun.IsZero() {
 		s.cfg.Logger.Warn("backup aborted", zap.Error(err))
 		panic(http.ErrAbortHandler) // aborts the connection, so that the client notices that the rest is missing
 	}
+	return err
 }
 
 // stream is an answer that the client must read fast enough.
@@ -49,8 +53,7 @@ type stream struct {
 func (s *stream) Write(b []byte) (int, error) {
 	if s.begun.IsZero() {
 		s.begun = time.Now()
-		s.to.Header().Set("Content-Type", "application/octet-stream")
-		s.to.Header().Set("Cache-Control", "no-store")
+		begin(s.to, http.StatusOK, backupMedia)
 	}
 	s.written += int64(len(b))
 	due := s.begun.Add(backupSlack + time.Duration(s.written)*time.Second/slowestBackup)

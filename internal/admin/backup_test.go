@@ -19,7 +19,7 @@ func TestBackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set("Content-Type", "application/json")
+		bearing(req)
 		return req
 	}
 	expect := func(code int, answer string) {
@@ -28,15 +28,15 @@ func TestBackup(t *testing.T) {
 			t.Errorf("got %d %s, want %d %s", c, a, code, answer)
 		}
 	}
-	if code, answer := get(t, base+"/v1/backup"); code != 415 {
+	if code, answer := get(t, base+"/v1/backup"); code != 401 {
 		t.Errorf("a request as a web page could make it: %d %s", code, answer)
 	}
 	expect(200, "all of it")
 	backup = func(context.Context, io.Writer) error { return errors.New("no quorum") }
-	expect(503, "{\n  \"error\": \"no quorum\"\n}\n")
+	expect(503, "{\n  \"code\": \"SERVICE_UNAVAILABLE\",\n  \"message\": \"no quorum\"\n}\n")
 
 	backup = func(_ context.Context, to io.Writer) error {
-		expect(409, "{\n  \"error\": \"another backup is being taken from this node\"\n}\n")
+		expect(409, "{\n  \"code\": \"CONFLICT\",\n  \"message\": \"another backup is being taken from this node\"\n}\n")
 		_, err := to.Write(make([]byte, 1<<20))
 		return errors.Join(err, errors.New("the disk cannot be read"))
 	}

@@ -2,26 +2,16 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"mime"
-	"net/http"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
-// Limits for a request about a ban.
-const (
-	maxBody      = 16 << 10        // in bytes
-	orderTimeout = 5 * time.Second // time for a ban to be ordered
-)
-
-// Errors of Bans. Any other error is answered with 503, such as a missing quorum.
+// Errors of Bans.
 var (
-	ErrBadBan      = errors.New("refused")              // answered with 400
-	ErrNotBanned   = errors.New("there is no such ban") // 404
-	ErrTooManyBans = errors.New("too many bans")        // 409
+	ErrBadBan      = badRequest("refused")
+	ErrNotBanned   = notFound("there is no such ban")
+	ErrTooManyBans = conflict("too many bans")
 )
 
 // Bans is the cluster's list of bans. Its methods must be safe for concurrent use.
@@ -36,134 +26,49 @@ type Bans interface {
 
 // Ban is a ban in the JSON API.
 type Ban struct {
-	Kind   string    `json:"kind"`            // client, user or address
-	Value  string    `json:"value"`           // addresses as prefixes
-	Until  time.Time `json:"until,omitzero"`  // zero: until lifted
-	Reason string    `json:"reason,omitzero"` // given by the operator
-	Node   int       `json:"node"`            // number of the node that made the ban
+	Kind   string    `json:"kind" jsonschema:"client, user or address"`
+	Value  string    `json:"value" jsonschema:"the client id, user name or prefix"`
+	Until  time.Time `json:"until,omitzero" jsonschema:"absent: until it is lifted"`
+	Reason string    `json:"reason,omitzero" jsonschema:"the operator's note"`
+	Node   int       `json:"node" jsonschema:"the node that made the ban"`
 }
 
 // BanList is the answer to GET /v1/bans.
 type BanList struct {
-	Bans []Ban `json:"bans"`
+	Bans  []Ban  `json:"bans"`
+	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
 // BanRequest is the body of POST /v1/bans.
 type BanRequest struct {
-	Kind    string `json:"kind"`
-	Value   string `json:"value"`   // an address or a prefix, if Kind is address
-	Seconds uint32 `json:"seconds"` // 0: until lifted
-	Reason  string `json:"reason"`
+	Kind    string `json:"kind" jsonschema:"client, user or address"`
+	Value   string `json:"value" jsonschema:"the client id, the user name, or an address or prefix"`
+	Seconds uint32 `json:"seconds,omitzero" jsonschema:"how long it lasts; 0: until it is lifted"`
+	Reason  string `json:"reason,omitzero" jsonschema:"a note for the list"`
 }
 
-func (s *Server) listBans(w http.ResponseWriter, _ *http.Request) {
-	s.json(w, http.StatusOK, BanList{Bans: s.cfg.Bans.List()})
+type banPath struct {
+	Kind  string `path:"kind" jsonschema:"client, user or address"`
+	Value string `path:"value" jsonschema:"what is banned"`
 }
 
-func (s *Server) addBan(w http.ResponseWriter, r *http.Request) {
-	var body BanRequest
-	if code, err := readJSON(w, r, maxBody, &body); err != nil {
-		s.refuse(w, code, err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	ban, err := s.cfg.Bans.Add(ctx, body)
-	if err != nil {
-		s.refuse(w, banCode(err), banError(err))
-		return
-	}
-	s.json(w, http.StatusOK, ban)
+func (s *Server) banRoutes() []route {
+	return when(s.cfg.Bans != nil, released(
+		operation("GET /v1/bans", tokens.Viewer, "The bans in force", s.listBans),
+		operation("POST /v1/bans", tokens.Administrator, "Ban a client, a user or an address", ordered(s.addBan)),
+		operation("DELETE /v1/bans/{kind}/{value...}", tokens.Administrator, "Lift a ban", ordered(s.removeBan)),
+	)...)
 }
 
-func (s *Server) removeBan(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	if err := s.cfg.Bans.Remove(ctx, r.PathValue("kind"), r.PathValue("value")); err != nil {
-		s.refuse(w, banCode(err), banError(err))
-		return
-	}
-	w.WriteHeader(http.StatusNoContent)
+func (s *Server) listBans(context.Context, *none) (BanList, error) {
+	return BanList{Index: s.cfg.Node.Index(), Bans: s.cfg.Bans.List()}, nil
 }
 
-func banCode(err error) int {
-	switch {
-	case errors.Is(err, ErrBadBan):
-		return http.StatusBadRequest
-	case errors.Is(err, ErrNotBanned):
-		return http.StatusNotFound
-	case errors.Is(err, ErrTooManyBans):
-		return http.StatusConflict
-	default:
-		return http.StatusServiceUnavailable
-	}
+func (s *Server) addBan(ctx context.Context, in *struct{ Body BanRequest }) (Ban, error) {
+	note(ctx, "ban", in.Body.Kind+" "+in.Body.Value)
+	return s.cfg.Bans.Add(ctx, in.Body)
 }
 
-// banError explains the error of a ban that was not ordered.
-func banError(err error) error {
-	if banCode(err) != http.StatusServiceUnavailable {
-		return err
-	}
-	return notOrdered(err)
-}
-
-// notOrdered explains the error of a change that was submitted in vain.
-func notOrdered(err error) error {
-	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
-}
-
-// readJSON decodes a body of at most so many bytes. With an error it returns the status code to answer with.
-func readJSON(w http.ResponseWriter, r *http.Request, most int64, into any) (code int, err error) {
-	err = decodeJSON(http.MaxBytesReader(w, r.Body, most), into)
-	if err == nil {
-		return http.StatusOK, nil
-	}
-	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return http.StatusRequestEntityTooLarge, fmt.Errorf("the body is longer than %d bytes", most)
-	}
-	return http.StatusBadRequest, fmt.Errorf("invalid request body: %w", err)
-}
-
-// decodeJSON decodes one JSON value without unknown fields, after which nothing follows.
-func decodeJSON(from io.Reader, into any) error {
-	d := json.NewDecoder(from)
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
-	if err != nil {
-		return err
-	}
-	if _, err = d.Token(); errors.Is(err, io.EOF) {
-		return nil
-	}
-	if err == nil {
-		err = errors.New("trailing data after the JSON value")
-	}
-	return err
-}
-
-// change admits a request that changes something only if its Content-Type is JSON. A web page's form cannot send that,
-// and another site's script only with permission, which is never given.
-func (s *Server) change(f http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-		if err != nil || kind != "application/json" {
-			s.refuse(w, http.StatusUnsupportedMediaType, errors.New("the Content-Type is not application/json"))
-			return
-		}
-		f(w, r)
-	}
-}
-
-// sameOrigin refuses requests that a browser sends for another site's page.
-func (s *Server) sameOrigin(h http.Handler) http.Handler {
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		s.refuse(w, http.StatusForbidden, errors.New("request comes from another site's page"))
-	}))
-	return protection.Handler(h)
-}
-
-// refuse answers with an error as JSON.
-func (s *Server) refuse(w http.ResponseWriter, code int, err error) {
-	s.json(w, code, map[string]string{"error": err.Error()})
+func (s *Server) removeBan(ctx context.Context, in *banPath) (none, error) {
+	return none{}, s.cfg.Bans.Remove(ctx, in.Kind, in.Value)
 }

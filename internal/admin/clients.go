@@ -4,31 +4,50 @@ import (
 	"context"
 	"errors"
 	"net/http"
+
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
-// Errors of Clients. Any other error is answered with 503.
+// Errors of Clients, beside ErrLevel.
 var (
-	ErrNotConnected = errors.New("the client is not connected") // answered with 404
-	ErrLevel        = errors.New("not possible yet")            // 409
+	ErrNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
+	ErrNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")
 )
 
 // Clients manages the clients of the whole cluster. Its methods must be safe for concurrent use.
 type Clients interface {
-	// Disconnect closes a client's connection, and returns when that is ordered.
-	Disconnect(ctx context.Context, id string) error
+	// Disconnect closes a client's connection, and ends its session if asked to. It returns when that is ordered.
+	Disconnect(ctx context.Context, id string, session bool) error
 }
 
-func (s *Server) disconnect(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	switch err := s.cfg.Clients.Disconnect(ctx, r.PathValue("id")); {
-	case errors.Is(err, ErrNotConnected):
-		s.refuse(w, http.StatusNotFound, err)
-	case errors.Is(err, ErrLevel):
-		s.refuse(w, http.StatusConflict, err)
-	case err != nil:
-		s.refuse(w, http.StatusServiceUnavailable, notOrdered(err))
-	default:
-		w.WriteHeader(http.StatusNoContent)
+type disconnection struct {
+	ID      string `path:"clientid"`
+	Session bool   `query:"session" jsonschema:"end its session too, connected or not, with subscriptions and queue"`
+}
+
+func (s *Server) clientRoutes() []route {
+	return when(s.cfg.Cluster != nil,
+		operation("GET /v1/clients", tokens.Viewer, "The clients of all nodes, and the sessions that wait for one", s.cfg.Cluster.Clients),
+		operation("GET /v1/clients/{clientid...}", tokens.Viewer, "A client with its subscriptions, queue and messages in flight", s.showClient),
+		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator, "Disconnect a client", ordered(s.disconnect)),
+		operation("GET /v1/subscriptions", tokens.Viewer, "The subscriptions of all clients, by filter", s.cfg.Cluster.Subscriptions),
+	)
+}
+
+func (s *Server) showClient(ctx context.Context, q *inspect.DetailQuery) (inspect.ClientDetail, error) {
+	q.Visible = seesPayloads(ctx)
+	client, err := s.cfg.Cluster.Client(ctx, q)
+	if errors.Is(err, inspect.ErrNotFound) {
+		err = ErrNoClient
 	}
+	if err != nil {
+		return inspect.ClientDetail{}, err
+	}
+	return *client, nil
+}
+
+func (s *Server) disconnect(ctx context.Context, in *disconnection) (none, error) {
+	note(ctx, "session", in.Session)
+	return none{}, s.cfg.Clients.Disconnect(ctx, in.ID, in.Session)
 }

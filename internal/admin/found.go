@@ -1,18 +1,24 @@
 package admin
 
-import "net/http"
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/tokens"
+)
 
 // Founded is the answer to POST /v1/found.
 type Founded struct {
-	Without []int `json:"without"` // members that the cluster is founded without
+	Without []int `json:"without" jsonschema:"members that the cluster is founded without"`
 }
 
-// found makes the node found its cluster without the missing members.
-func (s *Server) found(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) foundRoutes() []route {
+	return when(s.cfg.Found != nil, operation("POST /v1/found", tokens.Administrator, "Found the cluster without the missing members", s.found))
+}
+
+func (s *Server) found(context.Context, *none) (Founded, error) {
 	without, err := s.cfg.Found()
 	if err != nil {
-		s.refuse(w, http.StatusConflict, err)
-		return
+		return Founded{}, conflict("%v", err)
 	}
-	s.json(w, http.StatusOK, Founded{Without: append([]int{}, without...)})
+	return Founded{Without: append([]int{}, without...)}, nil
 }

@@ -13,33 +13,33 @@ func TestFound(t *testing.T) {
 	asked := 0
 	base, stop := serve(t, admin.Config{Node: &node{}, Found: func() ([]int, error) { asked++; return []int{2}, refusal }})
 	defer func() { _ = stop() }()
-	ask := func(method, kind, origin string) (code int, answer string) {
+	ask := func(method, bearer, origin string) (code int, answer string) {
 		t.Helper()
 		req, err := http.NewRequest(method, base+"/v1/found", http.NoBody)
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set("Content-Type", kind)
+		req.Header.Set("Authorization", "Bearer "+bearer)
 		req.Header.Set("Origin", origin)
 		return send(t, req)
 	}
 	for _, c := range []struct {
-		method, kind, origin string
-		code                 int
+		method, bearer, origin string
+		code                   int
 	}{
-		{"GET", "application/json", "", 405},
-		{"POST", "text/plain", "", 415},
-		{"POST", "application/json", "http://example.com", 403},
+		{"GET", token, "", 405},
+		{"POST", "", "", 401},
+		{"POST", token, "http://example.com", 403},
 	} {
-		if code, answer := ask(c.method, c.kind, c.origin); code != c.code || asked > 0 {
+		if code, answer := ask(c.method, c.bearer, c.origin); code != c.code || asked > 0 {
 			t.Errorf("%+v: got %d %s; the node was asked %d times", c, code, answer, asked)
 		}
 	}
-	if code, answer := ask("POST", "application/json", ""); code != 200 || answer != "{\n  \"without\": [\n    2\n  ]\n}\n" {
+	if code, answer := ask("POST", token, ""); code != 200 || answer != "{\n  \"without\": [\n    2\n  ]\n}\n" {
 		t.Errorf("got %d %s", code, answer)
 	}
 	refusal = errors.New("it is there already")
-	if code, answer := ask("POST", "application/json", ""); code != 409 || answer != "{\n  \"error\": \"it is there already\"\n}\n" {
+	if code, answer := ask("POST", token, ""); code != 409 || answer != "{\n  \"code\": \"CONFLICT\",\n  \"message\": \"it is there already\"\n}\n" {
 		t.Errorf("got %d %s", code, answer)
 	}
 }

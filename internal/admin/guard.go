@@ -1,9 +1,8 @@
 package admin
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
+	"mime"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // ErrPublic means that other machines could reach the address, and there is no token.
@@ -19,7 +20,7 @@ var ErrPublic = errors.New("address is not loopback and no token is set")
 
 // Stats has the counters since the start.
 type Stats struct {
-	Denied uint64 // requests without the token, or for another host
+	Denied uint64 // requests without a token that allows them, or for another host
 }
 
 // Stats returns the counters.
@@ -34,32 +35,77 @@ type denials struct {
 // quiet is the minimum number of seconds between two log lines.
 const quiet = 60
 
-// guard passes on requests with the token, and those for /healthz and /readyz, which reveal nothing secret. Without a
-// configured token a request must address this host by an IP address, localhost or the configured name. That stops web
-// sites whose own name resolves to this host (DNS rebinding).
-func (s *Server) guard(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case s.cfg.Token == "" && !s.isHost(r.Host):
-			s.deny(w, r, http.StatusMisdirectedRequest, "this host has no such name: ask it by its address")
-		case s.cfg.Token == "" || r.URL.Path == "/healthz" || r.URL.Path == "/readyz" || bears(r, s.cfg.Token):
-			h.ServeHTTP(w, r)
-		default:
-			w.Header().Set("WWW-Authenticate", "Bearer")
-			s.deny(w, r, http.StatusUnauthorized, "the request does not bear the token of the admin listener")
-		}
+// enter is where every request from the network comes in.
+func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
+	caller, known := s.Identify(bearer(r))
+	switch rt := s.routeOf(r); {
+	case s.cfg.Open && !known && !s.isHost(r.Host):
+		refuse(w, s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST", "this host has no such name: ask it by its address")), true)
+	case fromOtherSite(r) && (rt == nil || rt.role != everybody):
+		refuse(w, refusal(http.StatusForbidden, "FORBIDDEN", "request comes from another site's page"), true)
+	case s.pages != nil && !isAPI(r.URL.Path):
+		s.pages.ServeHTTP(w, r)
+	case rt == nil && !known && !s.cfg.Open:
+		refuse(w, s.demandToken(w, r), true)
+	default:
+		s.As(caller).ServeHTTP(w, r)
+	}
+}
+
+// isAPI reports whether a path is the API's and not a page's.
+func isAPI(path string) bool {
+	switch path {
+	case "/healthz", "/readyz", "/status", "/metrics", "/v1":
+		return true
+	}
+	return strings.HasPrefix(path, "/v1/")
+}
+
+// bearer returns the token of a request [RFC 6750, section 2.1], or "".
+func bearer(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return token
+	}
+	return ""
+}
+
+// admit returns an error if the caller may not use a route.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request, rt *route) error {
+	switch c := callerOf(r.Context()); {
+	case rt.role == everybody, c.Role == tokens.Administrator, c.Role == rt.role, c.Role != "" && rt.role == anyRole:
+		return nil
+	case c.Role != "":
+		return s.deny(w, r, refusal(http.StatusForbidden, "FORBIDDEN", "the token %s has the role %s; this needs %s", c.Name, c.Role, rt.role))
+	case !s.cfg.Open || !rt.released:
+		return s.demandToken(w, r)
+	}
+	// A web page's form cannot send JSON, and another site's script only with permission, which is never given.
+	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rt.changes() && kind != jsonMedia {
+		return refusal(http.StatusUnsupportedMediaType, "BAD_REQUEST", "the Content-Type is not application/json")
+	}
+	return nil
+}
+
+func (s *Server) demandToken(w http.ResponseWriter, r *http.Request) error {
+	w.Header().Set("WWW-Authenticate", "Bearer")
+	return s.deny(w, r, &Error{
+		Status: http.StatusUnauthorized, Code: "UNAUTHORIZED", TokenFile: s.cfg.TokenFile,
+		Message: "the request does not bear the token of the admin listener",
 	})
 }
 
-// bears reports whether the request has the token [RFC 6750, section 2.1], in a time that depends neither on the token
-// nor on its length.
-func bears(r *http.Request, token string) bool {
-	scheme, theirs, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	a, b := sha256.Sum256([]byte(theirs)), sha256.Sum256([]byte(token))
-	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(a[:], b[:]) == 1
+var sameOrigin = http.NewCrossOriginProtection()
+
+// fromOtherSite reports whether a browser sends the request for another site's page. Following a link does not count.
+func fromOtherSite(r *http.Request) bool {
+	if r.Header.Get("Sec-Fetch-Dest") != "document" {
+		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header} // Check passes every GET
+	}
+	return sameOrigin.Check(r) != nil
 }
 
-// isHost reports whether the Host header names this host in a way that no other site can use.
+// isHost reports whether the Host header names this host in a way that no other site can use: by an IP address, localhost or the
+// configured name. That stops web sites whose own name resolves to this host (DNS rebinding).
 func (s *Server) isHost(header string) bool {
 	host := hostOf(header)
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
@@ -76,14 +122,17 @@ func hostOf(addr string) string {
 	return addr
 }
 
-// deny refuses a request and closes its connection.
-func (s *Server) deny(w http.ResponseWriter, r *http.Request, code int, why string) {
+// deny counts a refusal, has its connection closed, and returns it.
+func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
+	w.Header().Set("Connection", "close")
+	if s.cfg.TokenFile != "" && r.Header.Get("Authorization") == "" && describe(why).Status == http.StatusUnauthorized {
+		return why // that is how commands learn where the token is
+	}
 	count := s.denied.count.Add(1)
 	now, last := time.Now().Unix(), s.denied.logged.Load()
 	if now-last >= quiet && s.denied.logged.CompareAndSwap(last, now) {
-		s.cfg.Logger.Warn("admin request denied", zap.String("remote_addr", r.RemoteAddr), zap.String("reason", why),
+		s.cfg.Logger.Warn("admin request denied", zap.String("remote_addr", r.RemoteAddr), zap.String("reason", why.Error()),
 			zap.Uint64("denied_so_far", count))
 	}
-	w.Header().Set("Connection", "close")
-	s.refuse(w, code, errors.New(why))
+	return why
 }

@@ -34,7 +34,7 @@ func TestTokenIsDemanded(t *testing.T) {
 	n := &node{}
 	n.reason.Store("")
 	core, logs := observer.New(zap.WarnLevel)
-	cfg := admin.Config{Node: n, Token: token, Logger: zap.New(core), Status: func() any { return 7 }, Bans: fakeBans{}}
+	cfg := admin.Config{Node: n, Identify: identify, Logger: zap.New(core), Status: func() any { return 7 }, Bans: fakeBans{}}
 	base, stop := serve(t, cfg)
 	defer func() { _ = stop() }()
 	for _, c := range []struct {
@@ -75,7 +75,7 @@ func TestTokenIsDemanded(t *testing.T) {
 }
 
 func TestDeniedRequestsAreCounted(t *testing.T) {
-	s, err := admin.Listen(admin.Config{Addr: "127.0.0.1:0", Node: &node{}, Token: token})
+	s, err := admin.Listen(admin.Config{Addr: "127.0.0.1:0", Node: &node{}, Identify: identify})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestNameThatIsListenedOnIsAHost(t *testing.T) {
 	}
 	n := &node{}
 	n.reason.Store("")
-	s, err := admin.Listen(admin.Config{Addr: "localhost:0", Node: n})
+	s, err := admin.Listen(admin.Config{Addr: "localhost:0", Open: true, Node: n})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,14 +137,14 @@ func TestNameThatIsListenedOnIsAHost(t *testing.T) {
 
 func TestPublicAddressTakesAToken(t *testing.T) {
 	for _, addr := range []string{":0", "0.0.0.0:0", "[::]:0", "192.0.2.7:0"} {
-		if s, err := admin.Listen(admin.Config{Addr: addr, Node: &node{}}); !errors.Is(err, admin.ErrPublic) {
+		if s, err := admin.Listen(admin.Config{Addr: addr, Open: true, Node: &node{}}); !errors.Is(err, admin.ErrPublic) {
 			t.Errorf("%s: %v", addr, err)
 			if err == nil {
 				_ = s.Close()
 			}
 		}
 	}
-	s, err := admin.Listen(admin.Config{Addr: "0.0.0.0:0", Node: &node{}, Token: token})
+	s, err := admin.Listen(admin.Config{Addr: "0.0.0.0:0", Node: &node{}, Identify: identify})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,9 @@
 package admin
 
 import (
-	"net/http"
+	"context"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // Level manages the upgrade of the replicated machine to its next level. Its methods must be safe for concurrent use.
@@ -15,22 +17,21 @@ type Level interface {
 
 // LevelRequest is the body of POST /v1/level.
 type LevelRequest struct {
-	Without []int `json:"without"` // members by number; none revokes an earlier agreement
+	Without []int `json:"without" jsonschema:"members by number; none revokes an earlier agreement"`
 }
 
-func (s *Server) showLevel(w http.ResponseWriter, _ *http.Request) {
-	s.json(w, http.StatusOK, s.cfg.Level.Status())
+func (s *Server) levelRoutes() []route {
+	return when(s.cfg.Level != nil,
+		operation("GET /v1/level", tokens.Viewer, "The machine level, and what its next rise waits for",
+			func(context.Context, *none) (any, error) { return s.cfg.Level.Status(), nil }),
+		operation("POST /v1/level", tokens.Administrator, "Agree that the level rises without some members", s.leaveOut),
+	)
 }
 
-func (s *Server) leaveOut(w http.ResponseWriter, r *http.Request) {
-	var body LevelRequest
-	if code, err := readJSON(w, r, maxBody, &body); err != nil {
-		s.refuse(w, code, err)
-		return
+func (s *Server) leaveOut(ctx context.Context, in *struct{ Body LevelRequest }) (any, error) {
+	note(ctx, "without", in.Body.Without)
+	if err := s.cfg.Level.LeaveOut(in.Body.Without); err != nil {
+		return nil, badRequest("%v", err)
 	}
-	if err := s.cfg.Level.LeaveOut(body.Without); err != nil {
-		s.refuse(w, http.StatusBadRequest, err)
-		return
-	}
-	s.showLevel(w, r)
+	return s.cfg.Level.Status(), nil
 }

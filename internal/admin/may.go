@@ -2,10 +2,11 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
-	"strconv"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // May answers what a client may do. An error says why there is no answer.
@@ -23,46 +24,35 @@ type Question struct {
 // Answer is the answer to GET /v1/may.
 type Answer struct {
 	May bool   `json:"may"`
-	Why string `json:"why"` // the rule that says so
+	Why string `json:"why" jsonschema:"the rule that says so"`
 }
 
-func (s *Server) may(w http.ResponseWriter, r *http.Request) {
-	q, err := readQuestion(r)
-	if err != nil {
-		s.refuse(w, http.StatusBadRequest, err)
-		return
+type mayQuery struct {
+	Action string `query:"action" of:"publish,subscribe" jsonschema:"required"`
+	Topic  string `query:"topic" jsonschema:"required: a topic, or a filter to subscribe to"`
+	User   string `query:"user" jsonschema:"absent: an anonymous client"`
+	Client string `query:"client" jsonschema:"its client id"`
+	QoS    byte   `query:"qos" to:"2"`
+	Retain bool   `query:"retain"`
+}
+
+func (s *Server) mayRoutes() []route {
+	return slices.Concat(
+		when(s.cfg.May != nil, operation("GET /v1/may", tokens.Viewer, "Whether a client may publish or subscribe, and by which rule", s.may)),
+		when(s.cfg.Files != nil, operation("GET /v1/permissions", tokens.Viewer, "The users and permissions of this node's files",
+			func(context.Context, *none) (users.Files, error) { return s.cfg.Files(), nil })),
+	)
+}
+
+func (s *Server) may(ctx context.Context, q *mayQuery) (Answer, error) {
+	if q.Action == "" {
+		return Answer{}, badRequest("action: want publish or subscribe")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	answer, err := s.cfg.May(ctx, q)
+	answer, err := s.cfg.May(ctx, &Question{q.User, q.Client, q.Action == "subscribe", q.Topic, q.QoS, q.Retain})
 	if err != nil {
-		s.refuse(w, http.StatusUnprocessableEntity, err)
-		return
+		return answer, refusal(http.StatusUnprocessableEntity, "UNDECIDED", "%v", err)
 	}
-	s.json(w, http.StatusOK, answer)
-}
-
-// readQuestion reads the query of GET /v1/may.
-func readQuestion(r *http.Request) (*Question, error) {
-	query := r.URL.Query()
-	q := &Question{
-		User: query.Get("user"), Client: query.Get("client"), Subscribe: query.Get("action") == "subscribe", Topic: query.Get("topic"),
-	}
-	if !q.Subscribe && query.Get("action") != "publish" {
-		return nil, errors.New("action: want publish or subscribe")
-	}
-	if query.Has("qos") {
-		qos, err := strconv.ParseUint(query.Get("qos"), 10, 8)
-		if err != nil {
-			return nil, fmt.Errorf("qos: %w", err)
-		}
-		q.QoS = byte(qos)
-	}
-	if query.Has("retain") {
-		var err error
-		if q.Retain, err = strconv.ParseBool(query.Get("retain")); err != nil {
-			return nil, fmt.Errorf("retain: %w", err)
-		}
-	}
-	return q, nil
+	return answer, nil
 }

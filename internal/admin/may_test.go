@@ -9,26 +9,26 @@ import (
 )
 
 func TestMay(t *testing.T) {
-	var asked admin.Question
+	var question admin.Question
 	var refusal error
 	base, stop := serve(t, admin.Config{Node: &node{}, May: func(_ context.Context, q *admin.Question) (admin.Answer, error) {
-		asked = *q
+		question = *q
 		return admin.Answer{May: true, Why: "a rule"}, refusal
 	}})
 	defer func() { _ = stop() }()
 	const query = "/v1/may?user=a%2Fb&client=c&action=subscribe&topic=a%2F%23&qos=1"
-	code, answer := get(t, base+query)
-	if want := (admin.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1}); code != 200 || asked != want ||
+	code, answer := send(t, asked(t, base+query, bearing))
+	if want := (admin.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1}); code != 200 || question != want ||
 		answer != "{\n  \"may\": true,\n  \"why\": \"a rule\"\n}\n" {
-		t.Errorf("got %d %s for %+v", code, answer, asked)
+		t.Errorf("got %d %s for %+v", code, answer, question)
 	}
 	for _, wrong := range []string{"?topic=a", "?action=publish&topic=a&qos=x", "?action=publish&topic=a&retain=x"} {
-		if code, answer := get(t, base+"/v1/may"+wrong); code != 400 {
+		if code, answer := send(t, asked(t, base+"/v1/may"+wrong, bearing)); code != 400 {
 			t.Errorf("%s: %d %s", wrong, code, answer)
 		}
 	}
 	refusal = errors.New("nobody knows")
-	if code, answer := get(t, base+query); code != 422 || answer != "{\n  \"error\": \"nobody knows\"\n}\n" {
+	if code, answer := send(t, asked(t, base+query, bearing)); code != 422 || answer != "{\n  \"code\": \"UNDECIDED\",\n  \"message\": \"nobody knows\"\n}\n" {
 		t.Errorf("got %d %s", code, answer)
 	}
 }

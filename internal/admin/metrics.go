@@ -7,6 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // maxScrapes is how many scrapes are answered at a time. Prometheus needs one; more are refused with 503, to protect
@@ -24,4 +26,13 @@ func metrics(c prometheus.Collector, log *zap.Logger) http.Handler {
 		MaxRequestsInFlight: maxScrapes,
 		DisableCompression:  true,
 	})
+}
+
+func (s *Server) metricsRoutes() []route {
+	if s.cfg.Metrics == nil {
+		return nil
+	}
+	h := metrics(s.cfg.Metrics, s.cfg.Logger)
+	return []route{raw("GET /metrics", tokens.Viewer, "This node's metrics for Prometheus", textMedia,
+		func(w http.ResponseWriter, r *http.Request, _ *none) error { h.ServeHTTP(w, r); return nil })}
 }

@@ -1,22 +1,19 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
+
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
-// maxUser is how long a request about a user may be, in bytes. It is enough for a thousand rules.
-const maxUser = 128 << 10
-
-// Errors of Users, beside ErrLevel. Any other error is answered with 503, such as a missing quorum.
+// Errors of Users, beside ErrLevel.
 var (
-	ErrBadUser      = errors.New("refused")                      // answered with 400
-	ErrNoUser       = errors.New("the cluster has no such user") // 404
-	ErrUserConflict = errors.New("refused")                      // 409: the user exists, or there is no space
+	ErrBadUser      = badRequest("refused")
+	ErrNoUser       = notFound("the cluster has no such user")
+	ErrUserConflict = conflict("refused") // the user exists, or there is no space
 )
 
 // Users manages the users of the whole cluster. Its methods must be safe for concurrent use.
@@ -33,51 +30,66 @@ type Users interface {
 
 // User is a user of the whole cluster in the JSON API.
 type User struct {
-	Name           string          `json:"name"`                  // or *, whose rules hold for those without their own
-	Hash           string          `json:"hash,omitzero"`         // of the password; only in requests
-	Superuser      bool            `json:"is_superuser,omitzero"` // may do everything
-	ACL            json.RawMessage `json:"acl,omitempty"`         // rules, as a list
-	MaxConnections int             `json:"max-connections,omitzero"`
-	PublishRate    int             `json:"publish-rate,omitzero"`
-	PublishBytes   int             `json:"publish-bytes,omitzero"`
-	MayNothing     bool            `json:"may_nothing,omitzero"` // neither a rule nor the default allows anything; only in answers
+	Name           string          `json:"name,omitzero" jsonschema:"or *, whose rules hold for those without their own"`
+	Password       string          `json:"password,omitzero" jsonschema:"only in requests; the node keeps its hash"`
+	Hash           string          `json:"hash,omitzero" jsonschema:"only in requests, instead of the password"`
+	Superuser      bool            `json:"is_superuser,omitzero" jsonschema:"may do everything"`
+	ACL            json.RawMessage `json:"acl,omitempty" jsonschema:"the user's permissions: a list of rules with permission, action and topic"`
+	MaxConnections int             `json:"max-connections,omitzero" jsonschema:"on each node"`
+	PublishRate    int             `json:"publish-rate,omitzero" jsonschema:"messages a second"`
+	PublishBytes   int             `json:"publish-bytes,omitzero" jsonschema:"bytes a second"`
+	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in answers: neither a rule nor the default allows anything"`
 }
 
 // UserList is the answer to GET /v1/users.
 type UserList struct {
 	Users []User `json:"users"`
-	More  bool   `json:"more,omitzero"` // there are users after the last one
+	More  bool   `json:"more,omitzero" jsonschema:"there are users after the last one"`
+	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
-func (s *Server) listUsers(w http.ResponseWriter, r *http.Request) {
-	s.json(w, http.StatusOK, s.cfg.Users.List(r.FormValue("after")))
-}
-
-func (s *Server) addUser(w http.ResponseWriter, r *http.Request) {
-	var u User
-	if code, err := readJSON(w, r, maxUser, &u); err != nil {
-		s.refuse(w, code, err)
-		return
+// Parameters of the routes. A body has room for a thousand rules.
+type (
+	usersQuery struct {
+		After string `query:"after" jsonschema:"go on after this name"`
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	u, err := s.cfg.Users.Add(ctx, u)
-	s.answerUser(w, u, err)
+	userPath struct {
+		Name string `path:"name"`
+	}
+	newUser struct {
+		Body User `to:"131072"`
+	}
+	userChange struct {
+		userPath
+		Body json.RawMessage `to:"131072"`
+	}
+)
+
+func (s *Server) userRoutes() []route {
+	return when(s.cfg.Users != nil,
+		operation("GET /v1/users", tokens.Viewer, "The users of the cluster with their permissions, by name", s.listUsers),
+		operation("POST /v1/users", tokens.Administrator, "Add a user", ordered(s.addUser)),
+		operation("PATCH /v1/users/{name...}", tokens.Administrator, "Change those fields of a user that the body has", ordered(s.changeUser)),
+		operation("DELETE /v1/users/{name...}", tokens.Administrator, "Remove a user, and close its connections", ordered(s.removeUser)),
+	)
 }
 
-// changeUser changes what the body has, and leaves the rest.
-func (s *Server) changeUser(w http.ResponseWriter, r *http.Request) {
-	var body json.RawMessage
-	if code, err := readJSON(w, r, maxUser, &body); err != nil {
-		s.refuse(w, code, err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	name := r.PathValue("name")
-	u, err := s.cfg.Users.Change(ctx, name, func(u *User) error {
-		err := decodeJSON(bytes.NewReader(body), u)
-		if err == nil && u.Name != name {
+func (s *Server) listUsers(_ context.Context, q *usersQuery) (UserList, error) {
+	index := s.cfg.Node.Index()
+	list := s.cfg.Users.List(q.After)
+	list.Index = index
+	return list, nil
+}
+
+func (s *Server) addUser(ctx context.Context, in *newUser) (User, error) {
+	note(ctx, "user", in.Body.Name)
+	return s.cfg.Users.Add(ctx, in.Body)
+}
+
+func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
+	return s.cfg.Users.Change(ctx, in.Name, func(u *User) error {
+		err := decodeJSON(in.Body, u)
+		if err == nil && u.Name != in.Name {
 			err = errors.New("a user cannot get another name")
 		}
 		if err != nil {
@@ -85,30 +97,8 @@ func (s *Server) changeUser(w http.ResponseWriter, r *http.Request) {
 		}
 		return nil
 	})
-	s.answerUser(w, u, err)
 }
 
-func (s *Server) removeUser(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	if err := s.cfg.Users.Remove(ctx, r.PathValue("name")); err != nil {
-		s.answerUser(w, User{}, err)
-		return
-	}
-	w.WriteHeader(http.StatusNoContent)
-}
-
-func (s *Server) answerUser(w http.ResponseWriter, u User, err error) {
-	switch {
-	case err == nil:
-		s.json(w, http.StatusOK, u)
-	case errors.Is(err, ErrBadUser):
-		s.refuse(w, http.StatusBadRequest, err)
-	case errors.Is(err, ErrNoUser):
-		s.refuse(w, http.StatusNotFound, err)
-	case errors.Is(err, ErrUserConflict), errors.Is(err, ErrLevel):
-		s.refuse(w, http.StatusConflict, err)
-	default:
-		s.refuse(w, http.StatusServiceUnavailable, notOrdered(err))
-	}
+func (s *Server) removeUser(ctx context.Context, in *userPath) (none, error) {
+	return none{}, s.cfg.Users.Remove(ctx, in.Name)
 }

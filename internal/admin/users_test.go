@@ -52,21 +52,21 @@ func TestUsers(t *testing.T) {
 		{"POST", list, `{"name": "alice", "age": 7}`, 400, "age"},
 		{"POST", list, `{"name": "` + strings.Repeat("x", 200_000), 413, "longer than"},
 		{"POST", list, `{"name": "bad"}`, 400, "refused: why"},
-		{"POST", list, `{"name": "taken"}`, 409, `"error"`},
-		{"POST", list, `{"name": "early"}`, 409, `"error"`},
+		{"POST", list, `{"name": "taken"}`, 409, `"code"`},
+		{"POST", list, `{"name": "early"}`, 409, `"code"`},
 		{"POST", list, `{"name": "late"}`, 503, "no quorum"},
 		{"PATCH", list + "/a%2Fb", `{"publish-rate": 0, "is_superuser": true}`, 200, "\"is_superuser\": true,\n  \"max-connections\": 3\n"},
 		{"PATCH", list + "/alice", `{"name": "bob"}`, 400, "another name"},
 		{"PATCH", list + "/alice", `{"age": 7}`, 400, "age"},
-		{"PATCH", list + "/unknown", `{}`, 404, `"error"`},
+		{"PATCH", list + "/unknown", `{}`, 404, `"code"`},
 		{"DELETE", list + "/a%2Fb", "", 204, ""},
-		{"DELETE", list + "/unknown", "", 404, `"error"`},
+		{"DELETE", list + "/unknown", "", 404, `"code"`},
 	} {
 		req, err := http.NewRequest(c.method, base+c.path, strings.NewReader(c.body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set("Content-Type", "application/json")
+		bearing(req)
 		if code, answer := send(t, req); code != c.code || !strings.Contains(answer, c.answer) {
 			t.Errorf("%s %s %.60s: got %d %s, want %d %s", c.method, c.path, c.body, code, answer, c.code, c.answer)
 		}

@@ -130,6 +130,20 @@ func (s *Sent) Done() <-chan struct{} { return s.done }
 // Result returns the end of a message that is done: its place, a *RefusedError or ErrUncertain.
 func (s *Sent) Result() (Place, error) { return s.place, s.err }
 
+// Wait waits for Result. If ctx ends before, the error is that of ctx.
+func (s *Sent) Wait(ctx context.Context) (Place, error) {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+		select {
+		case <-s.done:
+		default:
+			return Place{}, ctx.Err()
+		}
+	}
+	return s.Result()
+}
+
 // connection waits for one.
 func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	for {

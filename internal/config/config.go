@@ -10,6 +10,7 @@
 //	is       what kind of text it is: see kinds
 //	of       the texts that it may be
 //	like     a value for the example of foxmq.toml, where there is no default
+//	live     it can be changed while the node runs, for "all" connections or for "new" ones
 //	help     what the command line says about it
 //
 // The zero value of a field stands for its default. Where the value 0 means something else than the default, the field has Off
@@ -32,6 +33,7 @@ const (
 	SettingsFile    = "foxmq.toml"
 	AddressBookFile = "address-book.toml"
 	UsersFile       = "users.toml"
+	TokensFile      = "tokens.toml"
 	PermissionsFile = "permissions.toml"
 )
 

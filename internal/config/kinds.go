@@ -14,6 +14,7 @@ import (
 var kinds = map[string]func(string) (any, error){
 	"host:port": parseAddr,
 	"name":      parseName,
+	"server":    parseReference,
 	"token":     parseToken,
 	"networks":  parseNetworks,
 	"sites":     parseOrigins,
@@ -35,6 +36,18 @@ func parseAddr(s string) (any, error) {
 func parseName(s string) (any, error) {
 	if s == "" || len(s) > 253 || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
 		return "", errors.New("want a host name or an IP address")
+	}
+	return s, nil
+}
+
+// ValidReference reports whether a text can be a Server Reference (MQTT 5, section 4.11): servers between spaces.
+func ValidReference(s string) bool {
+	return s != "" && len(s) <= 1024 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+func parseReference(s string) (any, error) {
+	if s != "" && !ValidReference(s) {
+		return "", errors.New("want a host with or without a port, such as node0.example.org:1883")
 	}
 	return s, nil
 }

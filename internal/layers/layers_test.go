@@ -45,6 +45,8 @@ var packages = []struct {
 	{"internal/passwords", nil},
 	{"internal/users", []string{"internal/atomicfile", "internal/filewatch", "internal/passwords", "internal/textfile", "internal/tomlfile", "internal/topic"}},
 	{"internal/mosquitto", []string{"internal/filewatch", "internal/passwords", "internal/textfile", "internal/topic", "internal/users"}},
+	{"internal/tokens", []string{"internal/atomicfile", "internal/filewatch", "internal/textfile", "internal/tomlfile"}},
+	{"internal/ask", nil},
 	{"internal/tlsutil", []string{"internal/addressbook"}},
 	{"internal/hint", nil},
 	{"internal/inuse", []string{"internal/hint"}},
@@ -115,11 +117,17 @@ var packages = []struct {
 		"internal/trace", "internal/users",
 	}},
 	// L4: what looks at all of it.
-	{"internal/admin", nil},
+	{"internal/inspect", []string{"internal/ask", "internal/broker", "internal/latency", "internal/mqtt", "internal/replica", "internal/session", "internal/topic"}},
+	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
+	{"internal/admin", []string{
+		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
+		"internal/topic", "internal/users",
+	}},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
-		"internal/latency", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
+		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 	}},
+	{"internal/pages", []string{"internal/admin", "internal/ask", "internal/graph", "internal/inspect", "internal/node", "internal/status", "internal/tokens", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
 		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs",
@@ -134,7 +142,7 @@ var packages = []struct {
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
-		"internal/config",
+		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
@@ -142,7 +150,7 @@ var packages = []struct {
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
 		"", "internal/addressbook", "internal/admin", "internal/assembly", "internal/atomicfile", "internal/backup", "internal/bench", "internal/build", "internal/client",
-		"internal/config", "internal/event",
+		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
 		"internal/users",

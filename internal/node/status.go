@@ -122,6 +122,9 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 	return peers
 }
 
+// Index returns the index of the last transaction that the Consumer has seen.
+func (n *Node) Index() uint64 { return n.applied.Load() }
+
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
 func (n *Node) Restored() bool { return n.restored.Load() }
 

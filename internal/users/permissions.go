@@ -30,6 +30,7 @@ type topicEntry struct {
 // permissions is the content of permissions.toml. It is immutable.
 type permissions struct {
 	file   string
+	text   []byte
 	users  map[string]*Rules
 	others *Rules // of those without an entry
 }
@@ -53,7 +54,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	}
 	lines := tomlfile.Lines(data)
 	otherwise := check{allow: f.Default != "deny", origin: lines["default"]}
-	p := &permissions{file: path, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
+	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
 		name, entry, key := normal(user), f.Permissions[user], "permissions."+user
 		if p.users[name] == nil { // a user with two Unicode spellings has the rules of both

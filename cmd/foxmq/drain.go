@@ -1,0 +1,72 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/offload"
+)
+
+const drainLong = `Send a node's clients to the other nodes, before it is stopped or removed. It goes on ordering.
+
+First /readyz says "draining", so that load balancers move on. After --wait the node refuses new clients and disconnects the others at
+--rate, with 0x9C (use another server) and another node's --server-reference. Their wills are sent, and their sessions wait for them on
+every node.
+
+The command returns when no client is left. The node goes on draining without it, until --undo or a restart.`
+
+func newDrain() *cobra.Command {
+	var o struct {
+		Rate int           `flag:"rate" default:"100" from:"1" to:"1000000" help:"clients that are disconnected in a second"`
+		Wait time.Duration `flag:"wait" default:"5s" from:"0" to:"1h" help:"time for load balancers to notice, before the first client is"`
+		Undo bool          `flag:"undo" help:"take clients again"`
+	}
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "drain",
+		Short: "Send a node's clients to the other nodes",
+		Long:  drainLong,
+		Args:  arguments(0, 0),
+	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+		if o.Undo {
+			_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/drain", nil)
+			return err
+		}
+		wait := (max(o.Wait, 0) + time.Second - 1) / time.Second
+		if _, err := node.ask(cmd.Context(), http.MethodPost, fmt.Sprintf("/v1/drain?rate=%d&wait=%d", o.Rate, wait), nil); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "draining: clients leave in %d s, %d a second\n", wait, o.Rate)
+		return awaitDrained(cmd, node)
+	})
+	config.Bind(cmd.Flags(), &o)
+	return cmd
+}
+
+func awaitDrained(cmd *cobra.Command, node *adminClient) error {
+	for told := 0; ; time.Sleep(250 * time.Millisecond) {
+		var p offload.Progress
+		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/drain", nil)
+		if err == nil {
+			err = json.Unmarshal(answer, &p)
+		}
+		switch {
+		case err != nil:
+			return err
+		case !p.Draining:
+			return errors.New("the node takes clients again: the drain was undone, or the node restarted")
+		case p.Clients == nil:
+		case *p.Clients == 0:
+			fmt.Fprintln(cmd.OutOrStdout(), "drained; foxmq drain --undo lets clients in again")
+			return nil
+		case *p.Clients != told:
+			told = *p.Clients
+			fmt.Fprintf(cmd.OutOrStdout(), "clients left: %d\n", told)
+		}
+	}
+}

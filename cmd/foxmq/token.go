@@ -1,0 +1,100 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path/filepath"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+const tokenLong = `Manage who may use the admin listener, its API and its pages.
+
+A node has an administrator's token of its own: that of --admin-token-file, or one that it keeps in its data directory. Further ones
+have a name and a role, and their hashes are in tokens.toml of the configuration directory. A running node reads that file when it
+changes; copy it to the other nodes, and the tokens hold there too.`
+
+func newToken() *cobra.Command {
+	group := newGroup("token", "Manage tokens for the API and the pages", newTokenShow(), newTokenAdd(), newTokenList(), newTokenRemove())
+	group.Long = tokenLong
+	return group
+}
+
+func newTokenShow() *cobra.Command {
+	return newAdminCommand(&cobra.Command{
+		Use:   "show",
+		Short: "Print the token of a node that runs on this machine",
+		Args:  arguments(0, 0),
+	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+		_, err := node.ask(cmd.Context(), http.MethodGet, "/v1/whoami", nil)
+		if err == nil {
+			fmt.Fprintln(cmd.OutOrStdout(), node.bearer())
+		}
+		return err
+	})
+}
+
+// tokensFile returns the file of the configuration directory that the arguments may name.
+func tokensFile(args []string) string {
+	return filepath.Join(append(args, config.DefaultDir)[0], config.TokensFile)
+}
+
+func newTokenAdd() *cobra.Command {
+	var o struct {
+		Role string `flag:"role" is:"role" default:"viewer" of:"administrator,viewer,publisher" help:"administrator; viewer, who changes nothing and sees no payloads; or publisher"`
+	}
+	cmd := &cobra.Command{
+		Use:   "add NAME [CONFIG_DIR]",
+		Short: "Make a token and print it, which cannot be repeated",
+		Long:  tokenLong,
+		Args:  arguments(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			token, err := tokens.Add(tokensFile(args[1:]), tokens.Caller{Name: args[0], Role: tokens.Role(o.Role)})
+			if errors.Is(err, fs.ErrNotExist) {
+				return hint.With(err, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
+			}
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), token)
+			}
+			return err
+		},
+	}
+	config.Bind(cmd.Flags(), &o)
+	return cmd
+}
+
+func newTokenList() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list [CONFIG_DIR]",
+		Short: "List the names and roles of the tokens",
+		Args:  arguments(0, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			all, err := tokens.List(tokensFile(args))
+			if err != nil {
+				return err
+			}
+			t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			fmt.Fprintln(t, "NAME\tROLE")
+			for _, c := range all {
+				fmt.Fprintf(t, "%s\t%s\n", c.Name, c.Role)
+			}
+			return t.Flush()
+		},
+	}
+}
+
+func newTokenRemove() *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NAME [CONFIG_DIR]",
+		Short: "Remove a token",
+		Args:  arguments(1, 2),
+		RunE:  func(_ *cobra.Command, args []string) error { return tokens.Remove(tokensFile(args[1:]), args[0]) },
+	}
+}

@@ -1,0 +1,87 @@
+package foxmq
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/build"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/offload"
+	"github.com/foxmq/foxmq/internal/status"
+)
+
+// newMembers returns the way to ask the members, who ask this node too whether it has an admin listener or not.
+func (i *instance) newMembers() *ask.Members {
+	return ask.New(ask.Config{
+		Self: i.id.Self, Numbers: i.numbers,
+		Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+			return i.transport().Request(ctx, peer, request)
+		},
+	})
+}
+
+// numbers returns the numbers of the members.
+func (i *instance) numbers() []int {
+	all := make([]int, len(i.id.Founding.Members))
+	for n := range all {
+		all[n] = n
+	}
+	return all
+}
+
+// defineQuestions makes the parts that ask the members and answer them.
+func (i *instance) defineQuestions() {
+	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading})
+	i.offload = offload.Node{Load: i.load, Shed: i.broker.Shed, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload")}
+}
+
+// Ready implements admin.Node.
+func (i *instance) Ready() (ready bool, reason string) {
+	if i.server.offloader.Progress().Draining {
+		return false, "draining"
+	}
+	return i.node.Ready()
+}
+
+// Index implements admin.Node.
+func (i *instance) Index() uint64 { return i.node.Index() }
+
+// status returns all that the node says about itself.
+func (i *instance) status() status.Status {
+	s := status.Status{
+		Version: build.Version(), Member: i.id.Self, Alone: i.id.Alone, Node: i.node.Status(), Broker: i.broker.Stats(),
+		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
+		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(),
+	}
+	s.Ready, s.Reason = i.Ready()
+	if i.admin != nil {
+		s.Admin = i.admin.Stats()
+	}
+	if i.gossip != nil {
+		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
+	}
+	return s
+}
+
+func (i *instance) reading() inspect.Reading {
+	var limits status.Limits
+	config.Copy(&limits, new(i.server.limits.options()))
+	return new(i.status()).Reading(limits, time.Since(i.server.made))
+}
+
+func (i *instance) memberList() admin.MemberList { return new(i.status()).Members(i.book.Load()) }
+
+func (i *instance) load() offload.Load {
+	o, s := i.server.limits.options(), i.broker.Stats()
+	ready, _ := i.Ready()
+	return offload.Load{
+		Reference: o.ServerReference, Ready: ready,
+		// Connections without a login do not count: whoever opens many must not drive out those who have one.
+		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
+		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
+	}
+}

@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+// Caller is who makes a request. It is zero without a token.
+type Caller = tokens.Caller
+
+// Identify returns who holds a token, if anybody does.
+func (s *Server) Identify(token string) (Caller, bool) {
+	if s.cfg.Identify == nil {
+		return Caller{}, false
+	}
+	return s.cfg.Identify(token)
+}
+
+// As returns the API as a caller may use it. Requests need no token.
+func (s *Server) As(c Caller) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.routeOf(r) == nil && isAPI(r.URL.Path) {
+			refuse(w, s.noRoute(w, r), true)
+			return
+		}
+		s.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callKey{}, &call{caller: c})))
+	})
+}
+
+// routeOf returns the route of a request, or nil.
+func (s *Server) routeOf(r *http.Request) *route {
+	h, _ := s.mux.Handler(r)
+	m, _ := h.(mounted)
+	return m.route
+}
+
+// noRoute says why a request has no route.
+func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
+	var methods []string
+	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+		if s.routeOf(&http.Request{Method: method, URL: r.URL}) != nil {
+			methods = append(methods, method)
+		}
+	}
+	if methods == nil {
+		return notFound("there is no such route: /v1/openapi.json lists them, and names in a path are percent-encoded")
+	}
+	w.Header().Set("Allow", strings.Join(methods, ", "))
+	return refusal(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "want %s", strings.Join(methods, " or "))
+}
+
+// mounted is a route of a server.
+type mounted struct {
+	*route
+	server *Server
+}
+
+func (m mounted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	err := m.server.admit(w, r, m.route)
+	if err == nil {
+		if err = m.serve(w, r); m.changes() {
+			m.server.audit(r, err)
+		}
+	}
+	if err != nil {
+		refuse(w, err, m.released)
+	}
+}
+
+// call is what a request carries in its context.
+type call struct {
+	caller Caller
+	notes  []zap.Field
+}
+
+type callKey struct{}
+
+func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
+
+func callerOf(ctx context.Context) Caller { return callOf(ctx).caller }
+
+// seesPayloads reports whether the caller may see what messages say.
+func seesPayloads(ctx context.Context) bool { return callerOf(ctx).Role == tokens.Administrator }
+
+// note adds to the log's line about a change what the path does not say. Bodies are not logged, since they may hold secrets.
+func note(ctx context.Context, key string, value any) {
+	c := callOf(ctx)
+	c.notes = append(c.notes, zap.String(key, fmt.Sprintf("%.300s", fmt.Sprint(value))))
+}
+
+// audit logs who has asked for what, and with what result.
+func (s *Server) audit(r *http.Request, err error) {
+	c, result := callOf(r.Context()), "done"
+	if err != nil {
+		result = describe(err).Code
+	}
+	s.cfg.Logger.Info("admin request", append([]zap.Field{
+		zap.String("by", cmp.Or(c.caller.Name, "(no token)")), zap.String("remote_addr", r.RemoteAddr),
+		zap.String("request", fmt.Sprintf("%s %.300s", r.Method, r.URL.Path)), zap.String("result", result),
+	}, c.notes...)...)
+}

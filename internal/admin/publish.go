@@ -1,0 +1,166 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// maxBulk bounds the messages of one request.
+const maxBulk = 10_000
+
+// Publish is a message to publish.
+type Publish struct {
+	Topic      string             `json:"topic"`
+	Payload    string             `json:"payload,omitzero"`
+	Encoding   string             `json:"payload_encoding,omitzero" jsonschema:"plain, the default, or base64"`
+	QoS        byte               `json:"qos,omitzero" jsonschema:"towards subscribers; the answer waits for the order at any QoS"`
+	Retain     bool               `json:"retain,omitzero"`
+	Properties inspect.Properties `json:"properties,omitzero"`
+}
+
+// Published is what became of a message.
+type Published struct {
+	Index   uint64    `json:"index,omitzero" jsonschema:"its place in the stream, the same on all nodes"`
+	Time    time.Time `json:"time,omitzero" jsonschema:"its consensus time"`
+	Code    string    `json:"code,omitzero" jsonschema:"instead of these, for a message of a list that was not ordered"`
+	Message string    `json:"message,omitzero" jsonschema:"why not"`
+}
+
+// A body has room for the longest packet in base64.
+type (
+	publication struct {
+		Body Publish `to:"25165824"`
+	}
+	bulk struct {
+		Body publishList `to:"25165824"`
+	}
+)
+
+type publishList []Publish
+
+// UnmarshalJSON counts the messages before it makes room for them.
+func (l *publishList) UnmarshalJSON(text []byte) error {
+	var count []struct{}
+	if json.Unmarshal(text, &count); len(count) > maxBulk { //nolint:errcheck // decodeJSON says what is wrong
+		return fmt.Errorf("%d messages: want at most %d in a request", len(count), maxBulk)
+	}
+	return decodeJSON(text, (*[]Publish)(l))
+}
+
+func (s *Server) publishRoutes() []route {
+	return when(s.cfg.Dial != nil,
+		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
+		operation("POST /v1/publish/bulk", tokens.Publisher,
+			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published", s.publishBulk),
+	)
+}
+
+func (s *Server) publish(ctx context.Context, in *publication) (Published, error) {
+	note(ctx, "topic", in.Body.Topic)
+	packet, err := in.Body.packet()
+	if err != nil {
+		return Published{}, badRequest("%v", err)
+	}
+	places, errs := s.publisher.send(ctx, s.link, packet)
+	return Published{Index: places[0].Index, Time: places[0].Time}, publishError(errs[0])
+}
+
+func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err error) {
+	note(ctx, "messages", len(in.Body))
+	packets := make([]mqtt.Publish, len(in.Body))
+	for i := range packets {
+		if packets[i], err = in.Body[i].packet(); err != nil {
+			return nil, badRequest("message %d: %v", i+1, err)
+		}
+	}
+	places, errs := s.publisher.send(ctx, s.link, packets...)
+	if len(errs) > 0 && !slices.Contains(errs, nil) {
+		return nil, publishError(errs[len(errs)-1])
+	}
+	results := make([]Published, len(packets))
+	for i, at := range places {
+		if results[i] = (Published{Index: at.Index, Time: at.Time}); errs[i] != nil {
+			why := describe(publishError(errs[i]))
+			results[i].Code, results[i].Message = why.Code, why.Message
+		}
+	}
+	return results, nil
+}
+
+func publishError(err error) error {
+	refused, ok := errors.AsType[*client.RefusedError](err)
+	if !ok {
+		return notOrdered(err)
+	}
+	status := http.StatusBadRequest
+	if refused.Code == mqtt.QuotaExceeded {
+		status = http.StatusServiceUnavailable
+	}
+	return refusal(status, "REFUSED", "refused: %s (0x%02X)", refused.Code, byte(refused.Code))
+}
+
+// packet checks the message: the broker would close the connection for what MQTT cannot express.
+func (m *Publish) packet() (p mqtt.Publish, err error) {
+	p = mqtt.Publish{
+		Topic: m.Topic, Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain, Expiry: m.Properties.Expiry, HasExpiry: m.Properties.Expiry > 0,
+	}
+	switch m.Encoding {
+	case "", "plain":
+	case "base64":
+		if p.Payload, err = base64.StdEncoding.DecodeString(m.Payload); err != nil {
+			return p, errors.New("payload: want base64 with padding, as payload_encoding says")
+		}
+	default:
+		return p, errors.New("payload_encoding: want plain or base64")
+	}
+	switch p.Forward, err = forward(&m.Properties); {
+	case err != nil:
+	case !topic.ValidName(m.Topic):
+		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
+	case strings.HasPrefix(m.Topic, "$foxmq/"):
+		err = errors.New("topic: those below $foxmq/ are for programs that hold a node")
+	case m.QoS > 2:
+		err = errors.New("qos: want 0, 1 or 2")
+	case !mqtt.FitsPayload(p.Forward, p.Payload):
+		err = errors.New("payload: want UTF-8, as payload_format_indicator says")
+	}
+	return p, err
+}
+
+// forward returns properties in wire form.
+func forward(p *inspect.Properties) ([]byte, error) {
+	f := mqtt.Forwarded{Text: p.PayloadFormat == 1, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.BinaryCorrelation}
+	if p.Correlation != "" {
+		f.CorrelationData = []byte(p.Correlation)
+	}
+	longest := max(len(f.ContentType), len(f.CorrelationData))
+	for _, name := range slices.Sorted(maps.Keys(p.User)) {
+		longest = max(longest, len(name), len(p.User[name]))
+		f.UserProperties = f.UserProperties.Add(name, p.User[name])
+	}
+	switch encoded := f.Append(nil); {
+	case p.PayloadFormat > 1:
+		return nil, errors.New("payload_format_indicator: want 0 or 1")
+	case p.ResponseTopic != "" && !topic.ValidName(p.ResponseTopic):
+		return nil, errors.New("response_topic: want at most 65,535 bytes without +, # and U+0000")
+	case longest > math.MaxUint16 || !mqtt.CheckForward(encoded):
+		return nil, errors.New("properties: want at most 65,535 bytes each, without U+0000")
+	default:
+		return encoded, nil
+	}
+}

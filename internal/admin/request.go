@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// maxBody bounds a body in bytes, unless its tag says otherwise.
+const maxBody = "16384"
+
+// read fills a struct with the parameters of a request. The tags of its fields say where from, and what they may be:
+//
+//	path, query  the parameter's name
+//	default      its value if the request has none
+//	from, to     the bounds of a number
+//	of           the texts that it may be, between commas
+//	jsonschema   its description
+//
+// A field named Body takes the body, whose size the tag "to" bounds. A struct with a method Check is asked in the end.
+func read(w http.ResponseWriter, r *http.Request, into any) error {
+	query, queryErr := url.ParseQuery(r.URL.RawQuery)
+	var known []string
+	all := reflect.ValueOf(into).Elem()
+	for _, f := range reflect.VisibleFields(all.Type()) {
+		value, name := all.FieldByIndex(f.Index), f.Tag.Get("query")
+		switch {
+		case f.Name == "Body":
+			most, _ := strconv.ParseInt(cmp.Or(f.Tag.Get("to"), maxBody), 10, 64)
+			if err := readBody(w, r, most, value.Addr().Interface()); err != nil {
+				return err
+			}
+		case f.Tag.Get("path") != "":
+			if err := setParameter(value, f.Tag, r.PathValue(f.Tag.Get("path"))); err != nil {
+				return badRequest("%s: %v", f.Tag.Get("path"), err)
+			}
+		case len(query[name]) > 1:
+			return badRequest("%s: want one value", name)
+		case name != "":
+			if err := setParameter(value, f.Tag, cmp.Or(query.Get(name), f.Tag.Get("default"))); err != nil {
+				return badRequest("%s: %v", name, err)
+			}
+			known = append(known, name)
+			delete(query, name)
+		}
+	}
+	switch { // a mistyped filter must not pass for none
+	case known == nil:
+	case queryErr != nil:
+		return badRequest("%v: percent-encode the values", queryErr)
+	case len(query) > 0:
+		return badRequest("unknown parameter %.80q: want %s", slices.Sorted(maps.Keys(query))[0], strings.Join(known, ", "))
+	}
+	if in, ok := into.(interface{ Check() error }); ok {
+		if err := in.Check(); err != nil {
+			return badRequest("%v", err)
+		}
+	}
+	return nil
+}
+
+// setParameter sets a field from a text. An empty text leaves it zero.
+func setParameter(v reflect.Value, tag reflect.StructTag, text string) error {
+	if text == "" {
+		return nil
+	}
+	if v.Kind() == reflect.Pointer {
+		v.Set(reflect.New(v.Type().Elem()))
+		v = v.Elem()
+	}
+	switch {
+	case v.Kind() == reflect.String:
+		if of := choices(tag); of != nil && !slices.Contains(of, text) {
+			return fmt.Errorf("want one of %s", strings.Join(of, ", "))
+		}
+		v.SetString(text)
+	case v.Kind() == reflect.Bool:
+		b, err := strconv.ParseBool(text)
+		if err != nil {
+			return errors.New("want true or false")
+		}
+		v.SetBool(b)
+	case v.Type() == reflect.TypeFor[time.Time]():
+		at, err := time.Parse(time.RFC3339, text)
+		if err != nil {
+			return errors.New("want a time such as 2026-12-24T18:00:00Z")
+		}
+		v.Set(reflect.ValueOf(at))
+	default:
+		least, most := bounds(tag, v.Type())
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < least || n > most {
+			return fmt.Errorf("want a number from %d to %d", least, most)
+		}
+		v.Set(reflect.ValueOf(n).Convert(v.Type()))
+	}
+	return nil
+}
+
+func choices(tag reflect.StructTag) []string {
+	if of := tag.Get("of"); of != "" {
+		return strings.Split(of, ",")
+	}
+	return nil
+}
+
+func bounds(tag reflect.StructTag, t reflect.Type) (least, most int64) {
+	least, _ = strconv.ParseInt(tag.Get("from"), 10, 64)
+	most, err := strconv.ParseInt(tag.Get("to"), 10, 64)
+	if err != nil {
+		most = 1<<(t.Bits()-1) - 1
+	}
+	return least, most
+}
+
+func readBody(w http.ResponseWriter, r *http.Request, most int64, into any) error {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return refusal(http.StatusRequestEntityTooLarge, "TOO_LARGE", "the body is longer than %d bytes", most)
+	}
+	if err == nil {
+		err = decodeJSON(bytes.TrimPrefix(body, []byte("\uFEFF")), into)
+	}
+	if err != nil {
+		return badRequest("invalid request body: %v", err)
+	}
+	return nil
+}
+
+// decodeJSON decodes one JSON value without unknown fields, after which nothing follows.
+func decodeJSON(text []byte, into any) error {
+	if !utf8.Valid(text) { // the decoder would change such bytes silently
+		return errors.New("want JSON in UTF-8")
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	d.UseNumber()
+	err := d.Decode(into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%s cannot be this %.40s: see /v1/openapi.json", cmp.Or(wrong.Field, "the body"), wrong.Value)
+	}
+	switch {
+	case errors.Is(err, io.EOF):
+		return errors.New("it is empty, want JSON")
+	case err != nil:
+		return err
+	}
+	if _, err = d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("trailing data after the JSON value")
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+type topicPath struct {
+	Topic string `path:"topic"`
+}
+
+func (s *Server) retainedRoutes() []route {
+	return when(s.cfg.Cluster != nil,
+		operation("GET /v1/retained", tokens.Viewer, "Retained messages, by topic", s.listRetained),
+		operation("GET /v1/retained/{topic...}", tokens.Viewer, "A retained message with its whole payload", s.showRetained),
+		operation("DELETE /v1/retained/{topic...}", tokens.Administrator,
+			"Delete a retained message by publishing an empty one, which subscribers get", s.deleteRetained),
+		operation("GET /v1/topics", tokens.Viewer, "One level of the tree of retained topics", s.listTopics),
+	)
+}
+
+func (s *Server) listRetained(ctx context.Context, q *inspect.RetainedQuery) (inspect.Scroll[inspect.Message], error) {
+	q.Visible = seesPayloads(ctx)
+	return s.cfg.Cluster.Retained(ctx, q)
+}
+
+func (s *Server) listTopics(ctx context.Context, q *inspect.TopicQuery) (inspect.Scroll[inspect.Branch], error) {
+	q.Visible = seesPayloads(ctx)
+	return s.cfg.Cluster.Topics(ctx, q)
+}
+
+func (s *Server) showRetained(ctx context.Context, in *topicPath) (inspect.Message, error) {
+	m, err := s.cfg.Cluster.RetainedMessage(in.Topic, seesPayloads(ctx))
+	if errors.Is(err, inspect.ErrNotFound) {
+		err = notFound("nothing is retained on this topic")
+	}
+	return m, err
+}
+
+func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error) {
+	_, err := s.showRetained(ctx, in)
+	if err == nil {
+		_, err = s.publish(ctx, &publication{Publish{Topic: in.Topic, QoS: 1, Retain: true}})
+	}
+	return none{}, err
+}

@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+// orderTimeout is how long a request waits for its change to be ordered.
+const orderTimeout = 5 * time.Second
+
+// route is an operation of the API. The mux, the check of roles, the log of changes and the OpenAPI document all follow from it.
+type route struct {
+	pattern  string      // of http.ServeMux, with a method
+	role     tokens.Role // who may use it, beside administrators
+	summary  string
+	released bool // the first release had it: loopback needs no token unless one is set, and errors have the key "error"
+
+	in    reflect.Type // a struct of parameters, see read
+	out   reflect.Type // the answer; none: 204
+	media string       // of the answer
+	serve func(w http.ResponseWriter, r *http.Request) error
+}
+
+// Who may use a route, beside the roles.
+const (
+	everybody tokens.Role = "everybody" // even without a token
+	anyRole   tokens.Role = "any"
+)
+
+// none stands for no parameters, or no answer.
+type none struct{}
+
+// operation returns a route that answers with JSON.
+func operation[In, Out any](pattern string, role tokens.Role, summary string, f func(context.Context, *In) (Out, error)) route {
+	rt := raw(pattern, role, summary, jsonMedia, func(w http.ResponseWriter, r *http.Request, in *In) error {
+		out, err := f(r.Context(), in)
+		if err != nil {
+			return err
+		}
+		if _, empty := any(out).(none); empty {
+			w.WriteHeader(http.StatusNoContent)
+			return nil
+		}
+		return writeJSON(w, http.StatusOK, out)
+	})
+	rt.out = reflect.TypeFor[Out]()
+	return rt
+}
+
+// raw returns a route that writes its answer itself, unless it returns an error.
+func raw[In any](pattern string, role tokens.Role, summary, media string, f func(http.ResponseWriter, *http.Request, *In) error) route {
+	return route{
+		pattern: pattern, role: role, summary: summary, in: reflect.TypeFor[In](), media: media,
+		serve: func(w http.ResponseWriter, r *http.Request) error {
+			var in In
+			if err := read(w, r, &in); err != nil {
+				return err
+			}
+			return f(w, r, &in)
+		},
+	}
+}
+
+// ordered gives a change its time to be ordered, and says what it means if that was not enough.
+func ordered[In, Out any](f func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
+	return func(ctx context.Context, in *In) (Out, error) {
+		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+		defer cancel()
+		out, err := f(ctx, in)
+		return out, notOrdered(err)
+	}
+}
+
+func notOrdered(err error) error {
+	if _, known := errors.AsType[*Error](err); known || err == nil {
+		return err
+	}
+	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
+}
+
+// released marks routes of the first release.
+func released(routes ...route) []route {
+	for i := range routes {
+		routes[i].released = true
+	}
+	return routes
+}
+
+// when returns routes if the part that they need is there.
+func when(there bool, routes ...route) []route {
+	if !there {
+		return nil
+	}
+	return routes
+}
+
+// changes reports whether the route changes something.
+func (rt *route) changes() bool { return !strings.HasPrefix(rt.pattern, "GET ") }
+
+// Media types.
+const (
+	jsonMedia = "application/json"
+	textMedia = "text/plain; charset=utf-8"
+)
+
+// begin begins an answer, which must not be cached.
+func begin(w http.ResponseWriter, status int, media string) {
+	w.Header().Set("Content-Type", media)
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+}
+
+func writeJSON(w http.ResponseWriter, status int, value any) error {
+	body, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return refusal(http.StatusInternalServerError, "INTERNAL_ERROR", "cannot encode response: %v", err)
+	}
+	begin(w, status, jsonMedia)
+	_, _ = w.Write(append(body, '\n')) // the client is gone
+	return nil
+}

@@ -1,0 +1,117 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+const (
+	maxWatchers = 32
+	eventsMedia = "text/event-stream"
+)
+
+type watchQuery struct {
+	Filter   string `query:"filter" default:"#"`
+	Retained bool   `query:"retained" jsonschema:"begin with the retained messages"`
+	Rate     int    `query:"rate" default:"100" from:"1" to:"100000" jsonschema:"messages a second; an event named skipped counts the others"`
+	inspect.Payloads
+}
+
+// Check refuses shared subscriptions, which would take messages from their members.
+func (q *watchQuery) Check() error {
+	if group, _, ok := topic.Parse(q.Filter); !ok || group != "" {
+		return inspect.ErrFilter
+	}
+	return nil
+}
+
+func (s *Server) watchRoutes() []route {
+	rt := raw("GET /v1/messages", tokens.Viewer, "Watch messages at QoS 0, as server-sent events", eventsMedia, s.watch)
+	rt.out = reflect.TypeFor[inspect.Message]()
+	return when(s.cfg.Dial != nil, rt)
+}
+
+// watch subscribes, and passes messages on until the request ends or its token is removed.
+func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) error {
+	select {
+	case s.watchers <- struct{}{}:
+		defer func() { <-s.watchers }()
+	default:
+		return fmt.Errorf("%d requests watch messages at this node already: end one, or use foxmq sub", maxWatchers)
+	}
+	q.Visible = seesPayloads(r.Context())
+	filter := mqtt.Subscription{Filter: q.Filter, RetainAsPublished: true, RetainHandling: 2}
+	if q.Retained {
+		filter.RetainHandling = 0
+	}
+	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Places: true})
+	defer feed.Close()
+	select {
+	case <-feed.Ready():
+	case <-feed.Done():
+		return feed.Err()
+	case <-time.After(orderTimeout):
+		return errors.New("the node admits no clients now: see /readyz")
+	case <-r.Context().Done():
+		return r.Context().Err()
+	}
+	begin(w, http.StatusOK, eventsMedia)
+	_, bore := s.Identify(bearer(r))
+	for r.Context().Err() == nil && watchSecond(r.Context(), w, feed, q) == nil {
+		if _, bears := s.Identify(bearer(r)); bore && !bears {
+			break
+		}
+	}
+	return nil
+}
+
+// watchSecond passes on the messages of one second, after a comment that keeps proxies from closing the connection.
+func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscriber, q *watchQuery) error {
+	control := http.NewResponseController(w)
+	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // pages that call the API set their own
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	fmt.Fprint(w, ":\n\n")
+	count := 0
+	for ; ctx.Err() == nil; count++ {
+		if count <= q.Rate {
+			if err := control.Flush(); err != nil {
+				return err
+			}
+		}
+		m, err := feed.Next(ctx)
+		if errors.Is(err, context.DeadlineExceeded) {
+			break
+		} else if err != nil {
+			return err
+		}
+		if m.Ack(); count < q.Rate {
+			data, _ := json.Marshal(q.show(&m.Publish)) // it can be encoded
+			fmt.Fprintf(w, "data: %s\n\n", data)
+		}
+	}
+	if count > q.Rate {
+		fmt.Fprintf(w, "event: skipped\ndata: %d\n\n", count-q.Rate)
+	}
+	return nil
+}
+
+func (q *watchQuery) show(p *mqtt.Publish) inspect.Message {
+	f, _ := mqtt.ParseForward(p.Forward) // the packet was decoded
+	at := client.TakePlace(&f)
+	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
+	shown.Index, shown.Time = at.Index, at.Time
+	return shown
+}

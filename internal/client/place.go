@@ -1,0 +1,25 @@
+package client
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// TakePlace removes the user properties in which a server tells a message's place, and returns that place, or zero.
+func TakePlace(f *mqtt.Forwarded) (at Place) {
+	var others mqtt.UserProperties
+	for name, value := range f.UserProperties.All() {
+		switch name {
+		case "foxmq-index":
+			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is none
+		case "foxmq-time":
+			at.Time, _ = time.Parse(time.RFC3339Nano, value)
+		default:
+			others = others.Add(name, value)
+		}
+	}
+	f.UserProperties = others
+	return at
+}

@@ -1,0 +1,84 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Limits are the settings that limit a node as a whole.
+type Limits struct{ MaxConnections, MaxPendingBytes, MaxQueuedBytesTotal int }
+
+// Reading returns the part of the status that other nodes are told.
+func (s *Status) Reading(limits Limits, uptime time.Duration) inspect.Reading {
+	b := &s.Broker
+	n := inspect.Node{
+		Node: s.Member, Version: s.Version, Ready: s.Ready, Reason: s.Reason, Uptime: uptime.Milliseconds(), Index: s.Node.Index,
+		Round: s.Node.Round, Level: s.Node.Level.Level, Peers: s.Node.Connected, Connections: b.Clients,
+		Memory: s.Memory.Resident, DiskFree: s.Store.DiskFree, Limits: s.limits(limits),
+	}
+	if n.Memory < 0 {
+		n.Memory = s.Memory.Heap
+	}
+	return inspect.Reading{
+		Node: n, Received: b.Received, Sent: b.Delivered, Dropped: b.QueueDropped, Order: s.Node.OrderLatency, Delivery: b.DeliveryLatency,
+	}
+}
+
+func (s *Status) limits(own Limits) []inspect.Limit {
+	used, most := &s.Node.Machine, &replica.DefaultLimits
+	replicated := func(name string, used, most int, bytes bool) inspect.Limit {
+		return inspect.Limit{Name: name, Used: int64(used), Max: int64(most), Bytes: bytes, Cluster: true}
+	}
+	return []inspect.Limit{
+		{Name: "max-connections", Used: s.Broker.Connections, Max: int64(own.MaxConnections)},
+		{Name: "max-pending-bytes", Used: int64(s.Node.PoolBytes), Max: int64(own.MaxPendingBytes), Bytes: true},
+		{Name: "max-queued-bytes-total", Used: s.Broker.QueuedBytes, Max: int64(own.MaxQueuedBytesTotal), Bytes: true},
+		replicated("retained messages", used.Retained, most.Retained, false),
+		replicated("size of retained messages", used.RetainedBytes, most.RetainedBytes, true),
+		replicated("lasting sessions", used.Sessions, most.Sessions, false),
+		replicated("waiting deliveries", used.Queued, most.Queued, false),
+		replicated("size of waiting deliveries", used.QueuedBytes, most.QueuedBytes, true),
+		replicated("bans", used.Bans, most.Bans, false),
+		replicated("users", used.Entries, most.Entries, false),
+	}
+}
+
+// Members returns the members of a book as the node sees them.
+func (s *Status) Members(book *addressbook.Book) admin.MemberList {
+	n := event.Members(len(book.Members))
+	list := admin.MemberList{Faulty: n.Faulty(), Quorum: n.Quorum(), Index: s.Node.Index}
+	for number, member := range book.Members {
+		m := s.member(number)
+		m.Key, m.Address = addressbook.Fingerprint(member.Key), member.Addr
+		list.Members = append(list.Members, m)
+	}
+	return list
+}
+
+func (s *Status) member(number int) admin.Member {
+	if number == s.Member {
+		return admin.Member{Node: number, Self: true, Connected: true, Speaks: s.Node.Level.Speaks}
+	}
+	m := admin.Member{Node: number}
+	if i := slices.IndexFunc(s.Peers, func(p gossip.PeerStatus) bool { return p.Member == number }); i >= 0 {
+		p := &s.Peers[i]
+		m.Connected, m.Seconds, m.RTT = p.Connected, int64(p.For.Seconds()), milliseconds(p.RTT)
+	}
+	if i := slices.IndexFunc(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == number }); i >= 0 {
+		p := &s.Node.Peers[i]
+		if m.Lag, m.Speaks, m.Forks = p.Lag, p.Speaks, p.Forks; p.ClockAhead != nil {
+			m.ClockAhead = milliseconds(*p.ClockAhead)
+		}
+	}
+	return m
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

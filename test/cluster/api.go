@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+)
+
+// Token returns the token that a running node has made for itself.
+func (n *Node) Token() string {
+	n.t.Helper()
+	var refusal struct {
+		File string `json:"token_file"`
+	}
+	_, answer := n.Request("", http.MethodGet, "/v1/whoami", nil)
+	_ = json.Unmarshal(answer, &refusal) // then there is no such file
+	token, err := os.ReadFile(refusal.File)
+	if err != nil {
+		n.t.Fatalf("the node says %s: %v", answer, err)
+	}
+	return strings.TrimSpace(string(token))
+}
+
+// Request sends a request to the node's API, with a token unless that is "", and with a body as JSON unless that is nil.
+func (n *Node) Request(token, method, path string, body any) (code int, answer []byte) {
+	n.t.Helper()
+	check := func(err error) {
+		if n.t.Helper(); err != nil {
+			n.t.Fatalf("%s %.200s: %v", method, path, err)
+		}
+	}
+	var encoded bytes.Buffer
+	if body != nil {
+		check(json.NewEncoder(&encoded).Encode(body))
+	}
+	req, err := http.NewRequest(method, "http://"+n.Admin+path, &encoded)
+	check(err)
+	req.Close = true // the node may be restarted before the next one
+	req.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	check(err)
+	defer resp.Body.Close()
+	answer, err = io.ReadAll(resp.Body)
+	check(err)
+	return resp.StatusCode, answer
+}
