@@ -13,7 +13,8 @@ func (i *instance) brokerConfig() broker.Config {
 	o := i.options
 	c := broker.Config{
 		Stream: i.node, State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
-		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry, Alone: !i.id.Peers(),
+		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
+		Alone: func() bool { return !i.gossip.any() },
 
 		UserLimits:     i.userLimits,
 		AllowAnonymous: i.allowAnonymous,
@@ -21,6 +22,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Silent:         i.silent,
 
 		StallDispatchLocal: o.StallDispatch == "local",
+		Redirect:           i.server.offloader.Redirect,
 		System:             i.system,
 	}
 	config.Copy(&c, o)

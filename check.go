@@ -16,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // Check reads the files that a Server with valid options would read, and returns all that is wrong with them, not only the first mistake.
@@ -46,7 +47,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 		err = store.CheckVersion(i.id.DataDir, level.Highest)
 	}
 	_, usersErr := i.openUsers()
-	return errors.Join(err, usersErr)
+	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
+	return errors.Join(err, usersErr, tokensErr)
 }
 
 // warnBook warns of addresses by which the nodes will not find each other.
@@ -64,10 +66,10 @@ func (i *instance) warnBook(ctx context.Context) {
 			i.log.Warn("other nodes cannot reach a member", zap.Error(addressbook.Locate(path, doubt)))
 		}
 	}
-	if i.id.Alone {
+	if i.id.Alone || i.id.Book().Later != nil {
 		return
 	}
-	for member, now := range i.id.Book.Members {
+	for member, now := range i.id.Locate(identity.ListOf(i.id.Founding).Members) {
 		if then := i.id.Founding.Members[member].Addr; then != now.Addr {
 			i.log.Warn("a node has moved since the cluster was founded; every node needs this address book",
 				zap.String("file", path), zap.Int("node", member), zap.String("from", then), zap.String("to", now.Addr))

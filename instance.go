@@ -4,29 +4,32 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/clock"
 	"github.com/foxmq/foxmq/internal/clusterusers"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
 	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/offload"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/status"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/tokens"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -37,6 +40,7 @@ const drainWithin = 5 * time.Second
 // instance is the parts of a node, put together. They start and end together; a Server may have several instances, one after the
 // other.
 type instance struct {
+	server  *Server
 	options *Options
 	log     *zap.Logger
 	id      *identity.Identity
@@ -46,16 +50,20 @@ type instance struct {
 	sources      *sources.Sources
 	guard        *guard.Guard
 	store        *store.Store
-	node         *node.Node
-	gossip       *gossip.Transport // nil: the node is alone
+	node         *node.Host
+	gossip       *peers
 	broker       *broker.Broker
 	listeners    *ports.Set    // for MQTT clients
 	admin        *admin.Server // nil: off
+	tokens       *tokens.Store // of admin
+	members      *ask.Members
+	cluster      *inspect.Cluster
+	offload      offload.Node
 }
 
 // open opens the data directory and makes the parts. After an error nothing is open.
 func (s *Server) open(id *identity.Identity) (*instance, error) {
-	i := &instance{options: &s.options, log: s.log, id: id, sources: s.sources}
+	i := &instance{server: s, options: &s.options, log: s.log, id: id, sources: s.sources}
 	i.guard = guard.New(guard.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
 		Log: i.log.Named("mqtt::guard"),
@@ -79,7 +87,7 @@ func (s *Server) open(id *identity.Identity) (*instance, error) {
 }
 
 func (i *instance) warnAlone() {
-	if i.id.Alone {
+	if i.id.Alone && (i.id.Founding == nil || !i.id.Peers()) {
 		i.log.Warn("no address book, this node is alone", zap.String("config_dir", i.options.Dir))
 	}
 }
@@ -119,32 +127,38 @@ func keepIdentity(s *store.Store, id *identity.Identity) error {
 // assemble makes node, gossip and broker and shows them to each other: here alone do they meet.
 func (i *instance) assemble() error {
 	id := i.id
-	keys := id.Founding.Keys()
+	expected, proposed := id.Expected()
+	i.gossip = &peers{id: id, log: i.log, some: make(chan struct{}), lists: make(chan []*membership.List, 1)}
 	var err error
-	i.node, err = node.New(node.Config{
-		Self: id.Self, Keys: keys, Key: id.Key, Domain: id.Founding.Domain(),
+	i.node, err = node.NewHost(node.Config{
+		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
 		Disk: i.disk(), Past: i.past(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
-		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: len(keys) > 1,
+		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
 		Clock: clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")}),
-	})
+	}, i.gossip)
 	if err != nil {
 		return err
 	}
-	if len(keys) > 1 {
-		epoch, domain := i.node.Epoch()
-		i.gossip, err = gossip.New(gossip.Config{
-			Cluster: id.Founding, Epoch: epoch, Domain: domain, Book: id.Book, Self: id.Self, Key: id.Key, Handler: i.node, Server: i.node,
-			Empty: i.store.Empty(), Holds: func() bool { return !i.store.Empty() }, Absent: i.node.Absent,
-			Listen: cmp.Or(i.options.ClusterAddr, id.Book.Members[id.Self].Addr), Log: i.log.Named("gossip"),
-		})
-		if err != nil {
-			return inuse.Explain(err, "cluster-addr")
-		}
+	i.members = i.newMembers()
+	listen := i.options.ClusterAddr
+	if listen == "" && id.Book() != nil {
+		listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
 	}
-	i.broker, err = broker.New(i.brokerConfig())
-	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(keys)),
+	i.gossip.Transport, err = gossip.New(gossip.Config{
+		Cluster: id.Founding, Key: id.Key, Empty: i.store.Empty() && expected.Number == 1, Holds: func() bool { return !i.store.Empty() },
+		Absent: i.node.Absent, Questions: i.members, Listen: listen, Log: i.log.Named("gossip"),
+	})
+	if err != nil {
+		return inuse.Explain(err, "cluster-addr")
+	}
+	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
+		return err
+	}
+	i.server.limits.apply(i.options, i.broker)
+	i.defineQuestions()
+	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
 		zap.String("version", build.Version()), zap.String("data_dir", id.DataDir))
-	return err
+	return nil
 }
 
 // disk returns what the node writes to.
@@ -158,21 +172,17 @@ func (i *instance) disk() node.Disk {
 // past returns where this node had data before, as its key's directory or what was set aside tells, if it has none.
 func (i *instance) past() string {
 	r := i.store.Recovered()
-	if !r.Empty || i.id.Alone {
+	if !r.Empty || i.id.Book() == nil {
 		return ""
 	}
 	return cmp.Or(r.Lost, i.id.Past())
 }
 
 // risen keeps peers away whose programs do not speak the machine's level.
-func (i *instance) risen(uint64) {
-	if i.gossip != nil {
-		i.gossip.Raise()
-	}
-}
+func (i *instance) risen(uint64) { i.gossip.Raise() }
 
 // keyInUse reports whether another process uses this node's key.
-func (i *instance) keyInUse() bool { return i.gossip != nil && i.gossip.Stats().Doubles > 0 }
+func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
 
 // riseAfter returns how long after the last member speaks a higher machine level the cluster may rise to it; 0: never.
 func (i *instance) riseAfter() time.Duration {
@@ -215,19 +225,20 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 		}
 	})()
 
-	book := i.id.Book // Watch may change it
-	group.Go(func() error { return i.node.Run(core, i.transport(), i.broker) })
+	group.Go(func() error { return i.node.Run(core, i.broker) })
 	group.Go(func() error { return i.store.Run(core) })
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
-	if i.gossip != nil {
-		group.Go(func() error { return i.gossip.Run(core) })
-		group.Go(func() error { status.TellMissing(core, i.node, book, i.log); return nil })
-	}
+	group.Go(func() error { i.cluster.Run(core); return nil })
+	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
+	group.Go(func() error { return i.gossip.run(core) })
+	group.Go(func() error { return i.gossip.keepBook(core) })
+	group.Go(func() error { status.TellMissing(core, i.node, i.list(), i.log); return nil })
 	if i.admin != nil {
 		group.Go(func() error { return i.admin.Run(core) })
+		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)
 	group.Go(func() error {
@@ -249,6 +260,9 @@ func (i *instance) reload() {
 	i.users.Reload()
 	i.sources.Reload()
 	i.id.Reload()
+	if i.admin != nil {
+		i.tokens.Reload()
+	}
 }
 
 // move puts the addresses in force that the address book has now.
@@ -256,25 +270,6 @@ func (i *instance) move() error {
 	if err := keepIdentity(i.store, i.id); err != nil {
 		return err
 	}
-	if i.gossip != nil {
-		i.gossip.Move(i.id.Book)
-	}
+	i.gossip.Move(i.id.Book())
 	return nil
-}
-
-// transport returns what carries the node's messages.
-func (i *instance) transport() node.Transport {
-	if i.gossip == nil {
-		return nobody{}
-	}
-	return i.gossip
-}
-
-// nobody is the transport of a node that is alone.
-type nobody struct{}
-
-func (nobody) Send(int, *event.Message) bool { return true }
-
-func (nobody) Request(context.Context, int, []byte) (io.ReadCloser, error) {
-	return nil, errors.New("there is no peer")
 }

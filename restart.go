@@ -62,6 +62,13 @@ func (s *Server) prepare(id *identity.Identity, err error) (again bool, _ error)
 	case id.Peers() && (errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) || errors.Is(err, node.ErrCorrupt) || errors.As(err, &corrupt)):
 		err := setAside(id.DataDir, s.log, err)
 		return err == nil, err
+	case errors.Is(err, node.ErrRemoved):
+		if err := id.EraseKey(); err != nil {
+			s.log.Warn("cannot erase this node's key; erase it and all copies", zap.Error(err))
+		}
+		return false, hint.With(err, "erase all copies of its key; %s", identity.HowToReturn)
+	case errors.Is(err, node.ErrTwoLinks):
+		return false, hint.With(err, "keys of former members may be misused; compare foxmq members on the others, and stop those that differ")
 	case errors.Is(err, node.ErrHistories):
 		return false, hint.With(err, "to go on with these data, stop all nodes and put the old data back on the others, too; to join the others without, take %s away", id.DataDir)
 	default:

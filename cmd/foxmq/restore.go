@@ -89,8 +89,12 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	fmt.Fprintln(out, "valid:", describeBackup(b))
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NODE\tADDRESS\tKEY")
-	for i, m := range b.Founding.Members {
-		fmt.Fprintf(t, "%d\t%s\t%s\n", i, m.Addr, addressbook.Fingerprint(m.Key))
+	list := b.List
+	if list.Number == 1 { // which has no addresses
+		list = identity.ListOf(b.Founding)
+	}
+	for _, m := range list.Members {
+		fmt.Fprintf(t, "%d\t%s\t%s\n", m.Number, m.Addr, addressbook.Fingerprint(m.Key))
 	}
 	return t.Flush()
 }
@@ -133,7 +137,10 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) er
 // asked for, unless both are single nodes without a cluster.
 func begins(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
 	same := id.Founding.Hash() == b.Founding.Hash() || !id.Alone && id.Learn(b.Founding) == nil
-	switch {
+	switch present, _ := id.Expected(); {
+	case present.Number > 1 && (!same || b.List.Number < present.Number):
+		return false, hint.With(fmt.Errorf("the backup is not of list %d of this cluster", present.Number),
+			"make a new address book and new data directories, and restore it there with --new-cluster")
 	case same && asked:
 		return false, hint.With(errors.New("the backup is of this node's own cluster"), "leave out --new-cluster")
 	case same:

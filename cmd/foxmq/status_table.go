@@ -43,6 +43,7 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	}
 	writeLost(w, answers)
 	writeAlone(w, answers)
+	writeLists(w, answers)
 	writeLevels(w, answers)
 	writeClocks(w, answers)
 	writeOffenders(w, answers)

@@ -67,8 +67,8 @@ func (e *memberError) Error() string {
 
 func (e *memberError) Unwrap() error { return e.err }
 
-// validate checks the book and makes its addresses canonical.
-func (b *Book) validate() error {
+// Validate checks the book and makes its addresses canonical.
+func (b *Book) Validate() error {
 	if err := checkSize(len(b.Members)); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (b *Book) Encode() []byte {
 	dst := []byte(hashLabel)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(b.Members)))
 	for _, m := range b.Members {
-		point, _ := m.Key.Bytes() // fails only for curves that validate refuses
+		point, _ := m.Key.Bytes() // fails only for curves that Validate refuses
 		dst = append(dst, point...)
 		dst = binary.BigEndian.AppendUint32(dst, uint32(len(m.Addr)))
 		dst = append(dst, m.Addr...)
@@ -68,7 +68,7 @@ func Decode(b []byte) (*Book, error) {
 		book.Members[i] = Member{Key: key, Addr: string(rest[:length])}
 		rest = rest[length:]
 	}
-	if err := book.validate(); err != nil || !bytes.Equal(book.Encode(), b) {
+	if err := book.Validate(); err != nil || !bytes.Equal(book.Encode(), b) {
 		return nil, errEncoding
 	}
 	return book, nil

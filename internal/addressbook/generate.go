@@ -22,7 +22,7 @@ func Generate(addrs []string) (*Book, []*ecdsa.PrivateKey, error) {
 		keys[i] = key
 		b.Members[i] = Member{Key: &key.PublicKey, Addr: addr}
 	}
-	if err := b.validate(); err != nil {
+	if err := b.Validate(); err != nil {
 		return nil, nil, err
 	}
 	return b, keys, nil

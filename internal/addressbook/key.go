@@ -33,6 +33,19 @@ func LoadKey(path string) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
+// LoadPublicKey reads a node's public key from a PEM file.
+func LoadPublicKey(path string) (*ecdsa.PublicKey, error) {
+	data, err := textfile.ReadPEM(path)
+	if err != nil {
+		return nil, fmt.Errorf("read public key: %w", err)
+	}
+	key, err := parsePublicKey(string(data))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return key, nil
+}
+
 // ParseKeyHex parses a node's private key from the hex form of its SEC 1 or PKCS #8 DER. Errors do not contain the key.
 func ParseKeyHex(s string) (*ecdsa.PrivateKey, error) {
 	der, err := hex.DecodeString(strings.TrimSpace(s))

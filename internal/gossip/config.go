@@ -30,8 +30,16 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
+// Questions answers the requests that operators cause. They come more often than others, so it limits their rate itself.
+// Only members may ask, and it is told their numbers.
+type Questions interface {
+	Server
+	// Takes reports whether a request is one of these.
+	Takes(request []byte) bool
+}
+
 // Server answers peers' requests. Calls are concurrent, also for one peer, but for a member each begins and ends
-// between the handler's Connected and Disconnected.
+// between the handler's Connected and Disconnected for that peer.
 type Server interface {
 	// Serve writes the answer to an unchecked request. An error before anything was sent is reported to the peer as a
 	// text; a later one aborts the answer. Writing may wait for a full chunk, for Config.ServeRate, and for the peer to
@@ -56,11 +64,12 @@ type Config struct {
 	// all others.
 	Absent func() []int
 
-	Self    int               // this node's index in the book
-	Key     *ecdsa.PrivateKey // of Book.Members[Self]
-	Handler Handler
-	Server  Server      // nil: requests are refused
-	Log     *zap.Logger // nil: silent
+	Self      int               // this node's index in the book
+	Key       *ecdsa.PrivateKey // of Book.Members[Self]
+	Handler   Handler
+	Questions Questions   // nil: they go to Server
+	Server    Server      // nil: requests are refused
+	Log       *zap.Logger // nil: silent
 
 	Listen string         // UDP host:port for listening and dialling; without a Book it defaults to the address in the roster
 	Conn   net.PacketConn // instead of a socket on Listen; Run closes it

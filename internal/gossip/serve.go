@@ -138,6 +138,12 @@ func readRequest(r io.Reader) ([]byte, error) {
 // serveRequest passes the request to the server, if there is one and it is not too busy.
 func (p *peer) serveRequest(request []byte, r *reply) error {
 	s := p.introduce()
+	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
+		p.mu.Lock()
+		p.asks.giveBack()
+		p.mu.Unlock()
+		return questions.Serve(r.stream.Context(), p.number(), request, r.buffer)
+	}
 	if s.Server == nil {
 		return errNoServer
 	}

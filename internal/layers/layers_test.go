@@ -45,6 +45,8 @@ var packages = []struct {
 	{"internal/passwords", nil},
 	{"internal/users", []string{"internal/atomicfile", "internal/filewatch", "internal/passwords", "internal/textfile", "internal/tomlfile", "internal/topic"}},
 	{"internal/mosquitto", []string{"internal/filewatch", "internal/passwords", "internal/textfile", "internal/topic", "internal/users"}},
+	{"internal/tokens", []string{"internal/atomicfile", "internal/filewatch", "internal/textfile", "internal/tomlfile"}},
+	{"internal/ask", nil},
 	{"internal/tlsutil", []string{"internal/addressbook"}},
 	{"internal/hint", nil},
 	{"internal/inuse", []string{"internal/hint"}},
@@ -64,7 +66,7 @@ var packages = []struct {
 	{"internal/replica/lthash", nil},
 	{"internal/session", []string{"internal/mqtt", "internal/queues"}},
 	// L2: what touches disk and wire.
-	{"internal/gossip", []string{"internal/event", "internal/addressbook", "internal/queues", "internal/tlsutil", "internal/udp"}},
+	{"internal/gossip", []string{"internal/event", "internal/addressbook", "internal/queues", "internal/tlsutil", "internal/udp", "internal/membership"}},
 	{"internal/websocket", nil},
 	{"internal/guard", []string{"internal/logging"}},
 	{"internal/quiclistener", []string{"internal/udp"}},
@@ -93,37 +95,43 @@ var packages = []struct {
 	}},
 	{"internal/backup", []string{
 		"internal/addressbook", "internal/blocks", "internal/checkpoint", "internal/chunked", "internal/consensus/driver", "internal/epoch",
-		"internal/event", "internal/level", "internal/signatures", "internal/store",
+		"internal/event", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
 	}},
 	{"internal/graph", []string{"internal/consensus", "internal/event", "internal/queues", "internal/replica"}},
 	{"internal/trace", []string{"internal/graph"}},
 	{"internal/pending", []string{"internal/event", "internal/fair", "internal/latency", "internal/queues", "internal/replica"}},
 	// L3: the two halves of a node. They do not know each other; only the package at the root knows both.
 	{"internal/assembly", []string{
-		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level",
+		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level", "internal/membership",
 	}},
 	{"internal/node", []string{
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
-		"internal/graph", "internal/latency", "internal/signatures", "internal/store",
+		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues",
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
-		"internal/filewatch", "internal/store", "internal/tomlfile",
+		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
 		"internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users",
 	}},
 	// L4: what looks at all of it.
-	{"internal/admin", nil},
+	{"internal/inspect", []string{"internal/ask", "internal/broker", "internal/latency", "internal/mqtt", "internal/replica", "internal/session", "internal/topic"}},
+	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
+	{"internal/admin", []string{
+		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
+		"internal/topic", "internal/users", "internal/membership",
+	}},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
-		"internal/latency", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
+		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users", "internal/membership",
 	}},
+	{"internal/pages", []string{"internal/admin", "internal/ask", "internal/graph", "internal/inspect", "internal/node", "internal/status", "internal/tokens", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
-		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs",
+		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs", "internal/membership",
 	}},
 	{"internal/sim/picture", []string{"internal/event", "internal/consensus"}},
 	{"internal/layers", nil},
@@ -135,18 +143,18 @@ var packages = []struct {
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
-		"internal/config",
+		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
-		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
+		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users", "internal/membership",
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
 		"", "internal/addressbook", "internal/admin", "internal/assembly", "internal/atomicfile", "internal/backup", "internal/bench", "internal/build", "internal/client",
-		"internal/config", "internal/event",
+		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
-		"internal/users",
+		"internal/users", "internal/membership",
 	}},
 }
 

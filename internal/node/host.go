@@ -78,7 +78,7 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 		if err := n.Run(ctx, nil, consumer); n.next == nil {
 			return err
 		}
-		n, n.next = n.next, nil
+		n = n.next
 	}
 }
 

@@ -64,10 +64,15 @@ func (a *applier) watchPoll() {
 // ErrLevel means that the machine's level is too low for a change of members.
 var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", membership.Level)
 
-// Check returns why this node would not approve the list, or nil.
-func (n *Node) Check(l *membership.List) error {
-	if err := n.mayApprove(); err != nil {
-		return err
+// mayApprove returns why this node cannot approve the list, or withdraw its approval if that is nil.
+func (n *Node) mayApprove(l *membership.List) error {
+	switch {
+	case n.outside() != "" || !n.Restored():
+		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.outside(), "starting"))
+	case n.Level() < membership.Level:
+		return ErrLevel
+	case l == nil:
+		return nil
 	}
 	for _, m := range l.Members {
 		if n.wasMember(m.Key) {
@@ -77,17 +82,6 @@ func (n *Node) Check(l *membership.List) error {
 	return l.Follows(n.list)
 }
 
-func (n *Node) mayApprove() error {
-	switch {
-	case !n.member() || n.bare() || !n.Restored():
-		_, reason := n.Ready()
-		return fmt.Errorf("this node takes no part: %s", reason)
-	case n.Level() < membership.Level:
-		return ErrLevel
-	}
-	return nil
-}
-
 // Approve submits the operator's word for a list, which holds so long, and returns when that is ordered. Nil withdraws it. A
 // list that the others have decided on already counts as approved.
 func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
@@ -95,11 +89,7 @@ func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Durat
 	if l != nil && n.decided(l) {
 		return nil
 	}
-	err := n.mayApprove()
-	if l != nil {
-		err = n.Check(l)
-	}
-	if err != nil {
+	if err := n.mayApprove(l); err != nil {
 		return err
 	}
 	r, err := n.order(ctx, &replica.Approve{List: l, Until: n.clusterTime() + int64(lasts)})
@@ -107,7 +97,7 @@ func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Durat
 	case l != nil && h.Node().decided(l):
 		return nil
 	case err != nil:
-		return fmt.Errorf("not ordered yet, see foxmq status: %w", err)
+		return err
 	case r.outcome != replica.Applied:
 		return errors.New("too late: a list has been decided, or the approval has lapsed")
 	}
@@ -120,50 +110,8 @@ func (n *Node) decided(l *membership.List) bool {
 	return known.Digest() == l.Digest()
 }
 
-// ListStatus describes the list of members and the way to the next one.
-type ListStatus struct {
-	Number      uint64     `json:"number" jsonschema:"of the present list; the founding one is 1"`
-	Members     []int      `json:"members" jsonschema:"their numbers"`
-	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
-	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
-}
-
-// Proposal is how a next list stands.
-type Proposal struct {
-	ID         string `json:"id" jsonschema:"the start of the list's hash"`
-	Members    []int  `json:"members" jsonschema:"their numbers"`
-	Leaving    []int  `json:"leaving,omitempty" jsonschema:"present members that are removed or replaced"`
-	Approved   []int  `json:"approved,omitempty" jsonschema:"present members whose operators have approved"`
-	Ready      []int  `json:"ready,omitempty" jsonschema:"newcomers that have caught up"`
-	CatchingUp []int  `json:"catching_up,omitempty" jsonschema:"newcomers that have not, or do not run"`
-	Decided    bool   `json:"decided,omitempty" jsonschema:"the members are about to switch to it"`
-}
-
-// ListStatus returns how the list stands.
-func (n *Node) ListStatus() ListStatus {
-	s := ListStatus{Number: n.list.Number, Members: membership.Numbers(n.list.Members)}
-	if s.Number > 1 {
-		s.NotSwitched = n.list.Numbers(n.notSwitched())
-	}
-	poll := n.livePoll()
-	tallies := poll.Tallies()
-	if poll.Decided != nil {
-		tallies = []membership.Tally{{List: poll.Decided}}
-	}
-	for _, t := range tallies {
-		p := Proposal{
-			ID: t.List.ID(), Members: membership.Numbers(t.List.Members), Leaving: membership.Numbers(n.list.Without(t.List)),
-			Approved: t.Approved, Ready: t.Ready, Decided: poll.Decided != nil,
-		}
-		for _, m := range t.List.Without(n.list) {
-			if !p.Decided && !slices.Contains(t.Ready, m.Number) {
-				p.CatchingUp = append(p.CatchingUp, m.Number)
-			}
-		}
-		s.Proposals = append(s.Proposals, p)
-	}
-	return s
-}
+// listStatus returns how the list stands.
+func (n *Node) listStatus() membership.Status { return n.livePoll().Status(n.list, n.notSwitched()) }
 
 // outside returns why a node takes no part in the present list whatever its driver says, or "".
 func (n *Node) outside() string {

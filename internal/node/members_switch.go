@@ -34,7 +34,7 @@ type change struct {
 	news   signal
 	end    atomic.Pointer[ending] // nil: the last round has not been applied
 	synced atomic.Bool            // the log up to it is on the disk
-	told   []Proposal             // as they were last logged; awaitSwitch's own
+	told   []membership.Proposal  // as they were last logged; awaitSwitch's own
 }
 
 // ending is how the graph ends, by this node's own state.
@@ -142,11 +142,11 @@ func (n *Node) released() error {
 
 // tellProposals logs those that have changed.
 func (n *Node) tellProposals() {
-	all := n.ListStatus().Proposals
+	all := n.listStatus().Proposals
 	for _, p := range all {
 		// A list that only faulty members approve is not worth a line each time that they change it.
 		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.faults && !slices.Contains(p.Approved, n.number()) ||
-			slices.ContainsFunc(n.change.told, func(told Proposal) bool { return reflect.DeepEqual(told, p) }) {
+			slices.ContainsFunc(n.change.told, func(told membership.Proposal) bool { return reflect.DeepEqual(told, p) }) {
 			continue
 		}
 		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),

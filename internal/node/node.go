@@ -61,7 +61,7 @@ var ErrStopped = errors.New("node stopped")
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
-	Self   int                // this node's index in Keys, or -1 if it is none of them
+	Self   int                // this node's index in Keys; -1: it is found by its key, and need not be among them
 	Keys   []*ecdsa.PublicKey // of the founding members, in the order of their address book
 	Key    *ecdsa.PrivateKey  // of this node
 	Domain event.Domain       // of the address book: events of the first epoch are signed under it

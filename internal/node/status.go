@@ -7,6 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/latency"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -25,7 +26,7 @@ type Status struct {
 	Waiting   int    `json:"waiting"`   // events that wait for a parent or a round
 	Missing   int    `json:"missing"`   // events that peers are asked for
 
-	List ListStatus `json:"list"` // of members
+	List membership.Status `json:"list"` // of members
 
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
 	PoolBytes    int `json:"pool_bytes"`    // and what they count
@@ -84,8 +85,8 @@ func (n *Node) Status() Status {
 		Connected:     int(n.connected.Load()),
 		Quorum:        n.Quorum(),
 		State:         "starting",
-		List:          n.ListStatus(),
-		Epoch:         n.epoch,
+		List:          n.listStatus(),
+		Epoch:         n.epoch - (n.list.Number - 1),
 		Index:         n.applied.Load(),
 		Stream:        markOf(n.chain.Load()),
 		BacklogBytes:  n.backlog.Bytes(),
@@ -129,6 +130,9 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 	}
 	return peers
 }
+
+// Index returns the index of the last transaction that the Consumer has seen.
+func (b *boot) Index() uint64 { return b.applied.Load() }
 
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
 func (b *boot) Restored() bool { return b.restored.Load() }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/latency"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/sources"
 )
@@ -54,7 +55,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			all = append(all, numbers(t, is, path+".")...)
 		case is.Kind() == reflect.String:
 		case is.Kind() == reflect.Slice:
-			members := is == reflect.TypeFor[[]int]() // their numbers count nothing
+			members := is == reflect.TypeFor[[]int]() || is == reflect.TypeFor[[]membership.Proposal]() // their numbers count nothing
 			if !members && is != reflect.TypeFor[[]gossip.PeerStatus]() && is != reflect.TypeFor[[]node.PeerStatus]() &&
 				is != reflect.TypeFor[[]sources.Status]() {
 				t.Errorf("%s: its elements have no table of metrics", path)

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
 )
 
@@ -17,7 +17,7 @@ import (
 const missingAfter = 1500 * time.Millisecond
 
 // TellMissing says once, soon after the node has read its disk, why nothing is ordered yet.
-func TellMissing(ctx context.Context, n *node.Node, book *addressbook.Book, log *zap.Logger) {
+func TellMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.Logger) {
 	look := time.NewTicker(missingAfter)
 	defer look.Stop()
 	for {
@@ -27,7 +27,7 @@ func TellMissing(ctx context.Context, n *node.Node, book *addressbook.Book, log 
 		case <-look.C:
 		}
 		if n.Restored() {
-			if text := missing(n.Status(), book); text != "" {
+			if text := missing(n.Status(), l); text != "" {
 				log.Warn(text, zap.String("hint", "start them, or let UDP pass to their addresses"))
 			}
 			return
@@ -35,16 +35,17 @@ func TellMissing(ctx context.Context, n *node.Node, book *addressbook.Book, log 
 	}
 }
 
-// missing names the members that a node needs for a quorum and does not reach; "" if it reaches enough.
-func missing(s node.Status, book *addressbook.Book) string {
+// missing names the members that a node needs for a quorum and does not reach; "" if it reaches enough, or is no member
+// of that list.
+func missing(s node.Status, l *membership.List) string {
 	needed := event.Members(s.Members).Quorum()
-	if s.Connected+1 >= needed {
+	if s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {
 		return ""
 	}
 	var absent []string
 	for _, p := range s.Peers {
 		if !p.Connected {
-			absent = append(absent, fmt.Sprintf("node %d (%s)", p.Member, book.Members[p.Member].Addr))
+			absent = append(absent, fmt.Sprintf("node %d (%s)", p.Member, l.Members[l.Place(p.Member)].Addr))
 		}
 	}
 	verb := "are"

@@ -32,6 +32,10 @@ var metrics = []metric{
 	{"Node.Catchup", "node_catchup_percent", "Part of a checkpoint that has been fetched; 100 if none is being fetched."},
 
 	{"Node.Epoch", "node_epoch", "How often the members have begun anew from copies of different times."},
+	{"Node.List.Number", "members_list", "Number of the present list of members; the founding one is 1."},
+	{"Node.List.Behind", "members_not_switched", "Members that are not known to have the state of the present list."},
+	{"Node.List.Approvals", "members_approvals", "Members that have approved the next list with the most approvals."},
+	{"Node.List.Learning", "members_catching_up", "Newcomers of that list that have not caught up, or do not run."},
 	{"Node.Level.Level", "node_level", "Level of the replicated machine; all nodes have the same, but for one that lags."},
 	{"Node.Level.Speaks", "node_level_spoken", "Highest machine level that this program knows."},
 	{"Node.Level.Next", "node_level_next", "Higher machine level that all members speak; 0 if there is none."},
@@ -87,6 +91,7 @@ var metrics = []metric{
 	{"Broker.TooFast", "broker_too_fast_total", "Connections closed because the client published too fast for a minute."},
 	{"Broker.TurnsAwaited", "broker_turns_awaited_total", "Times that a client's packets waited for a turn, while those of others were handled."},
 	{"Broker.HeldUp", "broker_held_up_total", "Times that a client was not read on because it published too fast."},
+	{"Broker.Redirected", "broker_redirected_total", "Clients that were told to use another server, at CONNECT or later."},
 	{"Broker.Expelled", "broker_expelled_total", "Connections closed because their user is gone, or has a new password."},
 	{"Broker.DeniedPublishes", "broker_denied_publishes_total", "Messages refused by permission."},
 	{"Broker.DeniedSubscriptions", "broker_denied_subscriptions_total", "Subscriptions refused by permission."},

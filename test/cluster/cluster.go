@@ -27,11 +27,13 @@ type Cluster struct {
 	t      testing.TB
 	dir    string
 	config Config
+	public []int // UDP ports by which the nodes reach each other
 }
 
 // Config says what cluster to start.
 type Config struct {
 	Nodes   int
+	Spares  int      // further nodes, which are no members and do not run before Join
 	Behind  bool     // with a Network between the nodes
 	Seed    uint64   // what the Network draws from
 	Flags   []string // for every node
@@ -72,13 +74,14 @@ func New(t testing.TB, config Config) *Cluster {
 	c.makeDir()
 	var public, private []int
 	if config.Behind {
-		c.Network = newNetwork(t, config.Nodes, config.Seed)
+		c.Network = newNetwork(t, config.Nodes+config.Spares, config.Seed)
 		public, private = c.Network.ports()
 	} else {
-		public = kit.FreePorts(t, config.Nodes, "udp")
+		public = kit.FreePorts(t, config.Nodes+config.Spares, "udp")
 		private = public
 	}
-	c.writeAddressBook(public)
+	c.public = public
+	c.writeAddressBook(public[:config.Nodes])
 	c.writeFiles()
 	c.startAll(private)
 	return c
@@ -113,11 +116,11 @@ func (c *Cluster) startAll(udp []int) {
 	}
 	c.t.Cleanup(func() { Kill(c.Nodes...) }) // all at once, so that none sees the others go
 	for i, node := range c.Nodes {
-		if !slices.Contains(c.config.Away, i) {
+		if node.spare = i >= c.config.Nodes; !node.spare && !slices.Contains(c.config.Away, i) {
 			node.Start()
 		}
 	}
-	for i := range c.Nodes {
+	for _, i := range c.Present() {
 		if len(c.config.Away) == 0 {
 			c.WaitReady(i)
 		}

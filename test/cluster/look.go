@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Status is what the tests look at of a node's /status; internal/node and internal/broker say what the fields mean.
@@ -24,6 +26,8 @@ type Status struct {
 		Stale     uint64 `json:"stale_events"`
 		Disputes  uint64 `json:"disputes"`
 		Level     Level  `json:"level"`
+
+		List membership.Status `json:"list"`
 	} `json:"node"`
 	Peers  []Peer `json:"peers"`
 	Broker struct {

@@ -33,6 +33,7 @@ type Node struct {
 	Certificate      string       // file with what the TLS listeners show
 
 	t       testing.TB
+	spare   bool // it is no member
 	program Program
 	args    []string // for every program
 	log     string   // file with what the processes have said
@@ -194,6 +195,9 @@ func (n *Node) Status() (Status, error) {
 // Log returns the lines that the node has logged, over all its starts.
 func (n *Node) Log() []string {
 	n.t.Helper()
+	if n.cmd == nil {
+		return nil
+	}
 	b, err := os.ReadFile(n.log)
 	if err != nil {
 		n.t.Fatal(err)

@@ -16,7 +16,7 @@ const catchUpWithin = 5 * kit.Patience
 func (s *Trial) AwaitReady() {
 	s.t.Helper()
 	start := time.Now()
-	for i := range s.Nodes {
+	for _, i := range s.Present() {
 		last := ""
 		s.within(catchUpWithin, "all nodes are ready", func() bool {
 			ready, reason := s.Ready(i)
@@ -77,7 +77,7 @@ func (s *Trial) AwaitQuiet() {
 	s.t.Helper()
 	own, since := make([]uint64, len(s.Nodes)), time.Now()
 	s.Until("all nodes are quiet", func() bool {
-		for i := range s.Nodes {
+		for _, i := range s.Present() {
 			now := s.AwaitStatus(i).Node
 			if now.Own != own[i] || now.PoolCount+now.Unordered+now.Waiting+now.Missing > 0 {
 				since = time.Now()
@@ -96,13 +96,13 @@ const ancientRounds = 40
 func (s *Trial) AwaitAncient() {
 	s.t.Helper()
 	target := uint64(0)
-	for i := range s.Nodes {
+	for _, i := range s.Present() {
 		if status, err := s.Status(i); err == nil {
 			target = max(target, status.Node.Round+ancientRounds)
 		}
 	}
 	s.Until("lost events are ancient", func() bool {
-		for i := range s.Nodes {
+		for _, i := range s.Present() {
 			if status, err := s.Status(i); err != nil || status.Node.Round < target {
 				return false
 			}
@@ -116,13 +116,14 @@ func (s *Trial) AwaitAncient() {
 // fails if they have come there by different streams. Clients may publish meanwhile.
 func (s *Trial) AwaitOneStream() {
 	s.t.Helper()
-	marks := make([]map[uint64]string, len(s.Nodes)) // by node and index: the hash
+	nodes := s.Present()
+	marks := make([]map[uint64]string, len(nodes)) // by node and index: the hash
 	for i := range marks {
 		marks[i] = map[uint64]string{}
 	}
 	s.Until("the nodes' streams can be compared", func() bool {
 		for i := range marks {
-			if status, err := s.Status(i); err == nil {
+			if status, err := s.Status(nodes[i]); err == nil {
 				marks[i][status.Node.Stream.Index] = status.Node.Stream.Hash
 			}
 		}
@@ -154,7 +155,7 @@ func (s *Trial) awaitRest() {
 	s.t.Helper()
 	s.Until("all nodes are at the end of one stream", func() bool {
 		ends := map[uint64]bool{}
-		for i := range s.Nodes {
+		for _, i := range s.Present() {
 			status, err := s.Status(i)
 			if err != nil || status.Node.PoolCount > 0 {
 				return false

@@ -3,6 +3,7 @@ package trial
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/test/cluster"
@@ -18,7 +19,7 @@ const (
 	KillAll  = "killall"  // all nodes are killed at once
 )
 
-// Kinds are all kinds of faults.
+// Kinds are all kinds of faults but Members.
 var Kinds = []string{Kill, Freeze, Cut, Wipe, Rollback, KillAll}
 
 // The ways in which links are cut.
@@ -49,9 +50,12 @@ type Fault struct {
 }
 
 // draw draws a fault of one of these kinds, which lasts no longer than that.
-func draw(rng *rand.Rand, kinds []string, nodes int, longest time.Duration) Fault {
+func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fault {
 	f := Fault{
-		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(nodes), copy: rng.IntN(2) == 0,
+		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,
+	}
+	for i, place := range f.Order {
+		f.Order[i] = nodes[place]
 	}
 	switch f.Kind {
 	case Freeze, Cut:
@@ -86,8 +90,16 @@ func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	if lasts < 2*time.Minute {
 		most = longestSoon
 	}
+	changes, changed := slices.Contains(kinds, Members), time.Time{}
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return kind == Members })
 	for ends := time.Now().Add(lasts); time.Now().Before(ends); {
-		f := draw(rng, kinds, s.config.Nodes, most)
+		if changes && (len(kinds) == 0 || time.Since(changed) > changeEvery) {
+			changed = time.Now()
+			s.changeMembers(rng, kinds, most)
+			counts[Members]++
+			continue
+		}
+		f := draw(rng, kinds, s.Present(), most)
 		s.Inject(f)
 		counts[f.Kind]++
 		time.Sleep(time.Duration(rng.Int64N(int64(time.Second))))
@@ -97,6 +109,16 @@ func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 
 // Inject lets a fault happen and waits until all nodes are ready again.
 func (s *Trial) Inject(f Fault) {
+	s.t.Helper()
+	s.harm(f)
+	s.AwaitReady()
+	if f.Kind == Wipe || f.Kind == Rollback {
+		s.AwaitAncient()
+	}
+}
+
+// harm lets a fault happen, and returns when it is over.
+func (s *Trial) harm(f Fault) {
 	s.t.Helper()
 	s.Logf("%s", f)
 	node := f.Order[0]
@@ -120,10 +142,6 @@ func (s *Trial) Inject(f Fault) {
 		s.Restart(node)
 	}
 	s.Logf("over")
-	s.AwaitReady()
-	if f.Kind == Wipe || f.Kind == Rollback {
-		s.AwaitAncient()
-	}
 }
 
 // spoil does to the data directory of a killed node what the fault says.

@@ -53,7 +53,7 @@ func (s *Trial) summarize(r *verdict.Report) {
 // one for a node that misbehaves.
 func (s *Trial) AssertSound() {
 	s.t.Helper()
-	for i := range s.Nodes {
+	for _, i := range s.Present() {
 		status := s.AwaitStatus(i)
 		if n := status.Node.Disputes; n > 0 {
 			s.t.Fatalf("node %d counts %d votes by which the nodes' states differ", i, n)
@@ -63,6 +63,8 @@ func (s *Trial) AssertSound() {
 				s.t.Fatalf("to node %d another one misbehaves: %+v", i, p)
 			}
 		}
+	}
+	for i := range s.Nodes { // former members too
 		for _, line := range s.Log(i) {
 			if slices.ContainsFunc(unsound, func(text string) bool { return strings.Contains(line, text) }) {
 				s.t.Fatalf("node %d logged %q", i, line)
@@ -160,13 +162,13 @@ func (s *Trial) retained() []map[string]verdict.Message {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), kit.Patience/4)
 	defer cancel()
-	all := make([]map[string]verdict.Message, len(s.Nodes))
+	all := make([]map[string]verdict.Message, len(s.Present()))
 	var asking sync.WaitGroup
-	for i, n := range s.Nodes {
+	for i, node := range s.Present() {
 		asking.Go(func() {
 			var err error
-			if all[i], err = roam.Retained(ctx, n.MQTT, s.load, len(topics)); err != nil {
-				s.t.Errorf("node %d: %v", i, err)
+			if all[i], err = roam.Retained(ctx, s.Nodes[node].MQTT, s.load, len(topics)); err != nil {
+				s.t.Errorf("node %d: %v", node, err)
 			}
 		})
 	}

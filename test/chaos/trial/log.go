@@ -49,7 +49,7 @@ func (s *Trial) keep(file string, b []byte) {
 
 // describe writes down how the nodes and clients are doing.
 func (s *Trial) describe() {
-	for i := range s.Nodes {
+	for _, i := range s.Present() {
 		status, err := s.Status(i)
 		s.Logf("node %d: %+v %v", i, status.Node, err)
 	}

@@ -2,7 +2,7 @@
 // while the test kills nodes, cuts links or does what else it has to; in the end package verdict judges what the clients have
 // seen.
 //
-// trial.go starts a trial, nodes.go and fault.go harm it, await.go waits for it, log.go tells what has happened, and finish.go
+// trial.go starts a trial, nodes.go, fault.go and members.go harm it, await.go waits for it, log.go tells what has happened, and finish.go
 // ends it.
 package trial
 
@@ -51,6 +51,7 @@ type Trial struct {
 	killed  map[verdict.Conn]bool // processes
 	backups map[int]func()        // by node: puts back its data directory as it was once
 	events  []string              // what has happened, with times
+	changes uint64                // of the members
 	waits   []time.Duration       // until all nodes were ready
 }
 
@@ -72,7 +73,7 @@ func Start(t testing.TB, config Config) *Trial {
 	s := &Trial{t: t, config: config, killed: map[verdict.Conn]bool{}, backups: map[int]func(){}, began: time.Now()}
 	t.Cleanup(s.tell)
 	s.Cluster = cluster.New(t, config.Config)
-	addrs := make([]string, config.Nodes)
+	addrs := make([]string, len(s.Nodes))
 	for i, n := range s.Nodes {
 		addrs[i] = n.MQTT
 	}

@@ -1,0 +1,229 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/membership"
+)
+
+const membersLong = `Show the members of the cluster, and the changes that are under way.
+
+Members change while the cluster runs. A change is a whole new list, which the operators of a supermajority of the members
+must approve: name their admin listeners with --admin, or have each run foxmq members approve on the file that was written.
+It takes effect as soon as a supermajority of the new list is there, too: members that have approved, and newcomers that
+have caught up. Clients of members that stay are not disconnected.`
+
+func newMembers() *cobra.Command {
+	cmd := newMembersCommand(&cobra.Command{Use: "members", Short: "Show and change the members of the cluster", Long: membersLong},
+		func(cmd *cobra.Command, nodes admins, args []string) error {
+			if len(args) > 0 {
+				return unknownCommand(cmd, args[0])
+			}
+			list, err := nodes.members(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return writeList(cmd.OutOrStdout(), list)
+		})
+	cmd.AddCommand(newMembersAdd(), newMembersRemove(), newMembersReplace(), newMembersApprove(), newMembersWithdraw(), newMembersBook(),
+		newMembersRecover())
+	return cmd
+}
+
+func newMembersBook() *cobra.Command {
+	return newMembersCommand(&cobra.Command{Use: "book", Short: "Print the address book of the present members", Args: arguments(0, 0)},
+		func(cmd *cobra.Command, nodes admins, _ []string) error {
+			present, err := nodes.present(cmd.Context())
+			switch {
+			case err != nil:
+				return err
+			case present.Alone:
+				return hint.With(errors.New("the node is alone, and has no address book"), "foxmq members add makes a cluster of it")
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), present.Text)
+			return err
+		})
+}
+
+func newMembersWithdraw() *cobra.Command {
+	return newMembersCommand(&cobra.Command{Use: "withdraw", Short: "Withdraw the approval of a list that is not decided yet", Args: arguments(0, 0)},
+		func(cmd *cobra.Command, nodes admins, _ []string) error {
+			err := nodes.tell(cmd.Context(), http.MethodDelete, nil)
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), "withdrawn")
+			}
+			return err
+		})
+}
+
+// admins are the admin listeners of several members.
+type admins []*adminClient
+
+// newMembersCommand is newAdminCommand for several nodes.
+func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
+	addrs := cmd.Flags().StringSlice("admin", nil, "admin listeners of several members in place of --admin-addr, as `A,B,C`")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		var nodes admins
+		for _, addr := range *addrs {
+			nodes = append(nodes, &adminClient{addr: addr, token: node.token, timeout: node.timeout})
+		}
+		if nodes == nil {
+			nodes = admins{node}
+		}
+		return run(cmd, nodes, args)
+	})
+}
+
+// each calls f for all nodes at once.
+func (a admins) each(f func(i int, node *adminClient) error) error {
+	errs := make([]error, len(a))
+	var all sync.WaitGroup
+	for i, node := range a {
+		all.Go(func() { errs[i] = f(i, node) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// tell sets or withdraws the approval of all nodes.
+func (a admins) tell(ctx context.Context, method string, body any) error {
+	return a.each(func(_ int, node *adminClient) error {
+		_, err := node.ask(ctx, method, "/v1/members/approval", body)
+		return err
+	})
+}
+
+// gather returns the answers of all nodes, nil for those that give none. It fails if none does.
+func gather[T any](ctx context.Context, a admins, path string) ([]*T, error) {
+	answers := make([]*T, len(a))
+	err := a.each(func(i int, node *adminClient) error {
+		var answer T
+		b, err := node.ask(ctx, http.MethodGet, path, nil)
+		if err == nil {
+			err = json.Unmarshal(b, &answer)
+		}
+		if err == nil {
+			answers[i] = &answer
+		}
+		return err
+	})
+	if slices.ContainsFunc(answers, func(answer *T) bool { return answer != nil }) {
+		err = nil
+	}
+	return answers, err
+}
+
+// members returns the members as the node sees them that has come furthest.
+func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ error) {
+	answers, err := gather[admin.MemberList](ctx, a, "/v1/members")
+	for _, list := range answers {
+		if list != nil && (furthest == nil || cmp.Or(cmp.Compare(list.List.Number, furthest.List.Number), cmp.Compare(list.Index, furthest.Index)) > 0) {
+			furthest = list
+		}
+	}
+	return furthest, err
+}
+
+// presentList is the list that a change begins with.
+type presentList struct {
+	admin.Book
+	*membership.List
+	founding *addressbook.Book
+	known    admins // the nodes that have this list. Only they are told: else a liar could have a list of its own approved
+}
+
+// present returns the latest list that a node has.
+func (a admins) present(ctx context.Context) (*presentList, error) {
+	answers, err := gather[admin.Book](ctx, a, "/v1/members/book")
+	var p *presentList
+	for i, answer := range answers {
+		if answer == nil {
+			continue
+		}
+		book, err := addressbook.Parse("the answer of "+a[i].addr, []byte(answer.Text))
+		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // Decode refuses a part
+		founding, foundingErr := addressbook.Decode(encoded)
+		if err := cmp.Or(err, foundingErr); err != nil {
+			return nil, err
+		}
+		switch l := identity.ListOf(book); {
+		case p != nil && (p.Founding != answer.Founding || l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
+			return nil, hint.With(fmt.Errorf("%s and %s name different members", p.known[0].addr, a[i].addr), "name members of one cluster")
+		case p == nil || l.Number > p.Number:
+			p = &presentList{*answer, l, founding, admins{a[i]}}
+		case l.Number == p.Number:
+			p.known, p.Level = append(p.known, a[i]), max(p.Level, answer.Level)
+		}
+	}
+	return p, err
+}
+
+func sameMember(a, b membership.Member) bool { return a.Number == b.Number && a.Key.Equal(b.Key) }
+
+func writeList(w io.Writer, list *admin.MemberList) error {
+	fmt.Fprintln(w, describeSize(list.List.Number, event.Members(len(list.Members))))
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tSTATE")
+	for _, m := range list.Members {
+		state := "missing"
+		if m.Self {
+			state = "asked"
+		} else if m.Connected {
+			state = "connected"
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.Node, cmp.Or(m.Address, "-"), m.Key, state)
+	}
+	err := t.Flush()
+	writeChanges(w, &list.List)
+	return err
+}
+
+func describeSize(list uint64, n event.Members) string {
+	return fmt.Sprintf("list %d: n = %d members, f = %d may fail, q = %d are needed", list, n, n.Faulty(), n.Quorum())
+}
+
+// writeChanges writes a line for each change that is not complete.
+func writeChanges(w io.Writer, s *membership.Status) {
+	if len(s.NotSwitched) > 0 {
+		fmt.Fprintf(w, "not switched to list %d yet: %s\n", s.Number, membersList(s.NotSwitched))
+	}
+	for _, p := range s.Proposals {
+		state := "decided"
+		if !p.Decided {
+			state = fmt.Sprintf("approved by %s (%d needed)", membersList(p.Approved), event.Members(len(s.Members)).Quorum())
+		}
+		if len(p.Ready) > 0 {
+			state += "; new and ready: " + membersList(p.Ready)
+		}
+		if len(p.CatchingUp) > 0 {
+			state += "; new and not started or catching up: " + membersList(p.CatchingUp)
+		}
+		fmt.Fprintf(w, "list %d (%s) with %s: %s\n", s.Number+1, p.ID, membersList(p.Members), state)
+	}
+}
+
+// writeLists writes how the list stands by the node that has come furthest, unless it is the founding one and stays so.
+func writeLists(w io.Writer, answers []answer) {
+	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
+	if s.Number > 1 {
+		fmt.Fprintf(w, "list %d: %s\n", s.Number, membersList(s.Members))
+	}
+	writeChanges(w, &s)
+}

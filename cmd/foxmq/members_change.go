@@ -1,0 +1,272 @@
+package main
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/node"
+)
+
+// change is what the operator wants of the next list.
+type change struct {
+	leave []int
+	join  []membership.Member // without keys; with a negative number if they replace nobody
+
+	dryRun     bool
+	lasts      time.Duration
+	dir        string
+	ownAddr    string
+	publicKeys []string
+}
+
+func newMembersAdd() *cobra.Command {
+	var c change
+	cmd := c.command("add ADDR...", "Add members at these addresses, each host:port (UDP)", true, func(arg string) error {
+		addr, err := addressbook.CanonicalAddr(arg)
+		c.join = append(c.join, membership.Member{Number: -1, Addr: addr})
+		return err
+	})
+	cmd.Flags().StringVar(&c.ownAddr, "own-addr", "", "`host:port` (UDP) at which the others reach a node that is alone so far")
+	return cmd
+}
+
+func newMembersRemove() *cobra.Command {
+	var c change
+	return c.command("remove NODE...", "Remove the members with these numbers", false, func(arg string) error {
+		number, err := parseMember(arg)
+		c.leave = append(c.leave, number)
+		return err
+	})
+}
+
+func newMembersReplace() *cobra.Command {
+	var c change
+	return c.command("replace NODE[=ADDR]...", "Give members new keys, and new addresses if they move", true, func(arg string) error {
+		text, addr, moves := strings.Cut(arg, "=")
+		number, err := parseMember(text)
+		if err == nil && moves {
+			addr, err = addressbook.CanonicalAddr(addr)
+		}
+		c.join = append(c.join, membership.Member{Number: number, Addr: addr})
+		return err
+	})
+}
+
+func newMembersApprove() *cobra.Command {
+	var c change
+	cmd := newMembersCommand(&cobra.Command{
+		Use: "approve FILE", Short: "Approve the address book that add, remove or replace has written", Args: arguments(1, 1),
+	}, func(cmd *cobra.Command, nodes admins, args []string) error {
+		book, err := addressbook.Load(args[0])
+		if err != nil {
+			return err
+		}
+		present, err := c.begin(cmd, nodes)
+		if err != nil {
+			return err
+		}
+		next := identity.ListOf(book)
+		if next.Number == present.Number && slices.EqualFunc(next.Members, present.Members, sameMember) {
+			fmt.Fprintf(cmd.OutOrStdout(), "list %d is in force\n", next.Number)
+			return nil
+		}
+		if err := next.Follows(present.List); err != nil {
+			return fmt.Errorf("%s: %w", args[0], err)
+		}
+		if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil || c.dryRun {
+			return err
+		}
+		return c.approve(cmd, present, book)
+	})
+	c.bind(cmd)
+	return cmd
+}
+
+func parseMember(text string) (int, error) {
+	number, err := strconv.ParseUint(text, 10, 8)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not the number of a member; foxmq members lists them", text)
+	}
+	return int(number), nil
+}
+
+// command returns a command that takes each argument into the change, and then makes it.
+func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
+	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Args: arguments(1, event.MaxMembers)},
+		func(cmd *cobra.Command, nodes admins, args []string) error {
+			for _, arg := range args {
+				if err := take(arg); err != nil {
+					return &usageError{err}
+				}
+			}
+			return c.propose(cmd, nodes)
+		})
+	c.bind(cmd)
+	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the next address book and the new keys (default list-N)")
+	if joins {
+		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil, "PEM `files` with the newcomers' public keys, if they have made their own")
+		cmd.Flags().IntSliceVar(&c.leave, "remove", nil, "`members` to remove by the same change")
+	}
+	return cmd
+}
+
+func (c *change) bind(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show what would change")
+	cmd.Flags().DurationVar(&c.lasts, "for", time.Hour, "how long the approval holds")
+}
+
+// begin returns the list that is to change.
+func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
+	if c.lasts < time.Second || c.lasts > admin.LongestApproval {
+		return nil, usagef("--for: want 1s to %.0fh", admin.LongestApproval.Hours())
+	}
+	present, err := nodes.present(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, asked := range nodes {
+		if !slices.Contains(present.known, asked) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: it does not answer, refuses the token, or has an earlier list\n", asked.addr)
+		}
+	}
+	if present.Level < membership.Level {
+		return nil, node.ErrLevel
+	}
+	return present, nil
+}
+
+// propose computes the next list, writes its files, and has the nodes approve it.
+func (c *change) propose(cmd *cobra.Command, nodes admins) error {
+	present, err := c.begin(cmd, nodes)
+	if err != nil {
+		return err
+	}
+	book, keys, err := c.book(present)
+	if err != nil {
+		return err
+	}
+	out, next := cmd.OutOrStdout(), identity.ListOf(book)
+	if err := writeChange(out, present.List, next); err != nil || c.dryRun {
+		return err
+	}
+	dir := cmp.Or(c.dir, fmt.Sprintf("list-%d", next.Number))
+	path := filepath.Join(dir, config.AddressBookFile)
+	if err := addressbook.Write(dir, book, keys, false); addressbook.IsExist(err) {
+		return hint.With(err, "foxmq members approve %s goes on with that list; --output-dir names another directory", path)
+	} else if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "wrote", path)
+	for _, key := range keys {
+		number := next.Members[next.Find(&key.PublicKey)].Number
+		fmt.Fprintf(out, "start member %d with it and %s\n", number, filepath.Join(dir, addressbook.KeyFile(number)))
+	}
+	return c.approve(cmd, present, book)
+}
+
+// book returns the address book of the next list, and the keys that were made for it.
+func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.PrivateKey, err error) {
+	switch {
+	case len(c.publicKeys) > 0 && len(c.publicKeys) != len(c.join):
+		return nil, nil, usagef("--public-key: want %d files, one for each newcomer", len(c.join))
+	case !present.Alone && c.ownAddr != "":
+		return nil, nil, usagef("--own-addr is for a node without an address book; edit the book to move a member")
+	}
+	for i := range c.join {
+		m := &c.join[i]
+		if place := present.Place(m.Number); m.Addr == "" && place >= 0 {
+			m.Addr = present.Members[place].Addr
+		}
+		if len(c.publicKeys) > 0 {
+			m.Key, err = addressbook.LoadPublicKey(c.publicKeys[i])
+		} else {
+			var key *ecdsa.PrivateKey
+			if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err == nil {
+				m.Key, keys = &key.PublicKey, append(keys, key)
+			}
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	next, err := present.Next(c.leave, c.join)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case present.Alone && c.ownAddr == "":
+		return nil, nil, usagef("the node is alone: say with --own-addr at which host:port (UDP) the others reach it")
+	case present.Alone:
+		next.Members[0].Addr = c.ownAddr
+	}
+	book := identity.BookOf(present.founding, next)
+	book.Later.Proposed = true
+	return book, keys, book.Validate()
+}
+
+// approve has the nodes approve a book, and says what has come of it.
+func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book) error {
+	text, err := book.Text()
+	if err != nil {
+		return err
+	}
+	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
+	refused := nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
+	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
+		defer fmt.Fprintf(out, "once it is in force, erase all copies of the old keys of %s; nodes that run erase theirs and stop\n", membersList(leaving))
+	}
+	for end := time.Now().Add(nodes[0].timeout); ; time.Sleep(20 * time.Millisecond) {
+		list, err := nodes.members(cmd.Context())
+		switch {
+		case err != nil:
+			return cmp.Or(refused, hint.With(err, "the approval is given; foxmq members on a member that stays shows the result"))
+		case list.List.ID == next.ID():
+			fmt.Fprintf(out, "list %d is in force\n", next.Number)
+			return nil
+		case list.List.Number >= next.Number:
+			return hint.With(errors.New("the cluster has changed to another list meanwhile"), "foxmq members shows it")
+		case time.Now().After(end) || !slices.ContainsFunc(list.List.Proposals, func(p membership.Proposal) bool { return p.Decided }):
+			writeChanges(out, &list.List)
+			return refused
+		}
+	}
+}
+
+// writeChange shows how two lists differ.
+func writeChange(w io.Writer, present, next *membership.List) error {
+	fmt.Fprintf(w, "%s\n%s\n", describeSize(present.Number, present.Size()), describeSize(next.Number, next.Size()))
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tCHANGE")
+	all := slices.Concat(present.Without(next), next.Members)
+	slices.SortStableFunc(all, func(a, b membership.Member) int { return a.Number - b.Number })
+	for _, m := range all {
+		what := "stays"
+		if present.Find(m.Key) < 0 {
+			what = "joins"
+		} else if next.Find(m.Key) < 0 {
+			what = "leaves"
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.Number, m.Addr, addressbook.Fingerprint(m.Key), what)
+	}
+	return t.Flush()
+}

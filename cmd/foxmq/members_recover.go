@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/backup"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+const recoverLong = `Make a new cluster of what a stopped node has, when so many members are gone for good that nothing is ordered any more.
+
+Stop all survivors, and run this with --dry-run on each: it shows how far that node has come. Run it without on the one with
+the highest index. It writes the directory of a node that is alone, with a new key and all of that state, and leaves the old
+data where they are. Copy users and settings there, start it, and add the other machines with foxmq members add.
+
+What only the missing members had is lost. Should they come back, they cannot connect to the new cluster.`
+
+func newMembersRecover() *cobra.Command {
+	var o foxmq.Options
+	settings := pflag.NewFlagSet("recover", pflag.ContinueOnError)
+	config.Bind(settings, &o)
+	var dryRun bool
+	var dir string
+	cmd := &cobra.Command{
+		Use:   "recover [CONFIG_DIR]",
+		Short: "Go on from a survivor when too many members are gone for good",
+		Long:  recoverLong,
+		Args:  arguments(0, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := configure(&o, settings, args); err != nil {
+				return err
+			}
+			s, err := salvage(cmd.Context(), &o)
+			if err != nil {
+				return err
+			}
+			out, at := cmd.OutOrStdout(), time.Unix(0, s.Time).UTC().Format(time.RFC3339)
+			fmt.Fprintf(out, "this node has index %d, ordered at %s by list %d\n", s.Position.Chain.Index, at, s.List.Number)
+			if dryRun {
+				return nil
+			}
+			if err := settle(s, dir); err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, s.Position.Chain.Index)
+			return nil
+		},
+	}
+	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
+		cmd.Flags().AddFlag(settings.Lookup(name))
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show how far this node has come")
+	cmd.Flags().StringVarP(&dir, "output-dir", "O", "recovered.d", "new configuration `directory`, with the data in it")
+	return cmd
+}
+
+// salvage reads the data of a stopped node.
+func salvage(ctx context.Context, o *foxmq.Options) (_ *node.Salvage, err error) {
+	id, err := whoIs(o, true)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
+		return nil, hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
+	}
+	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
+	if errors.Is(err, store.ErrInUse) {
+		return nil, hint.With(err, "stop the node first")
+	} else if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, disk.Close()) }()
+	return node.ReadSalvage(ctx, node.Config{Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Disk: disk})
+}
+
+// settle makes the directory of a node that is alone with that state. After an error there is none.
+func settle(s *node.Salvage, dir string) (err error) {
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return hint.With(err, "--output-dir names a directory that does not exist yet")
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}()
+	id, err := identity.Load(&identity.Config{Dir: dir})
+	if err != nil {
+		return err
+	}
+	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest})
+	if err != nil {
+		return err
+	}
+	return errors.Join(backup.Resettle(disk, s.Machine, s.Position, s.Time, 1), disk.Close())
+}

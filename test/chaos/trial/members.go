@@ -1,0 +1,114 @@
+package trial
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// Members is the kind of fault by which members are added, removed and replaced. It needs Config.Spares.
+const Members = "members"
+
+// changeEvery is the time from one change of members until the next is due. It then waits for the fault that is under way.
+const changeEvery = 15 * time.Second
+
+// changeMembers makes a change that leaves at least as many members as the cluster began with. If there are other kinds of
+// faults, one of them befalls the old members at about the same time.
+func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
+	s.t.Helper()
+	old := s.Present()
+	rng.Shuffle(len(old), func(i, j int) { old[i], old[j] = old[j], old[i] })
+	join, addrs := s.Spares(rng.IntN(4))
+	leave := old[len(old)-min(len(old)-1, rng.IntN(len(old)+len(join)-s.config.Nodes+1)):]
+	if s.changes++; len(join)+len(leave) == 0 || rng.IntN(5) == 0 {
+		s.replace(old[0], old[1:], rng.IntN(2) == 0)
+		return
+	}
+	s.Logf("members %v: %v join, %v leave", s.Present(), join, leave)
+	book := s.Propose(old[:1], command(addrs, leave)...)
+	for _, i := range join {
+		s.Wipe(i)
+	}
+	s.Join(book, join...)
+	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond // of the fault before the approvals
+	if rng.IntN(2) == 0 {
+		time.Sleep(longest / 3) // the newcomers are ready first
+	}
+	approved := make(chan bool, 1)
+	go func() {
+		time.Sleep(lead)
+		approved <- kit.Comes(catchUpWithin, func() bool {
+			out, _ := s.Members(old, "approve", book, "--timeout", "1s")
+			time.Sleep(200 * time.Millisecond)
+			return strings.Contains(out, " is in force\n")
+		})
+	}()
+	if len(kinds) > 0 {
+		time.Sleep(-lead)
+		f := draw(rng, kinds, old, longest)
+		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) { // it may have ended by now
+			f.Kind = Kill
+		}
+		s.harm(f)
+	}
+	if !<-approved {
+		s.describe()
+		s.t.Fatal("the next list does not come into force")
+	}
+	for _, i := range leave {
+		s.retire(i)
+	}
+	s.awaitList()
+}
+
+// command returns the arguments of foxmq members for a change.
+func command(addrs []string, leave []int) []string {
+	args, prefix := append([]string{"add"}, addrs...), "--remove="
+	if len(addrs) == 0 {
+		args, prefix = []string{"remove"}, ""
+	}
+	for _, i := range leave {
+		args = append(args, prefix+strconv.Itoa(i))
+	}
+	return args
+}
+
+// replace gives a member another key: on a new disk if it is dead, else with the data that it has. It is the one member that
+// may be missing.
+func (s *Trial) replace(node int, others []int, dead bool) {
+	s.t.Helper()
+	s.Logf("members %v: %d is replaced, dead: %v", s.Present(), node, dead)
+	if dead {
+		s.Kill(node)
+		s.Wipe(node)
+		delete(s.backups, node)
+	}
+	book := s.Propose(others, "replace", strconv.Itoa(node))
+	if !dead {
+		s.retire(node)
+	}
+	s.Join(book, node)
+	s.awaitList()
+}
+
+func (s *Trial) retire(node int) {
+	s.t.Helper()
+	s.AwaitRemoved(node)
+	s.world.Booted(node)
+	delete(s.backups, node)
+}
+
+// awaitList waits until all members take part in the latest list, and have one stream.
+func (s *Trial) awaitList() {
+	s.t.Helper()
+	for _, i := range s.Present() {
+		s.Nodes[i].AwaitList(s.changes + 1)
+	}
+	s.AwaitReady()
+	s.AwaitAncient()
+	s.AwaitOneStream()
+}

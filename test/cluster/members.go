@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Present returns the nodes that are members, or about to be. A node's index in Nodes is its number.
+func (c *Cluster) Present() (nodes []int) {
+	for i, n := range c.Nodes {
+		if !n.spare {
+			nodes = append(nodes, i)
+		}
+	}
+	return nodes
+}
+
+// Spares returns the first so many nodes that are no members, and their addresses. Newcomers get the lowest free numbers, too.
+func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
+	for i, n := range c.Nodes {
+		if n.spare && len(nodes) < count {
+			nodes, addrs = append(nodes, i), append(addrs, c.addr(c.public[i]))
+		}
+	}
+	return nodes, addrs
+}
+
+// Members runs foxmq members with the admin listeners of these nodes, and returns what it says.
+func (c *Cluster) Members(at []int, args ...string) (string, error) {
+	cmd := exec.Command(Binary(c.t), append([]string{"members"}, args...)...)
+	for _, i := range at {
+		cmd.Args = append(cmd.Args, "--admin", c.Nodes[i].Admin)
+	}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// Propose has these nodes approve a change, and returns the address book that was written for it.
+func (c *Cluster) Propose(at []int, args ...string) (book string) {
+	c.t.Helper()
+	dir, err := os.MkdirTemp(c.dir, "list-")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if out, err := c.Members(at, append(args, "--output-dir", dir)...); err != nil {
+		c.t.Fatalf("foxmq members %v: %v\n%s", args, err, out)
+	}
+	return filepath.Join(dir, "address-book.toml")
+}
+
+// Join starts nodes as newcomers, each with a copy of that book and its key, and with whatever its data directory holds.
+func (c *Cluster) Join(book string, nodes ...int) {
+	c.t.Helper()
+	for _, i := range nodes {
+		n, dir := c.Nodes[i], fmt.Sprintf("%s-node%d", filepath.Dir(book), i)
+		c.copy(dir, filepath.Dir(book))
+		n.spare, n.args[1] = false, dir
+		n.args[slices.Index(n.args, "--secret-key-file")+1] = filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))
+		n.Start()
+	}
+}
+
+// AwaitRemoved waits until a node has stopped, and fails the test unless it says that it was removed.
+func (c *Cluster) AwaitRemoved(i int) {
+	c.t.Helper()
+	n := c.Nodes[i]
+	n.WaitEnd()
+	if n.spare = true; !strings.Contains(n.Said(), "this node was removed") {
+		c.t.Fatalf("node %d has ended, and does not say that it was removed", i)
+	}
+}
+
+// AwaitList waits until the node is a ready member of the list with that number.
+func (n *Node) AwaitList(number uint64) {
+	n.t.Helper()
+	n.Await(fmt.Sprintf("list %d", number), func() bool {
+		s, err := n.Status()
+		return err == nil && s.Node.List.Number == number && s.Node.Quorum
+	})
+	n.WaitReady()
+}
