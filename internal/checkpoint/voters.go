@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"errors"
@@ -16,6 +17,7 @@ type Voters struct {
 	Keys   []*ecdsa.PublicKey
 	Domain event.Domain         // under which they sign
 	Begun  [sha256.Size]byte    // digest of the state with which their epoch began, which needs no votes; zero: there is none
+	Least  int                  // votes that are enough; 0: those of a certificate
 	Events *signatures.Verifier // with the same keys
 }
 
@@ -61,5 +63,5 @@ func (v *Voters) certify(votes []event.Vote, p *Position) bool {
 			voted[vote.Creator] = true
 		}
 	}
-	return len(voted) >= event.Members(len(v.Keys)).Certifying()
+	return len(voted) >= cmp.Or(v.Least, event.Members(len(v.Keys)).Certifying())
 }

@@ -80,10 +80,15 @@ func (b *ballots) on(round uint64) (votes []event.Vote) {
 
 // certificate returns the votes for that state at the round if they are enough to certify it, else nil.
 func (b *ballots) certificate(round uint64, digest [sha256.Size]byte) []event.Vote {
+	return b.atLeast(b.enough, round, digest)
+}
+
+// atLeast returns the votes for that state at the round if they are so many, else nil.
+func (b *ballots) atLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	votes := slices.DeleteFunc(b.on(round), func(v event.Vote) bool { return v.Digest != digest })
-	if len(votes) < b.enough {
+	if len(votes) < enough {
 		return nil
 	}
 	return votes

@@ -117,7 +117,7 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 	if err != nil {
 		return fmt.Errorf("ask for an offer: %w", err)
 	}
-	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.begun, Events: n.verifier}
+	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.begun, Least: n.vouching(), Events: n.verifier}
 	p, base, err := voters.Check(o)
 	if err != nil {
 		return fmt.Errorf("check the offer: %w", err)

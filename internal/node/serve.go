@@ -78,6 +78,11 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer io.Writer) error {
 	start := time.Now()
 	c, err := n.await(ctx, r.round)
+	if errors.Is(err, errNothing) && n.vouching() < n.ballots.enough {
+		if c, _ = n.certified(r.round, n.vouching()); c != nil { // an error has been logged
+			err = nil
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -89,6 +94,15 @@ func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer
 		zap.Uint64("records", c.Count), zap.Int("base_bytes", len(c.Base)), zap.Duration("waited", time.Since(start)))
 	_, err = answer.Write(c.offer().Append(nil))
 	return err
+}
+
+// vouching returns how many votes let a node take a checkpoint if no certificate comes about. After a change of members one
+// of a correct member will do: liars could else keep out a newcomer, whose vote is missing, by making events and casting no votes.
+func (n *Node) vouching() int {
+	if n.list.Number > 1 {
+		return n.ballots.faults + 1
+	}
+	return n.ballots.enough
 }
 
 // serveRecords writes the records after the requested key.
@@ -114,7 +128,7 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 // await returns the last checkpoint when it is certified and of that round or a later one. If there is none, because votes were
 // lost or the cluster is idle, it repeats this node's votes and submits transactions, so that there will be a new one.
 func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
-	if c, err := n.certified(round); c != nil || err != nil {
+	if c, err := n.certified(round, n.ballots.enough); c != nil || err != nil {
 		return c, err
 	}
 	n.tellAll(n.ballots.signed())
@@ -123,7 +137,7 @@ func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 	nudge := time.NewTicker(nudgeEvery)
 	defer nudge.Stop()
 	for {
-		c, err := n.certified(round)
+		c, err := n.certified(round, n.ballots.enough)
 		if c != nil || err != nil {
 			return c, err
 		}
@@ -161,11 +175,11 @@ func (c *certified) offer() *checkpoint.Offer {
 // each calls f with each record.
 func (c *certified) each(f func(key, value []byte) error) error { return c.Records(nil, f) }
 
-// certified returns the last checkpoint if it is of that round or later, and certified, or nil.
-func (n *Node) certified(round uint64) (*certified, error) {
+// certified returns the last checkpoint if it is of that round or later, and has so many votes, or nil.
+func (n *Node) certified(round uint64, votes int) (*certified, error) {
 	// This runs fifty times a second while a peer waits, and the peer may ask for something that never comes. So first it is
 	// checked without reading the disk.
-	if k := n.kept.Load(); k != nil && (k.Round < round || k.Digest != n.begun && n.ballots.certificate(k.Round, k.Digest) == nil) {
+	if k := n.kept.Load(); k != nil && (k.Round < round || k.Digest != n.begun && n.ballots.atLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}
 	v, err := n.cfg.Disk.View()
@@ -180,7 +194,7 @@ func (n *Node) certified(round uint64) (*certified, error) {
 		v.Close()
 		return nil, n.unreadable(err)
 	}
-	c := &certified{View: v, round: m.Round, digest: m.Digest, votes: n.ballots.certificate(m.Round, m.Digest)}
+	c := &certified{View: v, round: m.Round, digest: m.Digest, votes: n.ballots.atLeast(votes, m.Round, m.Digest)}
 	if m.Round < round || c.votes == nil && m.Digest != n.begun {
 		v.Close()
 		return nil, nil

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -11,9 +12,8 @@ import (
 
 // checker checks the invariants at every step. Unlike a node, it has access to the state of all correct nodes.
 type checker struct {
-	w        *World
-	failure  *Failure // the first
-	done     bool
+	w *World
+	*outcome
 	logs     []*log             // of the correct nodes
 	last     int64              // consensus time of the last ordered transaction
 	events   map[event.ID]*fact // events that correct nodes have inserted
@@ -30,6 +30,12 @@ type checker struct {
 	at       int64         // when the last round was first decided
 	history
 	turning
+}
+
+// outcome is how a run ends.
+type outcome struct {
+	failure *Failure // the first
+	done    bool
 }
 
 // fact is what the checker knows about an event that at least one correct node has inserted.
@@ -60,7 +66,8 @@ type log struct {
 func newChecker(w *World) *checker {
 	return &checker{
 		w:        w,
-		truth:    newState(w.sc.Members),
+		truth:    w.newState(),
+		outcome:  &outcome{},
 		rng:      newShadowRand(w.sc.Seed),
 		events:   make(map[event.ID]*fact),
 		chains:   make([][]event.ID, w.sc.Members),
@@ -176,7 +183,7 @@ func (c *checker) create(l *log, f *fact) {
 		l.born = e.Seq
 	}
 	e.EachTransaction(func(_ int, b []byte) {
-		if tx, ok := decode(b); ok && tx.incarnation != driver.Incarnation(l.host.number, l.born) {
+		if tx, ok := decode(b); ok && tx.incarnation != cmp.Or(l.host.incarnation, driver.Incarnation(l.host.number, l.born)) {
 			c.fail(Incarnation, "node %d says %d, its first event was %d", e.Creator, tx.incarnation, l.born)
 		}
 	})

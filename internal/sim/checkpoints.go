@@ -120,13 +120,13 @@ func (c *checker) compares(h *host, round uint64) bool {
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// certified returns the anchor of a round, and whether a supermajority has voted for it.
+// certified returns the anchor of a round, and whether a supermajority has voted for it, or in a later list a correct member.
 func (c *checker) certified(round uint64) ([32]byte, bool) {
 	v := c.verdicts[round]
 	if v == nil {
 		return [32]byte{}, false
 	}
-	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members)
+	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members) || c.w.before != nil && len(v.voters) > faults(c.w.sc.Members)
 }
 
 // giver returns a node whose checkpoint would help another one, or nil.

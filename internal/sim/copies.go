@@ -283,7 +283,7 @@ func (h *host) answers() int {
 	return 0
 }
 
-// unfinished reports whether the run must continue because of the copies.
-func (w *World) unfinished() bool {
+// restoring reports whether the run must continue because of the copies.
+func (w *World) restoring() bool {
 	return w.sc.Copied > 0 && (!w.resumed() || w.late != nil || w.check.rounds() < w.check.from+w.sc.Rounds/2)
 }

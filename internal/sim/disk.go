@@ -52,10 +52,7 @@ const (
 )
 
 func newDisk(sc *Scenario, seed uint64) disk {
-	return disk{
-		files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug,
-		checkpoint: checkpoint{state: newState(sc.Members)},
-	}
+	return disk{files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug}
 }
 
 // found is what a process finds on its disk at the start.

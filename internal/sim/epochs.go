@@ -89,7 +89,7 @@ func (w *World) epochOf(member int) uint64 {
 	if hosts := w.members[member].hosts; len(hosts) > 0 {
 		return hosts[0].number
 	}
-	return 0
+	return w.check.number
 }
 
 // bare reports whether the node has no data of an epoch that others have begun.
@@ -111,6 +111,9 @@ func (h *host) counted(rounds []consensus.Round) []consensus.Round {
 // hold keeps the driver from making events until the node knows which events it has lost, and longer if the epoch may have to
 // end.
 func (h *host) hold() {
+	if h.w.before != nil {
+		h.driver.Hold(h.bare())
+	}
 	if h.w.sc.Copied == 0 || !h.correct {
 		return
 	}
@@ -349,11 +352,7 @@ func (h *host) reenter() {
 		return
 	}
 	h.enter(epoch.Notes{Links: c.links}, c.number)
-	d, err := driver.Restore(h.config(), *c.base, h.clock())
-	if err != nil {
-		panic(err) // a valid start of a graph
-	}
-	h.driver = d
+	h.beginGraph()
 	h.liar = &liar{host: h, scheme: schemes[h.w.sc.Scheme](h.w), forged: make(map[event.ID]bool)}
 	clear(h.connected)
 	for p := range h.w.members {
@@ -361,4 +360,13 @@ func (h *host) reenter() {
 			h.connect(p, true)
 		}
 	}
+}
+
+// beginGraph gives a faulty member a driver at the beginning of the present graph.
+func (h *host) beginGraph() {
+	d, err := driver.Restore(h.config(), *h.w.check.base, h.clock())
+	if err != nil {
+		panic(err) // a valid start of a graph
+	}
+	h.driver = d
 }

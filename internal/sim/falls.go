@@ -50,7 +50,7 @@ func (w *World) mayFall() bool {
 	down := 0
 	for _, l := range w.check.logs {
 		h := l.host
-		if h.crashed {
+		if h.crashed && !h.away {
 			down++
 		}
 		whole := h.up() && h.driver.State() == driver.Active
@@ -81,6 +81,9 @@ func (h *host) suffer(fate Fate) {
 	switch fate {
 	case PowerLost:
 		h.disk.stop(true)
+		if w := h.w; w.sc.SwitchBug == SwitchesUnsynced && w.before != nil && h.disk.round == w.first.round {
+			h.begin(h.disk.state) // it comes to the end of the old graph again, and switches again
+		}
 	case Wiped:
 		h.disk = h.newDisk()
 	case RolledBack:
@@ -122,9 +125,10 @@ func (w *World) outage() {
 	n := len(w.check.logs)
 	count := w.between(int64(faults(w.sc.Members))+1, int64(n))
 	for _, i := range w.rng.Perm(n)[:count] {
-		h := w.check.logs[i].host
-		h.crash()
-		h.returnAfter(w.sc.Outage + w.between(0, 50*w.sc.Delay))
+		if h := w.check.logs[i].host; !h.away && !w.ended {
+			h.crash()
+			h.returnAfter(w.sc.Outage + w.between(0, 50*w.sc.Delay))
+		}
 	}
 }
 
@@ -158,7 +162,7 @@ func (w *World) repair() {
 }
 
 // lost reports whether the node needs a checkpoint of another one.
-func (h *host) lost() bool { return h.bare() || h.driver.State() == driver.Lost }
+func (h *host) lost() bool { return h.bare() || h.driver.State() == driver.Lost && !h.state.ended }
 
 // seek looks for a checkpoint of another node if the node says that nothing else helps.
 func (h *host) seek() {
@@ -175,7 +179,7 @@ func (h *host) seek() {
 		h.fetching = false
 		if giver := w.giver(h); giver != nil && h.lost() {
 			h.adopt(giver)
-		} else {
+		} else if !h.fetchBeginning() {
 			h.seek()
 		}
 	})

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -25,17 +26,20 @@ const (
 // scheduleEnd ends the load and the faults once enough rounds are decided.
 func (w *World) scheduleEnd() {
 	w.after(10*w.sc.Delay, func() {
-		enough := w.check.rounds() >= w.sc.Rounds && w.now >= dawn+w.sc.Span && !w.unfinished()
+		last := w.last()
+		enough := last.check.rounds() >= cmp.Or(last.enough, w.sc.Rounds) && last.sc.Switches == 0 && w.now >= dawn+w.sc.Span && !w.restoring()
 		switch {
 		case w.sc.Safety && (enough || w.now > dawn+safetyTime):
 			w.check.done = true
 		case enough:
 			w.ended = true
-			w.heal()
-			w.repair()
-			w.drain(w.check.rounds()+drainRounds, w.now+drainTime)
+			for each := w; each != nil; each = each.next {
+				each.heal()
+				each.repair()
+			}
+			last.drain(last.check.rounds()+drainRounds, w.now+drainTime)
 		case w.now > dawn+loadTime+w.sc.Outage:
-			w.check.fail(Liveness, "%d rounds under load: %s", w.check.rounds(), w.describe())
+			w.check.fail(last.progress(), "%d rounds under load: %s", last.check.rounds(), last.describe())
 		default:
 			w.scheduleEnd()
 		}
@@ -53,7 +57,7 @@ func (w *World) drain(round uint64, deadline int64) {
 		w.idle(tries)
 		return
 	case w.check.rounds() > round || w.now > deadline:
-		w.check.fail(Liveness, "not all is ordered after healing: %s", w.describe())
+		w.check.fail(w.progress(), "not all is ordered after healing: %s", w.describe())
 		return
 	}
 	w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })
@@ -63,7 +67,7 @@ func (w *World) drain(round uint64, deadline int64) {
 // may stay there until it is ancient.
 func (w *World) drained() bool {
 	for _, l := range w.check.logs {
-		if l.host.returns {
+		if l.host.returns || l.host.away || w.before != nil && l.host.bare() {
 			return false
 		}
 		if l.host.crashed {
@@ -112,6 +116,9 @@ func (w *World) publish() {
 // describe returns the status of each correct node as text.
 func (w *World) describe() string {
 	var b strings.Builder
+	if w.before != nil {
+		b.WriteString(w.before.describe())
+	}
 	for _, l := range w.check.logs {
 		s := l.host.driver.Status()
 		fmt.Fprintf(&b, "\n  node %d: epoch %d, crashed %v, state %d, pending %d, ancient %d, own %d, unordered %d, ",

@@ -40,7 +40,9 @@ type host struct {
 	program      program
 	copies       []diskCopy // copies of its disk
 	leaving      int        // the moment at which it is stopped to be copied; 0: none
+	away         bool       // its machine has not come to this list yet, or has gone on
 	passage
+	crossing
 }
 
 // populate creates the hosts or the puppet of a member.
@@ -61,8 +63,14 @@ func (w *World) populate(index int) {
 		h := w.newHost(index)
 		m.hosts = []*host{h}
 		w.check.join(h)
-		h.openDisk()
+		if !h.away {
+			h.openDisk()
+		}
 		h.correct = true
+		if w.list != nil && !h.away {
+			w.machines[index].host = h
+			w.after(0, h.tend)
+		}
 	}
 }
 
@@ -71,6 +79,7 @@ const foundingGap = 5e9
 
 func (w *World) newHost(index int) *host {
 	h := &host{w: w, index: index, connected: make([]bool, w.sc.Members)}
+	h.number, h.domain = w.check.number, w.check.domain
 	h.snapshots = make(map[uint64]*driver.Snapshot)
 	h.source = &source{host: h}
 	h.dial = w.newClock(index)
@@ -80,6 +89,9 @@ func (w *World) newHost(index int) *host {
 	h.driver = driver.New(h.config())
 	start := int64(0)
 	switch {
+	case w.before != nil:
+		h.await()
+		return h
 	case w.sc.Found:
 		start = int64(index) * w.between(0, foundingGap)
 	case w.sc.Late:

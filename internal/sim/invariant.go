@@ -52,6 +52,9 @@ const (
 	NoPanic           = "no panic"
 	OneEpoch          = "one epoch"
 	NothingLost       = "newest copy counts"
+	OneList           = "one list"
+	OneStream         = "one stream"
+	NewListOrders     = "the new list orders"
 )
 
 // Invariants lists all invariants. Those with number 0 concern a single node, and the others depend on them.
@@ -83,6 +86,9 @@ var Invariants = []Invariant{
 	{16, OneTrace, "one seed gives one trace"},
 	{17, Liveness, "when faults have healed, what correct nodes submitted is ordered within K rounds"},
 	{18, Idle, "with nothing to order no events are made; one transaction is ordered, and then none again"},
+	{19, OneList, "nobody decides under two lists: a domain has one list, and a list one successor, which correct members approved"},
+	{20, OneStream, "the stream has no gap, repetition or fork across a change of members"},
+	{21, NewListOrders, "when faults have healed, all correct members of the last list have come to it, and it orders"},
 	{0, TakenInOnce, "a node takes an event in once"},
 	{0, PersistBeforeSend, "a node sends what it has written"},
 	{0, Incarnation, "a node's incarnation is its first own event after its boot"},

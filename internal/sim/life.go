@@ -89,6 +89,9 @@ func (h *host) applyLater() {
 func (h *host) apply() {
 	r := &h.backlog[0]
 	h.backlog = h.backlog[1:]
+	if h.state.ended {
+		return
+	}
 	if r.Number != h.state.round+1 {
 		h.w.check.fail(StateFollowsLog, "node %d applies round %d after %d", h.index, r.Number, h.state.round)
 	}
@@ -99,7 +102,9 @@ func (h *host) apply() {
 		h.w.check.effect(h, tx)
 	})
 	h.w.check.applied(h)
-	h.vote(r.Number)
+	if !h.state.ended {
+		h.vote(r.Number)
+	}
 }
 
 // crash ends the process.
@@ -110,7 +115,7 @@ func (h *host) crash() {
 		h.log.forgot = true
 	}
 	h.disk.stop(false)
-	h.replaying, h.taking = false, nil
+	h.replaying, h.taking, h.crossing = false, nil, crossing{}
 	h.life++
 	h.w.members[h.index].life++
 	h.timer++
@@ -122,6 +127,9 @@ func (h *host) crash() {
 
 // restart starts a new process with the data on disk.
 func (h *host) restart() {
+	if h.away {
+		return
+	}
 	h.crashed = false
 	h.w.note('r', h.index, 0, nil)
 	h.w.say("%s starts again", picture.Name(h.index))
@@ -136,7 +144,11 @@ func (h *host) restart() {
 	h.load()
 	clear(h.snapshots)
 	h.w.check.rejoin(h, &f)
-	h.source.again()
+	if h.carried {
+		h.source.back(h.state.turns[h.index])
+	} else {
+		h.source.again()
+	}
 	if h.replay(&f); h.crashed {
 		return
 	}

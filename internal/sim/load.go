@@ -1,6 +1,10 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import (
+	"cmp"
+
+	"github.com/foxmq/foxmq/internal/event"
+)
 
 // Load has the parameters of the load: each correct node submits a transaction every Gap ns on average. With Bursts, it
 // pauses now and then.
@@ -12,7 +16,7 @@ type Load struct {
 // submit submits a transaction, if the node can be reached, and schedules the next one.
 func (h *host) submit() {
 	w := h.w
-	if w.ended {
+	if w.ended || h.away {
 		return
 	}
 	h.whenAwake(h.hand)
@@ -42,6 +46,7 @@ type source struct {
 	queue   []uint64 // submitted in this incarnation, by their numbers in it
 	next    int      // index in queue of the next one for an event
 	tag     uint64   // this incarnation, 0 before its first event with payload
+	sayings [][]byte // that wait for an event
 	waiting int      // number of unanswered calls
 }
 
@@ -72,12 +77,22 @@ func (s *source) again() {
 
 // Waiting implements driver.Source.
 func (s *source) Waiting() bool {
-	return s.host.program.rise != nil || s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
+	if s.host.state.ended {
+		return false
+	}
+	return s.host.program.rise != nil || len(s.sayings) > 0 || s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
 }
 
 // Fill implements driver.Source.
 func (s *source) Fill(dst []byte, incarnation uint64, limit int) []byte {
+	if s.host.state.ended {
+		return dst
+	}
+	incarnation = cmp.Or(s.host.incarnation, incarnation)
 	s.tag = incarnation
+	for ; len(s.sayings) > 0; s.sayings = s.sayings[1:] {
+		dst = event.AppendTransaction(dst, s.sayings[0])
+	}
 	if rise := s.host.program.rise; rise != nil {
 		dst, s.host.program.rise = event.AppendTransaction(dst, rise), nil
 	}

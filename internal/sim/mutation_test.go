@@ -60,6 +60,15 @@ var planted = []struct {
 	{"keeps its state", restored(KeepsItsState), "old copies", 4, 0, OneEpoch},
 	// A member is sent what it has for ever, and never the one event that it asks for.
 	{"oldest events first", tips(driver.OldestFirst), "old copies", 4, 0, Liveness},
+	// Members are added, and removed again.
+	{"a domain that returns", switches(DomainReturns), "equal", 1, 0, OneList},
+	// Those that lack an event of the last round never get it, and too few vote.
+	{"lets go at once", switches(LetsGoAtOnce), "lossy", 4, 0, NewListOrders},
+	// The rest of the rounds that the link names is missing in the stream.
+	{"switches at the index", switches(SwitchesAtIndex), "equal", 4, 0, OneStream},
+	{"joins without the state", switches(JoinsWithout), "equal", 4, 0, OneStream},
+	// All make their first events of the new graph a second time.
+	{"no sync at the switch", switches(SwitchesUnsynced), "blackout", 4, 0, NoBranch},
 }
 
 // engine plants a bug into the engine of every node.
@@ -85,6 +94,11 @@ func upgrades(b UpgradeBug) func(*Scenario) { return func(s *Scenario) { s.Upgra
 // restored plants a bug into nodes that are started from copies of their disks.
 func restored(b RestoredBug) func(*Scenario) { return func(s *Scenario) { s.RestoredBug = b } }
 
+// switches has the members change, and plants a bug into how nodes switch.
+func switches(b SwitchBug) func(*Scenario) {
+	return func(s *Scenario) { s.Switches, s.SnapshotEvery, s.SwitchBug = 2, 8, b }
+}
+
 // TestMutations plants known bugs into every node. Runs must notice each within a few seeds, and pass
 // without it.
 func TestMutations(t *testing.T) {
@@ -101,6 +115,9 @@ func TestMutations(t *testing.T) {
 				}
 				sound := sc
 				bug.plant(&sc)
+				if sc.Switches > 0 {
+					switches(NoSwitchBug)(&sound)
+				}
 				_, failure := Try(sc)
 				if failure == nil || failure.Invariant != bug.invariant {
 					continue

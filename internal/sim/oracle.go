@@ -40,7 +40,7 @@ func (w *World) secondOpinions() {
 // witness is a correct node that saw the whole run, or the whole of the last epoch.
 func (w *World) witness() *log {
 	for _, l := range w.check.logs {
-		if !l.host.crashed && l.host.started && !l.forgot {
+		if (!l.host.crashed || l.host.away) && l.host.started && !l.forgot {
 			return l
 		}
 	}

@@ -63,6 +63,9 @@ func (c *checker) takeEffect(r *consensus.Round) {
 		c.followed()
 	}
 	c.turns = append(c.turns, slices.Clone(c.truth.turns))
+	if c.oneList(); c.truth.ended && c.w.next == nil {
+		c.w.succeed()
+	}
 }
 
 // effect records that a transaction took effect at a node.
@@ -77,6 +80,10 @@ func (c *checker) effect(h *host, tx transaction) {
 func (c *checker) applied(h *host) {
 	one := c.historyOf(h)
 	if at := h.state.round; at > uint64(len(one.decided)) || !slices.Equal(h.state.turns, one.turns[at-1]) {
-		c.fail(StateFollowsLog, "node %d after round %d", h.index, at)
+		invariant := StateFollowsLog
+		if h.state.decided() || c.w.before != nil {
+			invariant = OneStream
+		}
+		c.fail(invariant, "node %d after round %d", h.index, at)
 	}
 }

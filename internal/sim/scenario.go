@@ -27,6 +27,7 @@ type Scenario struct {
 	Crashes
 	Upgrades
 	Copies
+	Changes
 	Liars
 }
 
@@ -38,7 +39,10 @@ type kind struct {
 }
 
 // kinds returns all kinds. Each is defined in the file of its faults.
-func kinds() []kind {
+func kinds() []kind { return append(faultKinds(), kind{"members", 0, changing}) }
+
+// faultKinds returns those in which the members stay the same.
+func faultKinds() []kind {
 	return slices.Concat(mixedKinds, networkKinds, clockKinds, pauseKinds, crashKinds, copyKinds, upgradeKinds, liarKinds)
 }
 

@@ -126,7 +126,7 @@ func (s *Scenario) faulty() int { return s.liars() + s.Stopped + s.Dead }
 
 // sound reports whether there are no more faulty members than allowed, and none if copies are restored.
 func (s *Scenario) sound() bool {
-	return s.faulty() <= faults(s.Members) && (s.Copied == 0 || faults(s.Members) > 0)
+	return s.faulty() <= faults(s.Members) && (s.Copied == 0 || faults(s.Members) > 0) && (s.Switches == 0 || s.SnapshotEvery > 0)
 }
 
 // Resized returns the scenario with another number of members. It reduces the number of faulty ones if necessary.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // transaction is a simulated transaction. It takes effect only if its number is the next one of its node's incarnation.
@@ -48,6 +49,10 @@ type state struct {
 	speaks uint64 // the highest level that the program supports, which is not part of the common state
 	time   int64  // consensus time of the last event
 	last   int64  // and of its last transaction
+
+	world *World // nil: members do not change
+	poll  *membership.Poll
+	ended bool // the last round of the graph is applied
 }
 
 // turn is the number of a member's next transaction that takes effect, and how many have.
@@ -69,6 +74,9 @@ func (s *state) clone() state {
 
 // apply applies a round's transactions, and calls effect for each that takes effect.
 func (s *state) apply(r *consensus.Round, effect func(transaction)) {
+	if s.ended {
+		return
+	}
 	for i := range r.Events {
 		e := r.Events[i].Event
 		s.time = r.Events[i].Time
@@ -76,7 +84,9 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 		e.EachTransaction(func(_ int, b []byte) {
 			t, ok := decode(b)
 			switch {
+			case s.decided() && s.world.sc.SwitchBug == SwitchesAtIndex && s != &s.world.check.truth:
 			case !ok:
+				s.hear(e.Creator, b)
 				s.rise(b)
 			case t.node == e.Creator && s.turns[t.node].take(&t):
 				s.turns[t.node].weight += s.level
@@ -84,8 +94,11 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 			}
 		})
 	}
-	s.round = r.Number
+	s.round, s.ended = r.Number, s.decided() && r.Number%s.world.sc.SnapshotEvery == 0
 }
+
+// decided reports whether the next list is decided.
+func (s *state) decided() bool { return s.poll != nil && s.poll.Decided != nil }
 
 // take reports whether a transaction takes effect.
 func (t *turn) take(tx *transaction) bool {

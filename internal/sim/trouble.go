@@ -23,7 +23,11 @@ const (
 // newDisk returns an empty one.
 func (h *host) newDisk() disk {
 	h.disks++
-	return newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
+	d := newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
+	if d.state = h.w.newState(); h.w.before != nil {
+		d.epoch, d.domain = h.number, h.domain
+	}
+	return d
 }
 
 // openDisk reads the disk of a starting process. That may reveal a violation or crash the process.

@@ -20,6 +20,7 @@ type history struct {
 // turning is the checker's state for the transition between epochs.
 type turning struct {
 	number uint64           // of the present epoch
+	domain event.Domain     // of it
 	links  []epoch.Link     // to it
 	base   *driver.Snapshot // with which it began; that of the first one is empty
 	past   history          // of the epoch before, up to its end
@@ -91,21 +92,28 @@ func (c *checker) begin(h *host, l *epoch.Link, base *driver.Snapshot) {
 	c.past = c.history
 	c.rewind(l.Round())
 	c.number, c.links, c.base = h.number+1, append(slices.Clone(c.links), *l), base
+	c.domain = l.Next()
+	voters := c.skipTo(base)
+	for i := range l.Seals {
+		voters[l.Seals[i].Creator] = true
+	}
+}
+
+// skipTo goes on after the round with which a graph begins, and returns who has voted on that.
+func (c *checker) skipTo(base *driver.Snapshot) (voters map[int]bool) {
 	for c.rounds() < base.Round { // there are none with these numbers
 		c.decided = append(c.decided, consensus.Round{Number: c.rounds() + 1, Ancient: base.Round + 1})
-		c.digests = append(c.digests, event.ID(l.Next()))
+		c.digests = append(c.digests, event.ID(c.domain))
 		c.turns = append(c.turns, slices.Clone(c.truth.turns))
 	}
 	c.truth.round, c.last, c.from = base.Round, base.Time, base.Round
 	c.verdicts[base.Round] = &verdict{anchor: base.Anchor(), voters: make(map[int]bool)} // the link certifies it
-	for i := range l.Seals {
-		c.verdicts[base.Round].voters[l.Seals[i].Creator] = true
-	}
+	return c.verdicts[base.Round].voters
 }
 
 // rewind takes back what was decided after a round, and what came of it.
 func (c *checker) rewind(round uint64) {
-	c.truth = newState(c.w.sc.Members)
+	c.truth = c.w.newState()
 	if round > 0 {
 		c.truth.turns = slices.Clone(c.turns[round-1])
 	}

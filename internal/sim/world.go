@@ -5,7 +5,7 @@
 //
 // A [Scenario] describes a run. It has an embedded struct for each class of faults, which is defined in the same file
 // as the scenarios that use it and their implementation: network.go, clocks.go, pause.go, crashes.go, copies.go,
-// upgrades.go and liars.go.
+// upgrades.go, members.go and liars.go.
 //
 // Other files:
 //
@@ -19,7 +19,7 @@
 //
 // # Concurrency
 //
-// A World must be used by one goroutine at a time. Different worlds share no state.
+// A World must be used by one goroutine at a time. Different runs share no state.
 package sim
 
 import (
@@ -48,9 +48,8 @@ type Result struct {
 // dawn is the virtual time at which every run starts, in ns since 1970.
 const dawn = 1_700_000_000e9
 
-// World is one simulated cluster.
-type World struct {
-	sc      Scenario
+// timeline is what the worlds of one run share.
+type timeline struct {
 	rng     *rand.Rand
 	habits  *rand.Rand // says when checkpoints are committed
 	now     int64      // virtual time in ns since 1970
@@ -58,17 +57,25 @@ type World struct {
 	counter uint64 // actions scheduled so far
 	steps   int
 	points  int // moments so far at which a process may die
-	net     *network
-	members []member
-	check   *checker
 	trace   hash.Hash
 	ended   bool // the load and the faults are over
 	watch   Watch
+	all     []*machine // where members change
+}
+
+// World is one simulated cluster, as long as its members stay the same.
+type World struct {
+	*timeline
+	sc      Scenario
+	net     *network
+	members []member
+	check   *checker
 	cuts    []string // as watched last
-	solo    bool     // the single transaction after that is submitted
+	solo    bool     // the single transaction after the load is submitted
 
 	elections elections
 	restoration
+	succession
 }
 
 // member is an entry of the address book. It is run by a correct node, by twins or by a puppet.
@@ -95,13 +102,13 @@ func (action) Moved(int) {}
 
 // New returns the world of a scenario, ready to run.
 func New(sc Scenario) *World {
-	w := &World{
-		sc:     sc,
+	w := &World{sc: sc, timeline: &timeline{
 		rng:    rand.New(rand.NewPCG(sc.Seed, 1)),
 		habits: newHabits(sc.Seed),
 		now:    dawn,
 		trace:  sha256.New(),
-	}
+	}}
+	w.foundList()
 	w.elections = make(elections)
 	w.net = newNetwork(w)
 	w.check = newChecker(w)
@@ -118,31 +125,43 @@ func (w *World) after(ns int64, do func()) {
 	w.actions.Push(action{w.now + max(ns, 0), w.counter, do})
 }
 
-// Run runs the scenario. The failure is nil unless an invariant was violated.
-func (w *World) Run() (Result, *Failure) {
+// schedule schedules the faults and the operators.
+func (w *World) schedule() {
 	w.scheduleWeather()
 	w.scheduleCrashes()
 	w.schedulePauses()
 	w.scheduleUpgrades()
 	w.scheduleCopies()
+	if w.sc.Switches > 0 {
+		w.after(w.between(0, 30*w.sc.Delay), w.operate)
+	}
+}
+
+// Run runs the scenario. The failure is nil unless an invariant was violated.
+func (w *World) Run() (Result, *Failure) {
+	w.schedule()
 	w.scheduleEnd()
 	for len(w.actions) > 0 && w.check.failure == nil && !w.check.done {
 		a := w.actions.Remove(0)
 		w.now = a.at
 		w.steps++
 		a.do()
-		w.watchCuts()
+		w.last().watchCuts()
 		if w.steps > maxSteps {
 			w.exhaust()
 		}
 	}
-	w.secondOpinions()
+	made := 0
+	for each := w; each != nil; each = each.next {
+		each.secondOpinions()
+		made += each.check.made
+	}
 	if w.check.failure != nil {
 		return Result{}, w.check.failure
 	}
 	r := Result{
-		Rounds:  w.check.rounds(),
-		Events:  w.check.made,
+		Rounds:  w.last().check.rounds(),
+		Events:  made,
 		Steps:   w.steps,
 		Elapsed: time.Duration(w.now - dawn),
 		Longest: w.check.longest,

@@ -1,0 +1,144 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
+)
+
+// foundList makes the machines of the first world, before its hosts.
+func (w *World) foundList() {
+	if w.sc.Switches == 0 {
+		return
+	}
+	_, public := memberKeys()
+	w.list = membership.Founding(public[:w.sc.Members])
+	for range w.sc.Members {
+		w.machines = append(w.machines, w.newMachine())
+	}
+}
+
+// newState returns the empty state of this world's members.
+func (w *World) newState() state {
+	s := newState(w.sc.Members)
+	if w.list != nil {
+		s.world, s.poll = w, &membership.Poll{}
+	}
+	return s
+}
+
+// last returns the world of the latest list that is decided.
+func (w *World) last() *World {
+	if w.next == nil {
+		return w
+	}
+	return w.next.last()
+}
+
+// end returns the change by which a state ends its graph, and the snapshot with which the next one begins.
+func (s *state) end() (*membership.Change, driver.Snapshot) {
+	base, digest := s.beginning(s.world.sc.SnapshotEvery)
+	return membership.End(s.world.check.domain, s.poll.Decided, s.round, digest), base
+}
+
+// carry returns a state that has ended as the next world has it, with the members in their new places.
+func (s *state) carry(to *World) state {
+	next := to.newState()
+	next.round, next.level, next.time, next.last = to.check.base.Round, s.level, s.time, s.last
+	for place, m := range to.list.Members {
+		if old := s.world.list.Find(m.Key); old >= 0 {
+			next.turns[place] = s.turns[old]
+		}
+	}
+	return next
+}
+
+// succeed begins the world of the next list when the first node has decided the last round. Liars may enter it at once; correct
+// nodes need the link.
+func (w *World) succeed() {
+	end, base := w.check.truth.end()
+	if end.List != w.plan {
+		w.check.fail(OneList, "a list is decided that no correct member has approved")
+		return
+	}
+	next := &World{timeline: w.timeline, sc: w.sc.after(len(end.List.Members)), elections: w.elections}
+	next.list, next.before, w.next = end.List, w, next
+	next.enough = base.Round + pick(w.rng, 0, w.sc.Rounds/5, w.sc.Rounds/3)
+	next.net, next.check = newNetwork(next), newChecker(next)
+	next.check.succeed(w.check, end.Next, &base)
+	next.members = make([]member, next.sc.Members)
+	w.say("list %d ends with round %d", w.list.Number, end.Round)
+	for place, member := range next.list.Members {
+		m := w.all[slices.IndexFunc(w.all, func(m *machine) bool { return m.key.PublicKey.Equal(member.Key) })]
+		next.machines = append(next.machines, m)
+		next.populate(place)
+		if old := w.list.Find(member.Key); old >= w.sc.liars() {
+			next.members[place].hosts[0].source = w.members[old].hosts[0].source
+		}
+	}
+	next.schedule()
+}
+
+// after returns the scenario for the next list, without the faults that happen once.
+func (s Scenario) after(members int) Scenario {
+	s.Rate = s.Rate * int64(members) / int64(s.Members)
+	s.Members, s.Switches = members, s.Switches-1
+	s.Dead, s.Stopped, s.Found, s.Copies, s.Upgrades = 0, 0, false, Copies{}, Upgrades{}
+	return s
+}
+
+// succeed goes on from the checker of the list before.
+func (c *checker) succeed(old *checker, domain event.Domain, base *driver.Snapshot) {
+	w := c.w
+	for earlier := old.w; earlier != nil && w.sc.SwitchBug == DomainReturns; earlier = earlier.before {
+		if slices.Equal(earlier.list.Members, w.list.Members) {
+			domain = earlier.check.domain
+		}
+	}
+	c.outcome, c.number, c.domain, c.base = old.outcome, old.number+1, domain, base
+	w.first = old.truth.carry(w)
+	c.truth = w.first.clone()
+	voters := c.skipTo(base)
+	for place := range w.sc.Members {
+		voters[place] = true
+	}
+}
+
+// oneList checks that no earlier list has decided rounds under this domain.
+func (c *checker) oneList() {
+	for w := c.w.before; w != nil; w = w.before {
+		if w.check.domain == c.domain {
+			c.fail(OneList, "lists %d and %d decide rounds under one domain", w.list.Number, c.w.list.Number)
+		}
+	}
+}
+
+// await keeps a host of a later list out of its world until its machine comes. A liar comes early, late or never, and stays in the
+// old graph, too.
+func (h *host) await() {
+	w := h.w
+	h.crashed, h.away = true, true
+	if h.index >= w.sc.liars() || w.chance(0.25) {
+		return
+	}
+	w.after(pick[int64](w.rng, 0, 0, 30)*w.sc.Delay, func() {
+		h.crashed, h.away = false, false
+		h.beginGraph()
+		h.start()
+		w.eachHost(func(o *host) {
+			if o.index != h.index {
+				o.connect(h.index, true)
+			}
+		})
+	})
+}
+
+// progress returns the name of the invariant that the cluster orders.
+func (w *World) progress() string {
+	if w.before != nil {
+		return NewListOrders
+	}
+	return Liveness
+}
