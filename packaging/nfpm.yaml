@@ -35,3 +35,4 @@ contents:
   - {src: ../README.md, dst: /usr/share/doc/foxmq/README.md}
   - {src: "../docs/*.md", dst: /usr/share/doc/foxmq/docs/}
   - {src: "../foxmq.d.example/*", dst: /usr/share/doc/foxmq/foxmq.d.example/}
+  - {src: "monitoring/*", dst: /usr/share/doc/foxmq/packaging/monitoring/}

@@ -35,7 +35,7 @@ for target in ${*:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd
   if [ "$GOOS" = windows ]; then exe=foxmq.exe archive=$name.zip; fi
   build "$STAGE/$exe"
   git -c tar.umask=0022 archive -o "$DIST/$archive" --prefix="$name/" --add-file="$STAGE/$exe" --prefix="$name/man/" $pages \
-    --prefix="$name/completions/" $completions --prefix="$name/" HEAD LICENSE README.md docs foxmq.d.example
+    --prefix="$name/completions/" $completions --prefix="$name/" HEAD LICENSE README.md docs foxmq.d.example packaging/monitoring
   echo "$DIST/$archive"
   [ "$GOOS" = linux ] || continue
   for kind in deb rpm; do

@@ -1,0 +1,201 @@
+# Alert rules for Prometheus, for the table in docs/operations.md, "Metrics". Give each cluster a job of its own.
+# FoxMQPoolNearlyFull and FoxMQQueuesNearlyFull have the defaults of their limits: change them together with the flags.
+groups:
+  - name: foxmq-cluster
+    rules:
+      - alert: FoxMQDown
+        expr: |
+          up == 0 and on (job, instance) last_over_time(foxmq_ready[1d])
+          or up{job=~"foxmq.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: Check the process, and the token with which Prometheus asks.
+      - alert: FoxMQNotReady
+        expr: foxmq_ready == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: foxmq status gives the reason.
+      - alert: FoxMQNoQuorum
+        expr: foxmq_node_quorum == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum"
+          description: Nothing that its clients publish is ordered. Bring the missing members back.
+      - alert: FoxMQAlone
+        expr: foxmq_alone == 1 and on (job) count by (job) (foxmq_alone) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} runs alone beside other nodes"
+          description: It has no address book. Check its configuration directory.
+      - alert: FoxMQPeerDisconnected
+        expr: foxmq_peer_connected == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to member {{ $labels.peer }}"
+          description: The cluster survives one failure fewer.
+      - alert: FoxMQOrderStalled
+        expr: changes(foxmq_node_applied_index[2m]) == 0 and min_over_time(foxmq_node_pool_transactions[2m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} applies nothing although transactions wait"
+          description: See foxmq status and the log.
+      - alert: FoxMQNodeLags
+        expr: foxmq_node_applied_index < on (job) group_left max by (job) (foxmq_node_applied_index offset 2m)
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is more than two minutes behind another node"
+          description: Check its processor, disk and network.
+      - alert: FoxMQPoolNearlyFull
+        expr: foxmq_node_pool_bytes > 0.8 * 32 * 2^20
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows its publishers"
+          description: The pool is near --max-pending-bytes. Clients publish more than the cluster orders.
+      - alert: FoxMQNodeDeclaredDead
+        expr: |
+          increase(foxmq_node_deaths_total[10m]) > 0
+          or increase(foxmq_node_own_deaths_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} saw a member declared dead"
+          description: If none was down, one hung or was cut off for longer than --node-timeout. Its clients' wills were sent.
+      - alert: FoxMQClockWrong
+        expr: abs(foxmq_clock_offset_seconds) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a clock that is {{ $value | humanizeDuration }} off"
+          description: Correct it by NTP.
+  - name: foxmq-members
+    rules:
+      - alert: FoxMQMemberMisbehaves
+        expr: |
+          increase(foxmq_peer_breaches_total[10m]) > 0
+          or increase(foxmq_peer_malformed_total[10m]) > 0
+          or increase(foxmq_node_peer_forks_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} saw member {{ $labels.peer }} break the protocol"
+          description: Examine that machine.
+      - alert: FoxMQKeyUsedTwice
+        expr: foxmq_gossip_doubles_total > 0 or foxmq_node_double_event > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} shares its key with another process"
+          description: Stop the other process, then restart this node.
+      - alert: FoxMQStateDisputed
+        expr: increase(foxmq_node_disputes_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} saw members disagree on the state"
+          description: Some node has a wrong state, or lies. Compare the hashes in foxmq status.
+      - alert: FoxMQStrangersAtClusterPort
+        expr: |
+          increase(foxmq_gossip_strangers_total[5m]) > 0
+          or increase(foxmq_gossip_turned_away_total[5m]) > 0
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} is contacted at the cluster's port by somebody without a key"
+          description: A firewall keeps them out.
+  - name: foxmq-disk
+    rules:
+      - alert: FoxMQDiskFails
+        expr: foxmq_store_log_failing_since_timestamp_seconds > 0 or foxmq_store_log_unsafe > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write or sync its log"
+          description: Free or replace the disk.
+      - alert: FoxMQDiskNearlyFull
+        expr: foxmq_store_disk_free_bytes >= 0 and foxmq_store_disk_free_bytes < 4 * 2^30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free on its disk"
+          description: A node that cannot write takes no part.
+      - alert: FoxMQNoCheckpoint
+        expr: |
+          time() - foxmq_store_checkpoint_timestamp_seconds > 600
+          and delta(foxmq_node_round[10m]) > 64
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} makes no checkpoints although it orders"
+          description: Restarts take longer and the log grows. The log says why.
+      - alert: FoxMQDiskCorrupt
+        expr: foxmq_store_scrub_corrupt_records > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged records"
+          description: Replace the disk.
+  - name: foxmq-clients
+    rules:
+      - alert: FoxMQLimitReached
+        expr: increase(label_replace({__name__=~"foxmq_.+_refused_total", __name__!="foxmq_source_refused_total"}, "metric", "$1", "__name__", "(.+)")[10m:1m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has reached a limit"
+          description: The help text of {{ $labels.metric }} says which.
+      - alert: FoxMQSlowReaders
+        expr: |
+          increase(foxmq_broker_slow_readers_total[10m]) > 0
+          or increase(foxmq_broker_queue_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops messages or closes clients that read too slowly"
+          description: Sort /v1/clients by the length of their queues.
+      - alert: FoxMQQueuesNearlyFull
+        expr: |
+          foxmq_broker_queued_bytes > 0.8 * 2^30
+          or increase(foxmq_broker_queue_total_full_total[10m]) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near --max-queued-bytes-total"
+          description: Many clients read too slowly, or some on purpose.
+      - alert: FoxMQLoginsThrottled
+        expr: |
+          increase(foxmq_logins_slowed_total[10m]) > 0
+          or increase(foxmq_logins_refused_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows or refuses logins"
+          description: Passwords are being guessed, or very many clients log in at once.
+      - alert: FoxMQUserSourceFails
+        expr: foxmq_source_failing == 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} gets no answer from user source {{ $labels.source }}"
+          description: Soon none of its users can log in.
+      - alert: FoxMQHandshakesFail
+        expr: |
+          rate(foxmq_tls_failed_handshakes_total[5m]) > 1
+          or rate(foxmq_proxy_refused_connections_total[5m]) > 1
+          or rate(foxmq_websocket_refused_connections_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses more than one connection a second before MQTT begins"
+          description: Check the certificate and --trusted-proxies. Probes and health checks count too.
+      - alert: FoxMQProbed
+        expr: |
+          increase(foxmq_broker_bad_logins_total[10m]) > 10
+          or increase(foxmq_broker_banned_connects_total[10m]) > 10
+          or increase(foxmq_broker_banned_connections_total[10m]) > 10
+          or increase(foxmq_peer_malformed_total[10m]) > 0
+          or increase(foxmq_node_bad_signatures_total[10m]) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} is being probed"
+          description: The log has the addresses.
