@@ -23,6 +23,7 @@ func (i *instance) brokerConfig() broker.Config {
 		StallDispatchLocal: o.StallDispatch == "local",
 		Redirect:           i.server.offloader.Redirect,
 		System:             i.system,
+		Tracer:             i.tracer,
 	}
 	config.Copy(&c, o)
 	return c

@@ -33,6 +33,7 @@ import (
 	"github.com/foxmq/foxmq/internal/status"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -63,6 +64,7 @@ type instance struct {
 	members      *ask.Members
 	cluster      *inspect.Cluster
 	offload      offload.Node
+	tracer       *trace.Tracer
 }
 
 // open opens the data directory and makes the parts. After an error nothing is open.
@@ -144,6 +146,7 @@ func (i *instance) assemble() error {
 		return err
 	}
 	i.members = i.newMembers()
+	i.tracer = trace.New(i.members, i.node.Graph())
 	if len(keys) > 1 {
 		epoch, domain := i.node.Epoch()
 		i.gossip, err = gossip.New(gossip.Config{
@@ -238,6 +241,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
+	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })

@@ -84,6 +84,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newReply(),
 		newHealth(),
 		newStatus(),
+		newTrace(),
 		newLevel(),
 		newLog(),
 		newBench(),

@@ -24,8 +24,10 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
+	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/offload"
+	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -72,6 +74,8 @@ type Config struct {
 	Level     Level                                   // for /v1/level
 	Found     func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
 	Backup    Backup                                  // for /v1/backup
+	Tracer    *trace.Tracer                           // for /v1/traces
+	Graph     *graph.Recorder                         // set with Tracer
 	Logger    *zap.Logger                             // nil: silent
 }
 
@@ -183,6 +187,7 @@ func (s *Server) mount() {
 		{"Clients", s.clientRoutes()},
 		{"Retained messages", s.retainedRoutes()},
 		{"Messages", slices.Concat(s.publishRoutes(), s.watchRoutes())},
+		{"Traces", s.traceRoutes()},
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
 		{"Bans", s.banRoutes()},
 		{"Cluster", slices.Concat(s.nodeRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},

@@ -68,11 +68,17 @@ func ignoreUnknown(err error) error {
 }
 
 func (c *client) onPuback(p *mqtt.Puback) error {
-	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error { return s.PubAck(p.PacketID) }))
+	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		return s.PubAck(p.PacketID)
+	}))
 }
 
 func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
-	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error { return s.PubComp(p.PacketID) }))
+	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		return s.PubComp(p.PacketID)
+	}))
 }
 
 // onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4], or the stream must know of
@@ -80,6 +86,7 @@ func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
 func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	var next session.Receipt
 	err := c.outbox.progress(func(s *session.Session[outgoing]) (err error) {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
 		next, err = s.PubRec(p.PacketID, p.Code >= 0x80)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 // Config says how a Broker works and what it refuses. For every field that is left zero and has a default, New takes
@@ -29,8 +30,10 @@ type Config struct {
 	Hooks Hooks
 	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
 	Redirect Redirect
-	Alone    bool        // there is no other node to which clients could be connected
-	Log      *zap.Logger // nil logs nothing
+	// Tracer follows messages while a trace is on; nil: none ever is.
+	Tracer *trace.Tracer
+	Alone  bool        // there is no other node to which clients could be connected
+	Log    *zap.Logger // nil logs nothing
 	// Entries takes the entries of the state at the start, and each change at its index, on the apply goroutine. It must
 	// not block. UsersChanged means that connected clients may have other rights, see Broker.UsersChanged. Nil means that
 	// nobody wants them.

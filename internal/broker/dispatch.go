@@ -6,6 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 // dispatcher passes results of the stream to clients. Only the apply goroutine uses it.
@@ -33,6 +34,9 @@ type dispatcher struct {
 	handed    uint64 // messages handed over before they were ordered
 	localOnly bool   // the message being delivered is not ordered
 	repeats   uint64 // which of those handed over it is; 0 is none
+
+	followed *followed         // the publish whose effects are being handled, if it is followed
+	traced   trace.Publication // the message being delivered, while a trace is on
 }
 
 // routes is the apply goroutine's data of a client.
@@ -102,6 +106,9 @@ func (d *dispatcher) effects(r *replica.Result, some []replica.Effect) {
 func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	switch e.Kind {
 	case replica.Deliver:
+		if d.broker.config.Tracer.On() {
+			d.traceOrdered(r, e)
+		}
 		d.deliver(e.Message, e.ClientID, placeOf(r), d.now)
 	case replica.Send:
 		d.sendTo(e, d.now)
@@ -112,6 +119,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	case replica.Dismissed:
 		d.lost(e, mqtt.AdministrativeAction)
 	case replica.Overflow:
+		d.traceOverflow(r, e)
 		if c := d.holder(e); c != nil && c.close(mqtt.QuotaExceeded) {
 			d.broker.counters.slowReaders.Add(1)
 		}
@@ -213,7 +221,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 			properties = placed
 		}
 		e := entry(outgoing{message: m, body: shared, rare: extras(h.ids, properties), applied: now}, min(h.qos, m.QoS), expires)
-		if e.Retain = m.Retain && h.retain; c.outbox.takes(&e) {
+		if e.Retain = m.Retain && h.retain; c.outbox.takes(&e, at.index) {
 			c.outbox.push(e)
 			d.work++
 			d.wakeLater(c)
@@ -262,6 +270,7 @@ func (d *dispatcher) wakeAll() {
 	}
 	clear(d.woken)
 	d.woken, d.work = d.woken[:0], 0
+	d.traced = trace.Publication{}
 }
 
 // streamClock relates consensus time to the broker's clock. Consensus time stands still while the cluster is idle

@@ -20,7 +20,7 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	if !d.replay {
 		e.Message.applied = now
 	}
-	if c.admits(&e) {
+	if c.admits(&e, effect.Delivery.Place.Index) {
 		c.outbox.push(e)
 		d.work++
 		d.wakeLater(c)
@@ -38,7 +38,8 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	for _, u := range stored.Unfinished {
 		e := d.addressed(u.Delivery, now)
 		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
-		if c.admits(&e) {
+		if c.admits(&e, u.Place.Index) {
+			traceQueued(&e)
 			entries = append(entries, e)
 		}
 	}
@@ -64,8 +65,8 @@ func (d *dispatcher) addressed(delivery *replica.Delivery, now int64) session.En
 
 // admits reports whether the entry is to be queued. A numbered one always is: if the client must not get it, it is
 // withheld in its turn, and the stream learns that it is done.
-func (c *client) admits(e *session.Entry[outgoing]) bool {
-	if e.Received || c.outbox.takes(e) {
+func (c *client) admits(e *session.Entry[outgoing], index uint64) bool {
+	if e.Received || c.outbox.takes(e, index) {
 		return true
 	}
 	e.Withheld = e.Numbered

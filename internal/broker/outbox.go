@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 // outbox is the sending side of a client: its queue and session state, and the phase of its connection. A writer
@@ -25,6 +26,7 @@ type outbox struct {
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
 	delayed    bool                       // a report will be made in time; guarded by mu
 	lastReport int64                      // when the last one was made; guarded by mu
+	traced     map[uint16]*trace.Delivery // those in flight, by packet identifier; guarded by mu
 
 	sent aliases // the writer's
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 // outgoing is a message in a client's queue. The message itself is shared by all of them.
@@ -19,6 +20,7 @@ type rare struct {
 	ids        []uint32 // subscription identifiers
 	properties []byte   // in place of those of the message; nil: these
 	replay     *replay  // set in a mark, and nothing else then
+	trace      *trace.Delivery
 }
 
 // extras returns what an entry with these subscription identifiers and properties needs, or nil.
@@ -52,13 +54,17 @@ func (o *outbox) push(e session.Entry[outgoing]) {
 	verdict := session.Queued
 	if o.phase == connected {
 		verdict = o.enter(&e)
+	} else {
+		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
 	switch verdict {
 	case session.Dropped:
 		c.broker.counters.queueDropped.Add(1)
 		c.dropped.Add(1)
+		e.Message.trace().Mark(trace.Dropped, "the queue is full")
 	case session.Overflow:
+		e.Message.trace().Mark(trace.Dropped, "the queue is full; the client is disconnected")
 		if c.close(mqtt.QuotaExceeded) {
 			c.broker.counters.slowReaders.Add(1)
 		}
@@ -76,6 +82,7 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	verdict := o.session.Push(*e)
 	if verdict == session.Queued {
 		total.take(e)
+		traceQueued(e)
 	}
 	return verdict
 }
@@ -98,10 +105,14 @@ func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
 // takes reports whether the client may get the message and accepts packets of its size. A message that is too large
-// is skipped as if it had been sent [MQTT-3.1.2-25].
-func (o *outbox) takes(e *session.Entry[outgoing]) bool {
+// is skipped as if it had been sent [MQTT-3.1.2-25]. Its index, if it has one, names it in traces.
+func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
 	c := o.client
+	if c.broker.config.Tracer.On() {
+		c.broker.traceDelivery(c, &e.Message, index)
+	}
 	if !c.mayReceive(e.Message.message.Topic) {
+		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return false
 	}
 	if c.maxPacket == 0 {
@@ -113,6 +124,7 @@ func (o *outbox) takes(e *session.Entry[outgoing]) bool {
 		return true
 	}
 	c.broker.counters.oversized.Add(1)
+	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
 	return false
 }
 

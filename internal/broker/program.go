@@ -114,18 +114,24 @@ func settled(f *followed, r *replica.Result) {
 	if p == nil {
 		return
 	}
-	to := placed{}
-	switch r.Outcome {
-	case replica.Applied:
-		to = placed{index: r.Index, at: orderTime(placeOf(r).time)}
-	case replica.Repeated:
-	case replica.Stale:
-		to.code = mqtt.SessionTakenOver
-	default:
-		to.code = mqtt.QuotaExceeded
+	to := placed{code: codeOfOutcome(r.Outcome)}
+	if r.Outcome == replica.Applied {
+		to.index, to.at = r.Index, orderTime(placeOf(r).time)
 	}
 	if p.settle(f, to) {
 		p.tell()
+	}
+}
+
+// codeOfOutcome returns the reason code for the outcome of a publish.
+func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
+	switch outcome {
+	case replica.Applied, replica.Repeated:
+		return mqtt.Success
+	case replica.Stale:
+		return mqtt.SessionTakenOver
+	default:
+		return mqtt.QuotaExceeded
 	}
 }
 
@@ -135,6 +141,7 @@ func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 // notOrdered reports that the reader's publish was refused, or repeated an earlier one.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	c := u.client
+	traceRefused(token, code)
 	if _, p := follows(token); p != nil {
 		c.source.pause()
 		u.settle(token, code)
@@ -155,6 +162,8 @@ func codeOf(err error) mqtt.ReasonCode {
 	switch {
 	case errors.As(err, &refusal):
 		return refusal.Code
+	case errors.Is(err, errTooFast):
+		return mqtt.MessageRateTooHigh
 	case errors.Is(err, errDenied):
 		return mqtt.NotAuthorized
 	default:

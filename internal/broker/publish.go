@@ -30,15 +30,28 @@ type publisher struct {
 func (u *publisher) receive(p *mqtt.Publish) error {
 	c := u.client
 	token := replica.Token{Owner: &c.publisher, PacketID: p.PacketID, Kind: p.QoS}
-	if c.program == nil || c.program.ordered == nil {
+	f := u.follow(p)
+	if f == nil {
 		return u.take(p, token)
 	}
-	token.Owner = c.program.follow(c)
+	token.Owner = f
 	err := u.take(p, token)
 	if err != nil {
 		u.notOrdered(token, codeOf(err))
 	}
 	return err
+}
+
+// follow returns the owner for a publish that a program or a trace follows, and nil for any other.
+func (u *publisher) follow(p *mqtt.Publish) (f *followed) {
+	c := u.client
+	if c.program != nil && c.program.ordered != nil {
+		f = c.program.follow(c)
+	}
+	if c.broker.config.Tracer.On() {
+		f = u.traceReceived(p, f)
+	}
+	return f
 }
 
 // take checks a publish and submits it.
@@ -159,13 +172,13 @@ func (c *client) mayPublish(name string, qos byte, retain bool) bool {
 // every connection, and all others would wait behind it.
 func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
-	if c.version != mqtt.V5 {
-		if !c.bridge {
-			return errDenied
-		}
-		code = mqtt.Success
+	if c.version != mqtt.V5 && !c.bridge {
+		return errDenied
 	}
 	u.notOrdered(token, code)
+	if c.version != mqtt.V5 {
+		code = mqtt.Success
+	}
 	if token.Kind > 0 {
 		c.outbox.acknowledge(token, code)
 		c.outbox.wake()

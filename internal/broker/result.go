@@ -55,9 +55,10 @@ func (f *followed) applied(d *dispatcher, r *replica.Result) {
 		found = r.Effects[own].Kind == replica.Deliver
 	}
 	d.effects(r, r.Effects[:own]) // such as wills that are due; these were not delivered before
-	d.repeats = f.serial
+	d.repeats, d.followed = f.serial, f
 	d.effects(r, r.Effects[own:])
-	d.repeats = 0
+	d.repeats, d.followed = 0, nil
+	f.traceResult(r)
 	settled(f, r)
 	f.client.publisher.done(d, r)
 }

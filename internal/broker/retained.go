@@ -69,7 +69,8 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		if known { // else it was unsubscribed meanwhile
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
-				if e := d.retained(s.subscription, kept, now); r.wants(s.subscription, &kept) && !own && c.outbox.takes(&e) {
+				if e := d.retained(s.subscription, kept, now); r.wants(s.subscription, &kept) && !own && c.outbox.takes(&e, kept.Index) {
+					traceQueued(&e)
 					batch = append(batch, e)
 					bytes += e.Size
 				}

@@ -34,6 +34,7 @@ func (c *client) giveUpOn(p postponed) {
 	case !p.deadline.IsZero():
 		c.publisher.concluded()
 		c.broker.counters.refusedPublishes.Add(1)
+		traceRefused(p.token, mqtt.QuotaExceeded)
 		c.publisher.settle(p.token, mqtt.QuotaExceeded)
 		c.outbox.acknowledge(p.token, mqtt.QuotaExceeded)
 		c.outbox.wake()

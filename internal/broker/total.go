@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 const (
@@ -133,6 +134,7 @@ func (o *outbox) abandon(s *session.Session[outgoing]) {
 		var left cost
 		for e := range s.Counted() {
 			left.add(e)
+			e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 		}
 		c.broker.queued.release(&left)
 	})

@@ -5,13 +5,15 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// followed is the token's owner of a publish that is tracked individually: because a program wants to know the
-// result, or because the message was delivered to local sessions during a stall, before it was ordered
+// followed is the token's owner of a publish that is tracked individually: because a program or a trace wants to know
+// the result, or because the message was delivered to local sessions during a stall, before it was ordered
 // (docs/semantics.md, "Losing the quorum").
 type followed struct {
 	client *client
+	way    *trace.Way // nil: it is not traced
 
 	// Guarded by program.mu.
 	settled bool
@@ -61,6 +63,7 @@ func (d *dispatcher) deliverUnordered(f *followed, m *replica.Message) {
 	d.handed++
 	f.serial = d.handed
 	d.localOnly = true
+	d.traced = trace.Publication{Message: m, From: f.client.traced(), Way: f.way}
 	d.deliver(m, f.client.id, place{}, d.broker.elapsed())
 	d.localOnly = false
 	d.wakeAll()

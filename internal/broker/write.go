@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 const (
@@ -69,6 +70,9 @@ func (o *outbox) write() {
 	defer out.release()
 	for o.gather(out) {
 		err := o.send(out)
+		if err != nil {
+			traceUnsent(out.batch)
+		}
 		clear(out.batch)
 		c.broker.queued.release(&out.cost)
 		if err != nil {
@@ -95,6 +99,9 @@ func (o *outbox) gather(out *output) bool {
 			break
 		}
 		out.cost.add(&sending.Entry)
+		if sending.Message.trace() != nil {
+			o.traceSending(&sending)
+		}
 		if sending.Mark {
 			out.replay = sending.Message.rare.replay
 		} else {
@@ -149,7 +156,7 @@ func (o *outbox) send(out *output) error {
 	return o.continueReplay(out.replay)
 }
 
-// written records how long the messages of a batch have waited.
+// written records that a batch has left, and how long its messages have waited.
 func (o *outbox) written(batch []session.Sending[outgoing]) {
 	if len(batch) == 0 {
 		return
@@ -157,7 +164,9 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 	b := o.client.broker
 	now, waits := b.elapsed(), b.counters.deliveryLatency.Batch()
 	for i := range batch {
-		if s := &batch[i]; s.Message.applied != 0 && !s.Expired && !s.Withheld {
+		s := &batch[i]
+		s.Message.trace().Mark(trace.Written, "")
+		if s.Message.applied != 0 && !s.Expired && !s.Withheld {
 			waits.Observe(time.Duration(now - s.Message.applied))
 		}
 	}

@@ -24,24 +24,22 @@ var (
 	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while somebody looks or traces")
 )
 
-// Watch keeps the recorder on for at least so long. The channel is closed when recording has begun.
-func (r *Recorder) Watch(d time.Duration) <-chan struct{} {
+// Watch keeps the recorder on for a while. The channel is closed when recording has begun.
+func (r *Recorder) Watch() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.on.Swap(true) {
 		r.recording = recording{begun: make(chan struct{}), arrived: map[event.ID]*Vertex{}, byID: map[event.ID]*Vertex{}}
 		r.wake()
 	}
-	if until := time.Now().Add(d); until.After(r.until) {
-		r.until = until
-	}
+	r.until = time.Now().Add(lookLasts)
 	return r.begun
 }
 
 // Look returns up to limit events: the latest, or if index is not 0 those around the event with that transaction.
 func (r *Recorder) Look(ctx context.Context, limit int, index uint64) (Graph, error) {
 	select {
-	case <-r.Watch(lookLasts):
+	case <-r.Watch():
 	case <-time.After(beginWithin):
 		return Graph{}, ErrNotRunning
 	case <-ctx.Done():
@@ -98,6 +96,13 @@ func (r *Recorder) carrier(index uint64) *Vertex {
 		return nil
 	}
 	return *r.applied.At(i)
+}
+
+// Sightings returns those of the latest events.
+func (r *Recorder) Sightings(now time.Time) []Sighting {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sightings(256, nil, now)
 }
 
 // Read returns a copy of a vertex.

@@ -15,6 +15,7 @@ import (
 const (
 	keptEvents   = 8192 // some seconds of a busy cluster
 	keptMessages = 3    // of an event
+	keptAround   = 24   // sightings of a round
 )
 
 // Recorder keeps the latest events, without their payloads, while somebody looks.
@@ -138,7 +139,7 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 			continue
 		}
 		if around == nil && v.Transactions > 0 {
-			around = r.sightings(round.Judges, now)
+			around = r.sightings(keptAround, round.Judges, now)
 		}
 		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, time.Unix(0, o.Time).UTC(), around
 	}

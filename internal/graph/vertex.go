@@ -13,7 +13,7 @@ type Vertex struct {
 	Event
 	Sent    time.Time  // of an own event: when it was in the log and about to leave
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // other events of the time when it was ordered
+	Around  []Sighting // made when it was ordered
 
 	id      event.ID
 	parents []event.Parent
@@ -50,12 +50,11 @@ func (v *Vertex) addMessages(results []replica.Result) {
 // bound the difference of their clocks.
 type Sighting struct {
 	Ref
-	Before time.Duration // how long before Event.Decided
+	Before time.Duration // how long before the list was made
 }
 
 // sightings returns those of the latest events, and of the judges, which every node lists for this round.
-func (r *Recorder) sightings(judges []event.ID, now time.Time) []Sighting {
-	const latest = 24
+func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
 	list := make([]Sighting, 0, latest+len(judges))
 	add := func(v *Vertex) {
 		if v != nil && !v.Sighted().IsZero() {

@@ -97,7 +97,7 @@ var packages = []struct {
 		"internal/event", "internal/level", "internal/signatures", "internal/store",
 	}},
 	{"internal/graph", []string{"internal/consensus", "internal/event", "internal/queues", "internal/replica"}},
-	{"internal/trace", []string{"internal/graph"}},
+	{"internal/trace", []string{"internal/ask", "internal/event", "internal/graph", "internal/queues", "internal/replica", "internal/topic"}},
 	{"internal/pending", []string{"internal/event", "internal/fair", "internal/latency", "internal/queues", "internal/replica"}},
 	// L3: the two halves of a node. They do not know each other; only the package at the root knows both.
 	{"internal/assembly", []string{
@@ -121,7 +121,7 @@ var packages = []struct {
 	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
 	{"internal/admin", []string{
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
-		"internal/topic", "internal/users",
+		"internal/graph", "internal/topic", "internal/trace", "internal/users",
 	}},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
@@ -146,6 +146,7 @@ var packages = []struct {
 		"internal/event", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
+		"internal/trace",
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
@@ -153,7 +154,7 @@ var packages = []struct {
 		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
-		"internal/users",
+		"internal/users", "internal/trace",
 	}},
 }
 

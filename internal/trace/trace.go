@@ -1,9 +1,10 @@
-// Package trace follows messages through the cluster.
 package trace
 
 import (
+	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/graph"
 )
 
@@ -26,7 +27,7 @@ type Trace struct {
 	Status  string    `json:"status" jsonschema:"running or stopped"`
 	StartAt time.Time `json:"start_at" jsonschema:"when it started"`
 	EndAt   time.Time `json:"end_at" jsonschema:"when it stopped, or will stop at the latest"`
-	Count   int       `json:"count" jsonschema:"messages on the node that has recorded most"`
+	Count   int       `json:"count" jsonschema:"how many messages it has; in a list, on the node that has most"`
 }
 
 // Values of Trace.Status.
@@ -37,21 +38,15 @@ const (
 
 // List has the traces of the cluster.
 type List struct {
-	Data   []Trace  `json:"data" jsonschema:"the newest first"`
-	Silent []Silent `json:"silent" jsonschema:"the nodes that did not answer"`
-}
-
-// Silent is a node that has no part in an answer.
-type Silent struct {
-	Node   int    `json:"node"`
-	Reason string `json:"reason"`
+	Data   []Trace      `json:"data" jsonschema:"the newest first"`
+	Silent []ask.Silent `json:"unanswered" jsonschema:"the nodes that did not answer"`
 }
 
 // Log is a trace with its messages.
 type Log struct {
 	Trace
-	Messages []Message `json:"messages" jsonschema:"the oldest first"`
-	Silent   []Silent  `json:"silent" jsonschema:"the nodes whose steps are missing"`
+	Messages []Message    `json:"messages" jsonschema:"the oldest first"`
+	Silent   []ask.Silent `json:"unanswered" jsonschema:"the nodes whose steps are missing"`
 }
 
 // Message is the way of one message through the cluster.
@@ -107,6 +102,12 @@ const (
 	Refused      Kind = "refused"      // nobody gets the message
 	Dropped      Kind = "dropped"      // one receiver does not get it
 )
+
+var kinds = []Kind{
+	Received, Pooled, Packed, Sent, Stored, Arrived, Decided, Applied, Answered, Queued, Written, Acknowledged, Completed, Refused, Dropped,
+}
+
+func (k Kind) rank() int { return slices.Index(kinds, k) }
 
 // Clock compares a node's clock with the reference.
 type Clock struct {

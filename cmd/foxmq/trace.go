@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/trace"
+)
+
+const traceLong = `Follow messages through all nodes, and print for each where its time went.
+
+KIND is client (VALUE is a client id), topic (a topic filter) or address (an address such as 192.0.2.7, or a prefix such as
+192.0.2.0/24). A client's messages are those that it publishes and those that it is sent. Ctrl-C ends the trace.
+
+--admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
+
+// traceEvery is how often a trace is read.
+const traceEvery = 500 * time.Millisecond
+
+type traceOptions struct {
+	For     time.Duration `flag:"for" default:"10m" from:"1s" to:"1h" help:"stop after this time"`
+	Count   int           `flag:"count" short:"C" default:"100" from:"1" to:"500" help:"stop after so many ordered messages"`
+	Payload string        `flag:"payload" default:"hidden" of:"hidden,text,hex" help:"how to show the first KiB of each payload"`
+	JSON    bool          `flag:"json" help:"print a line of JSON for each message"`
+}
+
+func newTrace() *cobra.Command {
+	var o traceOptions
+	cmd := newAdminCommand(&cobra.Command{
+		Use:       "trace KIND VALUE",
+		Short:     "Follow messages through the cluster, and show where their time goes",
+		Long:      traceLong,
+		Example:   "  foxmq trace topic 'sensors/#' -C 1\n  foxmq trace client pump-7 --payload text",
+		Args:      arguments(2, 2),
+		ValidArgs: []string{"client", "topic", "address"},
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		spec, err := o.spec(args[0], args[1])
+		if err != nil {
+			return &usageError{err}
+		}
+		t := tracing{cmd: cmd, node: node, spec: spec, json: o.JSON, seen: map[string]int{}, printed: map[string]int{}, silent: map[int]bool{}}
+		return t.run()
+	})
+	config.Bind(cmd.Flags(), &o)
+	return cmd
+}
+
+func (o *traceOptions) spec(kind, value string) (*trace.Spec, error) {
+	s := &trace.Spec{Seconds: int(o.For.Seconds()), MaxMessages: o.Count, PayloadEncode: o.Payload}
+	switch kind {
+	case "client":
+		s.Type, s.ClientID = "clientid", value
+	case "topic":
+		s.Type, s.Topic = "topic", value
+	case "address":
+		s.Type, s.IPAddress = "ip_address", value
+	default:
+		return nil, fmt.Errorf("unknown kind %q: want client, topic or address", kind)
+	}
+	return s, s.Check()
+}
+
+// tracing is a run of foxmq trace.
+type tracing struct {
+	cmd  *cobra.Command
+	node *adminClient
+	spec *trace.Spec
+	json bool
+
+	seen, printed map[string]int // how many steps of each message
+	silent        map[int]bool   // the nodes that were reported as missing
+}
+
+// run starts the trace, follows it and deletes it. An interruption cancels no request, so that no trace is left behind.
+func (t *tracing) run() error {
+	interrupted, stop := interruptible(t.cmd.Context())
+	defer stop()
+	ctx := context.WithoutCancel(interrupted)
+	if _, err := t.node.ask(ctx, http.MethodPost, "/v1/traces", t.spec); err != nil {
+		return err
+	}
+	t.cmd.PrintErrf("foxmq: trace %s is on; Ctrl-C ends it\n", t.spec.Name)
+	var err error
+	for done := false; !done && err == nil; {
+		select {
+		case <-interrupted.Done():
+		case <-time.After(traceEvery):
+		}
+		done, err = t.show(ctx, interrupted.Err() != nil)
+	}
+	_, deleteErr := t.node.ask(ctx, http.MethodDelete, "/v1/traces/"+t.spec.Name, nil)
+	return cmp.Or(err, deleteErr)
+}
+
+// show prints the messages that have taken no step since the last call, or in the last call all. One that goes on later is printed
+// again.
+func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
+	var log trace.Log
+	answer, err := t.node.ask(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil)
+	if err == nil {
+		err = json.Unmarshal(answer, &log)
+	}
+	for _, s := range log.Silent {
+		if !t.silent[s.Node] {
+			t.silent[s.Node] = true
+			t.cmd.PrintErrf("foxmq: the steps of node %d are missing: %s\n", s.Node, inOneLine(s.Reason))
+		}
+	}
+	done = last || log.Status == trace.Stopped
+	for _, m := range log.Messages {
+		switch steps := len(m.Steps); {
+		case steps > t.seen[m.ID] && !last:
+			t.seen[m.ID], done = steps, false
+		case steps > t.printed[m.ID] && err == nil:
+			t.printed[m.ID], err = steps, t.print(&m)
+		}
+	}
+	return done, err
+}
+
+func (t *tracing) print(m *trace.Message) error {
+	if t.json {
+		return json.NewEncoder(t.cmd.OutOrStdout()).Encode(m)
+	}
+	return printWay(t.cmd.OutOrStdout(), m)
+}

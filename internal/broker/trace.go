@@ -1,0 +1,171 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	hashgraph "github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/trace"
+)
+
+// This file tells the Tracer what becomes of messages. A traced publish has its way in its token's owner, and a traced delivery in
+// its queue entry, so other messages pay for no search.
+
+// droppedAtEnd is the reason for deliveries that a connection leaves behind.
+const droppedAtEnd = "the connection has ended"
+
+func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: c.address} }
+
+// traceReceived gives the owner of a PUBLISH its way, if it is to be traced, and returns the owner. It makes one if f is nil.
+func (u *publisher) traceReceived(p *mqtt.Publish, f *followed) *followed {
+	c := u.client
+	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
+	if alias := int(p.TopicAlias); m.Topic == "" && alias > 0 && alias <= len(u.aliases) {
+		m.Topic = u.aliases[alias-1]
+	}
+	if way := c.broker.config.Tracer.Received(&m, c.traced()); way != nil {
+		f = cmp.Or(f, &followed{client: c})
+		f.way = way
+	}
+	return f
+}
+
+// Pooled implements pending.Follower.
+func (f *followed) Pooled() { f.way.Mark(trace.Pooled, "") }
+
+// Packed implements pending.Follower.
+func (f *followed) Packed(id hashgraph.ID) { f.way.Packed(id) }
+
+// traceRefused records that a publish has no effect. The code is Success if it repeats an earlier one.
+func traceRefused(token replica.Token, code mqtt.ReasonCode) {
+	f, ok := token.Owner.(*followed)
+	if !ok || f.way == nil {
+		return
+	}
+	why := code.String()
+	if code == mqtt.Success {
+		why = "it repeats a PUBLISH with the same packet identifier"
+	}
+	f.way.Mark(trace.Refused, why)
+}
+
+// traceResult records how a publish is answered.
+func (f *followed) traceResult(r *replica.Result) {
+	switch {
+	case r.Outcome != replica.Applied:
+		traceRefused(r.Token, codeOfOutcome(r.Outcome))
+	case r.Token.Kind == 1:
+		f.way.Mark(trace.Answered, "PUBACK")
+	case r.Token.Kind == 2:
+		f.way.Mark(trace.Answered, "PUBREC")
+	}
+}
+
+// traceOrdered shows the Tracer the message of a Deliver effect.
+func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
+	p := trace.Publication{Message: e.Message, From: trace.Client{ID: e.ClientID}, Index: r.Index}
+	if d.traced.Index == r.Index {
+		p.Part = d.traced.Part + 1
+	}
+	if c := d.holder(e); c != nil {
+		p.From = c.traced()
+	}
+	if f := d.followed; f != nil {
+		p.From, p.Way = f.client.traced(), f.way
+	}
+	d.traced = p
+	d.broker.config.Tracer.Ordered(&d.traced)
+}
+
+// traceDelivery gives an entry for a client its part of the message's way, if it is to be traced.
+func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
+	p := &d.traced
+	if p.Message != o.message { // it was retained, or has waited in a session
+		p = &trace.Publication{Message: o.message, Index: index}
+	}
+	if delivery := d.broker.config.Tracer.Delivery(p, c.traced()); delivery != nil {
+		if o.rare == nil {
+			o.rare = &rare{}
+		}
+		o.rare.trace = delivery
+	}
+}
+
+// traceOverflow records that the machine has refused the current message for a client's session.
+func (d *dispatcher) traceOverflow(r *replica.Result, e *replica.Effect) {
+	if c := d.holder(e); c != nil && d.traced.Index == r.Index {
+		d.broker.config.Tracer.Delivery(&d.traced, c.traced()).Mark(trace.Dropped, "the session's queue is full")
+	}
+}
+
+// trace returns nil unless the entry is traced.
+func (o *outgoing) trace() *trace.Delivery {
+	if o.rare == nil {
+		return nil
+	}
+	return o.rare.trace
+}
+
+// traceQueued records that an entry is in its client's queue.
+func traceQueued(e *session.Entry[outgoing]) {
+	if e.Message.rare != nil {
+		markQueued(e)
+	}
+}
+
+func markQueued(e *session.Entry[outgoing]) {
+	if e.Message.trace() == nil {
+		return
+	}
+	detail := fmt.Sprint("QoS ", e.QoS)
+	switch {
+	case e.Again:
+		detail += ", again"
+	case e.Retain:
+		detail += ", retained"
+	}
+	e.Message.trace().Mark(trace.Queued, detail)
+}
+
+// traceSending records that a traced entry has left the queue. The caller holds mu.
+func (o *outbox) traceSending(s *session.Sending[outgoing]) {
+	switch {
+	case s.Expired:
+		s.Message.trace().Mark(trace.Dropped, "it has expired")
+	case s.PacketID != 0:
+		if o.traced == nil {
+			o.traced = map[uint16]*trace.Delivery{}
+		}
+		o.traced[s.PacketID] = s.Message.trace()
+	}
+}
+
+// traceUnsent records that a batch could not be written, or only in part.
+func traceUnsent(batch []session.Sending[outgoing]) {
+	for i := range batch {
+		batch[i].Message.trace().Mark(trace.Dropped, droppedAtEnd)
+	}
+}
+
+// traceAck records a client's PUBACK, PUBREC or PUBCOMP. The caller holds mu.
+func (o *outbox) traceAck(packet mqtt.Type, id uint16, code mqtt.ReasonCode) {
+	delivery := o.traced[id]
+	if delivery == nil {
+		return
+	}
+	kind, detail := trace.Acknowledged, strings.ToUpper(packet.String())
+	if packet == mqtt.TypePubcomp {
+		kind = trace.Completed
+	}
+	if code != mqtt.Success {
+		detail += ": " + code.String()
+	}
+	delivery.Mark(kind, detail)
+	if packet != mqtt.TypePubrec || code >= 0x80 {
+		delete(o.traced, id)
+	}
+}

@@ -1,0 +1,142 @@
+package trace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/queues"
+)
+
+// Errors of a Tracer.
+var (
+	ErrNotFound = errors.New("there is no such trace; traces are forgotten an hour after they stop")
+	ErrExists   = errors.New("a trace of this name exists; delete it or choose another name")
+	ErrTooMany  = fmt.Errorf("limit of %d running traces reached; stop one", maxTraces)
+)
+
+// Tracer is a node's part in the traces of the cluster.
+type Tracer struct {
+	members *ask.Members
+	graph   *graph.Recorder
+	wakes   chan struct{} // capacity 1: a trace has started
+
+	start *ask.Question[Spec, Trace]
+	end   *ask.Question[ending, bool]
+	list  *ask.Question[struct{}, []Trace]
+	read  *ask.Question[string, *report]
+	claim *ask.Question[claim, struct{}]
+
+	active  atomic.Pointer[[]*recording] // those that run or linger; nil: none
+	crowded atomic.Bool                  // recent is full
+	serial  atomic.Uint32                // of the last message without a place
+
+	mu         sync.Mutex
+	recordings []*recording        // the oldest first; guarded by mu
+	recent     map[key]*Way        // that other nodes may yet claim; guarded by mu
+	expiring   queues.FIFO[expiry] // of recent; guarded by mu
+}
+
+// New returns a Tracer, and defines its questions. Run must run beside it.
+func New(members *ask.Members, g *graph.Recorder) *Tracer {
+	t := &Tracer{members: members, graph: g, wakes: make(chan struct{}, 1), recent: map[key]*Way{}}
+	t.start = ask.Define(members, "trace.start", t.startHere)
+	t.end = ask.Define(members, "trace.end", t.endHere)
+	t.list = ask.Define(members, "trace.list", t.listHere)
+	t.read = ask.Define(members, "trace.read", t.readHere)
+	t.claim = ask.Define(members, "trace.claim", t.claimHere)
+	return t
+}
+
+func (t *Tracer) peers() []int {
+	return slices.DeleteFunc(slices.Clone(t.members.Numbers()), func(n int) bool { return n == t.members.Self() })
+}
+
+// Start starts a trace on all nodes that answer, and returns when they record.
+func (t *Tracer) Start(ctx context.Context, spec Spec) (Trace, error) {
+	trace, err := t.start.One(ctx, t.members.Self(), &spec)
+	if err != nil {
+		return Trace{}, err
+	}
+	t.start.Each(context.WithoutCancel(ctx), t.peers(), func(int) *Spec { return &trace.Spec })
+	time.Sleep(warmUp)
+	return trace, nil
+}
+
+// Stop stops a trace. It can still be read.
+func (t *Tracer) Stop(ctx context.Context, name string) error {
+	return t.endAll(ctx, ending{Name: name})
+}
+
+// Delete stops a trace and forgets it.
+func (t *Tracer) Delete(ctx context.Context, name string) error {
+	return t.endAll(ctx, ending{Name: name, Forget: true})
+}
+
+func (t *Tracer) endAll(ctx context.Context, e ending) error {
+	answers, _ := t.end.All(ctx, &e) // on a silent node it ends when its time is over
+	if !slices.ContainsFunc(answers, func(found ask.Answer[bool]) bool { return found.Value }) {
+		return ErrNotFound
+	}
+	return nil
+}
+
+// List returns the traces that any node has.
+func (t *Tracer) List(ctx context.Context) List {
+	answers, silent := t.list.All(ctx, &struct{}{})
+	all := []Trace{}
+	for _, a := range selfFirst(answers, t.members.Self()) {
+		for _, trace := range a.Value[:min(len(a.Value), maxTraces)] {
+			if i := slices.IndexFunc(all, func(known Trace) bool { return known.Name == trace.Name }); i >= 0 {
+				all[i].Count = max(all[i].Count, trace.Count)
+			} else if trace.Check() == nil {
+				all = append(all, trace)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Trace) int { return b.StartAt.Compare(a.StartAt) })
+	return List{all, silent}
+}
+
+// Read returns a trace with the steps of all nodes that answer. Payloads are left out unless both the trace and the caller want them.
+func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, error) {
+	asked := time.Now()
+	answers, silent := t.read.All(ctx, &name)
+	within := time.Since(asked)
+	var reports []*report
+	for _, a := range selfFirst(answers, t.members.Self()) {
+		if r := a.Value; r != nil && r.Trace.Check() == nil && (reports == nil || r.Trace.Spec == reports[0].Trace.Spec) {
+			r.node = a.Node
+			reports = append(reports, r)
+		} else {
+			silent = append(silent, ask.Silent{Node: a.Node, Reason: "the node missed the start of the trace, or has restarted"})
+		}
+	}
+	if reports == nil {
+		return Log{}, ErrNotFound
+	}
+	slices.SortFunc(silent, func(a, b ask.Silent) int { return cmp.Compare(a.Node, b.Node) })
+	log := Log{Trace: reports[0].Trace, Messages: merge(reports, within), Silent: silent}
+	log.Count = len(log.Messages)
+	if !payloads || !log.showsPayloads() {
+		for i := range log.Messages {
+			log.Messages[i].Payload = ""
+		}
+	}
+	return log, nil
+}
+
+// selfFirst moves this node's answer to the front, so that it counts where answers differ.
+func selfFirst[A any](answers []ask.Answer[A], self int) []ask.Answer[A] {
+	if i := slices.IndexFunc(answers, func(a ask.Answer[A]) bool { return a.Node == self }); i > 0 {
+		answers[0], answers[i] = answers[i], answers[0]
+	}
+	return answers
+}

@@ -1,0 +1,167 @@
+package trace
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxTraces = 8
+	// warmUp is how long a new trace keeps nothing. Otherwise it would fill with messages that were under way when it began, whose
+	// first steps nobody has seen.
+	warmUp = 250 * time.Millisecond
+	// linger is how long a message can be claimed, and how long messages are still followed after their trace has stopped.
+	linger  = 3 * time.Second
+	keptFor = time.Hour // after a trace has stopped
+)
+
+// recording is a trace on one node.
+type recording struct {
+	Spec
+	addresses netip.Prefix
+	from      time.Time
+	stopped   atomic.Bool
+
+	// Guarded by Tracer.mu.
+	until     time.Time
+	ordered   map[key]*Way
+	unordered map[key]*Way // refused, or still waiting
+	unclaimed []key        // of ordered; the other nodes have not been told
+}
+
+func (r *recording) describe() Trace {
+	t := Trace{Spec: r.Spec, Status: Running, StartAt: r.from, EndAt: r.until, Count: min(len(r.ordered), r.MaxMessages) + len(r.unordered)}
+	if r.stopped.Load() {
+		t.Status = Stopped
+	}
+	return t
+}
+
+func (r *recording) stop() {
+	r.stopped.Store(true)
+	if now := time.Now(); now.Before(r.until) {
+		r.until = now
+	}
+}
+
+// keep adds a way that the trace selects, if it still takes any, and reports whether it has the way.
+func (r *recording) keep(w *Way) bool {
+	switch {
+	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
+	case r.stopped.Load() || time.Now().Before(r.from):
+		return false
+	case w.key.Index != 0:
+		r.add(w)
+		r.unclaimed = append(r.unclaimed, w.key)
+	case len(r.unordered) < r.MaxMessages:
+		r.unordered[w.key] = w
+	default:
+		return false
+	}
+	return true
+}
+
+// add adds the way of an ordered message. Nodes do not start at the same index, so each has room for as many more from the others.
+func (r *recording) add(w *Way) {
+	if len(r.ordered) < 2*r.MaxMessages {
+		r.ordered[w.key] = w
+	}
+	if len(r.ordered) >= r.MaxMessages {
+		r.stop()
+	}
+}
+
+// named returns a recording, or nil. The caller holds mu.
+func (t *Tracer) named(name string) *recording {
+	for _, r := range t.recordings {
+		if r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// review stops and forgets the recordings whose time has come, and publishes the active ones. The caller holds mu.
+func (t *Tracer) review() {
+	t.recordings = slices.DeleteFunc(t.recordings, func(r *recording) bool { return time.Since(r.until) > keptFor })
+	var active []*recording
+	for _, r := range t.recordings {
+		over := time.Since(r.until)
+		if over >= 0 {
+			r.stop()
+		}
+		if over < linger {
+			active = append(active, r)
+		}
+	}
+	if active == nil {
+		t.active.Store(nil)
+	} else {
+		t.active.Store(&active)
+	}
+}
+
+func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
+	if err := spec.Check(); err != nil {
+		return Trace{}, err
+	}
+	select {
+	case <-t.graph.Watch():
+	case <-ctx.Done():
+		return Trace{}, ctx.Err()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.named(spec.Name) != nil {
+		return Trace{}, ErrExists
+	}
+	if len(t.recordings) == maxTraces {
+		oldest := slices.IndexFunc(t.recordings, func(r *recording) bool { return r.stopped.Load() })
+		if oldest < 0 {
+			return Trace{}, ErrTooMany
+		}
+		t.recordings = slices.Delete(t.recordings, oldest, oldest+1)
+	}
+	r := &recording{Spec: *spec, addresses: spec.network(), from: time.Now().Add(warmUp), ordered: map[key]*Way{}, unordered: map[key]*Way{}}
+	r.until = r.from.Add(time.Duration(r.Seconds) * time.Second)
+	t.recordings = append(t.recordings, r)
+	t.review()
+	select {
+	case t.wakes <- struct{}{}:
+	default:
+	}
+	return r.describe(), nil
+}
+
+// ending asks a node to stop a trace.
+type ending struct {
+	Name   string `json:"name"`
+	Forget bool   `json:"forget"`
+}
+
+func (t *Tracer) endHere(_ context.Context, e *ending) (found bool, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.named(e.Name)
+	if r == nil {
+		return false, nil
+	}
+	r.stop()
+	if e.Forget {
+		t.recordings = slices.DeleteFunc(t.recordings, func(other *recording) bool { return other == r })
+		t.review()
+	}
+	return true, nil
+}
+
+func (t *Tracer) listHere(context.Context, *struct{}) (all []Trace, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.recordings {
+		all = append(all, r.describe())
+	}
+	return all, nil
+}

@@ -1,0 +1,144 @@
+package trace
+
+import (
+	"bytes"
+	"hash/crc32"
+	"net/netip"
+
+	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Client is a publisher or a receiver. What is not known is zero.
+type Client struct {
+	ID      string
+	Address netip.Addr
+}
+
+// Publication is a message while the broker handles it.
+type Publication struct {
+	Message *replica.Message
+	From    Client
+	Index   uint64 // 0: it has no place in the order
+	Part    int    // how many messages the same transaction has published before it, such as wills
+	Way     *Way   // nil while the message is not followed
+}
+
+// key names an ordered message on all nodes, and any other on one node.
+type key struct {
+	Index uint64 `json:"index"`
+	Tag   uint32 `json:"tag"` // tells the messages of one index apart
+}
+
+// key includes the topic since Part is not known when a stored message is delivered later.
+func (p *Publication) key() key {
+	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
+}
+
+// On reports whether the Tracer wants to see messages. A nil Tracer never does.
+func (t *Tracer) On() bool { return t != nil && t.active.Load() != nil }
+
+// Received is told of a PUBLISH. It returns the message's way, or nil if no trace may want it.
+func (t *Tracer) Received(m *replica.Message, from Client) *Way {
+	if !t.mayWant(m.Topic, from) {
+		return nil
+	}
+	p := Publication{Message: m, From: from}
+	t.offer(&p, from)
+	p.Way.Mark(Received, "")
+	return p.Way
+}
+
+// Ordered is told of a message that has been applied. It sets p.Way if a trace may want it.
+func (t *Tracer) Ordered(p *Publication) {
+	if p.Way != nil || t.mayWant(p.Message.Topic, p.From) {
+		t.offer(p, p.From)
+	}
+}
+
+// Delivery is told of a message for a client of this node. It returns nil unless the delivery is to be followed.
+func (t *Tracer) Delivery(p *Publication, to Client) *Delivery {
+	room := maxReceivers
+	for _, r := range t.actives() {
+		named := r.selectsClient(to)
+		if named {
+			room = 2 * maxReceivers // other receivers must not crowd it out
+		}
+		if (named || p.Way == nil && r.selectsTopic(p.Message.Topic)) && !r.stopped.Load() {
+			t.offer(p, to)
+		}
+	}
+	return p.Way.deliver(to.ID, room)
+}
+
+func (t *Tracer) actives() []*recording {
+	if active := t.active.Load(); active != nil {
+		return *active
+	}
+	return nil
+}
+
+func (r *recording) selectsTopic(name string) bool {
+	return r.Topic != "" && topic.Match(r.Topic, name)
+}
+
+func (r *recording) selectsClient(c Client) bool {
+	return r.ClientID != "" && r.ClientID == c.ID || r.addresses.Contains(c.Address)
+}
+
+// mayWant reports whether a trace selects a message, or another node may claim it. It takes no lock.
+func (t *Tracer) mayWant(name string, from Client) bool {
+	for _, r := range t.actives() {
+		selected := r.selectsTopic(name) || r.selectsClient(from)
+		if selected && !r.stopped.Load() || (selected || r.Topic == "") && !t.crowded.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// offer gives a message a way, and gives that to the traces that select its topic or the client.
+func (t *Tracer) offer(p *Publication, c Client) {
+	var carrier *graph.Vertex
+	if p.Index != 0 {
+		carrier = t.graph.Carrier(p.Index)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.place(p)
+	w, m := p.Way, p.Message
+	w.carriedBy(carrier)
+	if w.content.Topic == "" || p.From.ID != "" { // a hook may have changed the message since it was received
+		w.content = Content{Topic: graph.Clip(m.Topic), ClientID: graph.Clip(p.From.ID), QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload)}
+	}
+	for _, r := range t.actives() {
+		if (r.selectsTopic(m.Topic) || r.selectsClient(c)) && r.keep(w) && r.showsPayloads() {
+			w.payload = bytes.Clone(m.Payload[:min(len(m.Payload), maxPayload)])
+		}
+	}
+}
+
+// place sets p.Way, and files it under the message's key. The caller holds mu.
+func (t *Tracer) place(p *Publication) {
+	switch w := p.Way; {
+	case w == nil && p.Index == 0:
+		p.Way = &Way{tracer: t, key: key{Tag: t.serial.Add(1)}}
+	case w == nil:
+		p.Way = t.wayOf(p.key())
+		t.remember(p.Way)
+	case w.key.Index != p.Index: // it was received here, and is ordered now
+		waiting := w.key
+		w.key = p.key()
+		t.remember(w)
+		for _, r := range t.recordings {
+			if r.ordered[w.key] != nil { // a faster node has claimed it
+				r.ordered[w.key] = w
+			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
+				r.add(w) // the trace was stopped while it waited
+				r.unclaimed = append(r.unclaimed, w.key)
+			}
+			delete(r.unordered, waiting)
+		}
+	}
+}

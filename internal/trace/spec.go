@@ -1,0 +1,78 @@
+package trace
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Bounds on a Spec.
+const (
+	maxSeconds  = 3600
+	maxMessages = 500
+	maxPayload  = 1024
+	maxSelector = 4096 // bytes of a client id or filter
+)
+
+var validName = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// Check fills in the defaults and reports the first mistake.
+func (s *Spec) Check() error {
+	s.Name = cmp.Or(s.Name, strings.ToLower(rand.Text()[:8]))
+	s.Seconds, s.MaxMessages = cmp.Or(s.Seconds, 600), cmp.Or(s.MaxMessages, 100)
+	s.PayloadEncode, s.PayloadLimit = cmp.Or(s.PayloadEncode, "hidden"), cmp.Or(s.PayloadLimit, maxPayload)
+	selector, known := map[string]string{"clientid": s.ClientID, "topic": s.Topic, "ip_address": s.IPAddress}[s.Type]
+	switch {
+	case !validName.MatchString(s.Name):
+		return errors.New("name: want up to 64 letters, digits, - and _")
+	case !known:
+		return errors.New("type: want clientid, topic or ip_address")
+	case selector == "" || len(selector) > maxSelector:
+		return fmt.Errorf("%s: want 1 to %d bytes", s.Type, maxSelector)
+	case selector != s.ClientID+s.Topic+s.IPAddress:
+		return errors.New("want only one of clientid, topic and ip_address")
+	case s.Topic != "" && (!topic.ValidFilter(s.Topic) || strings.HasPrefix(s.Topic, "$share/")):
+		return errors.New("topic: want a filter such as sensors/+/temperature or sensors/#, without $share")
+	case s.IPAddress != "" && !s.network().IsValid():
+		return errors.New("ip_address: want an address such as 10.1.2.3, or a network such as 10.0.0.0/8")
+	case s.Seconds < 0 || s.Seconds > maxSeconds:
+		return fmt.Errorf("seconds: want 1 to %d", maxSeconds)
+	case s.MaxMessages < 0 || s.MaxMessages > maxMessages:
+		return fmt.Errorf("max_messages: want 1 to %d", maxMessages)
+	case s.PayloadEncode != "hidden" && !s.showsPayloads():
+		return errors.New("payload_encode: want hidden, text or hex")
+	case s.PayloadLimit < 0 || s.PayloadLimit > maxPayload:
+		return fmt.Errorf("payload_limit: want 1 to %d", maxPayload)
+	}
+	return nil
+}
+
+// network returns IPAddress as a prefix, which is zero if it is none.
+func (s *Spec) network() netip.Prefix {
+	if address, err := netip.ParseAddr(s.IPAddress); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
+	}
+	network, _ := netip.ParsePrefix(s.IPAddress)
+	return network
+}
+
+func (s *Spec) showsPayloads() bool { return s.PayloadEncode == "text" || s.PayloadEncode == "hex" }
+
+// encode returns what the trace shows of a payload.
+func (s *Spec) encode(payload []byte) string {
+	payload = payload[:min(len(payload), s.PayloadLimit)]
+	switch s.PayloadEncode {
+	case "text":
+		return strings.ToValidUTF8(string(payload), "\uFFFD")
+	case "hex":
+		return hex.EncodeToString(payload)
+	}
+	return ""
+}

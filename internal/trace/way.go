@@ -1,0 +1,108 @@
+package trace
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/graph"
+)
+
+// Bounds on a Way.
+const (
+	maxReceivers = 10
+	maxEvents    = 4 // a message is packed again if its event goes stale
+)
+
+// Way is what one node has done with a message. The methods of a nil Way do nothing.
+type Way struct {
+	tracer *Tracer
+
+	// Guarded by tracer.mu. Elements of the slices never change, so a copy of the Way can be read without it.
+	key       key
+	content   Content
+	payload   []byte
+	marks     []mark
+	events    []*graph.Vertex
+	receivers int
+	omitted   int
+}
+
+// mark is a step as it is recorded.
+type mark struct {
+	kind     Kind
+	at       time.Time
+	detail   string
+	delivery *Delivery // nil: the step is not for one receiver
+}
+
+// Mark records a step on the publisher's node.
+func (w *Way) Mark(kind Kind, detail string) {
+	if w == nil {
+		return
+	}
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	w.marks = append(w.marks, mark{kind, time.Now(), detail, nil})
+}
+
+// Packed records that an event of this node carries the message.
+func (w *Way) Packed(id event.ID) {
+	if w == nil {
+		return
+	}
+	v := w.tracer.graph.Find(id)
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	w.carriedBy(v)
+}
+
+// carriedBy adds an event, unless it is nil or known. The caller holds tracer.mu.
+func (w *Way) carriedBy(v *graph.Vertex) {
+	if v != nil && !slices.Contains(w.events, v) {
+		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)
+	}
+}
+
+// Delivery is the part of a Way that leads to one receiver. The methods of a nil Delivery do nothing.
+type Delivery struct {
+	way      *Way
+	receiver string
+	last     Kind // guarded by way.tracer.mu
+}
+
+// deliver returns a new Delivery, or nil if the way has so many already.
+func (w *Way) deliver(receiver string, most int) *Delivery {
+	if w == nil {
+		return nil
+	}
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	if w.receivers >= most {
+		w.omitted++
+		return nil
+	}
+	w.receivers++
+	return &Delivery{way: w, receiver: graph.Clip(receiver)}
+}
+
+// Mark records a step, unless the delivery has come as far already.
+func (d *Delivery) Mark(kind Kind, detail string) {
+	if d != nil {
+		d.mark(kind, detail)
+	}
+}
+
+func (d *Delivery) mark(kind Kind, detail string) {
+	w := d.way
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	if kind.rank() <= d.last.rank() {
+		return
+	}
+	now := time.Now()
+	if kind == Acknowledged && d.last == Queued { // the answer has overtaken the writer's return
+		w.marks = append(w.marks, mark{Written, now, "", d})
+	}
+	w.marks, d.last = append(w.marks, mark{kind, now, detail, d}), kind
+}
