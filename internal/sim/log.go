@@ -39,6 +39,10 @@ func (c *checker) order(l *log, r *consensus.Round) {
 
 // extend appends a round to the common log.
 func (c *checker) extend(h *host, r *consensus.Round, digest event.ID) {
+	if h.number < c.number && c.leftOut(h) {
+		c.extendPast(r, digest)
+		return
+	}
 	if h.number < c.number {
 		c.fail(OneEpoch, "node %d decides round %d in epoch %d, which is over", h.index, r.Number, h.number)
 		return

@@ -45,6 +45,23 @@ func (c *checker) historyOf(h *host) *history {
 	return &c.history
 }
 
+// leftOut reports whether a node that the operators have given up reads its disk, with nobody connected. Its copy may end with events
+// that it had written and not taken in, and so decide a round that nobody had. That is lost with all that only this node had.
+func (c *checker) leftOut(h *host) bool {
+	sealed := slices.ContainsFunc(c.links[h.number].Seals, func(s event.Stand) bool { return s.Creator == h.index })
+	return !sealed && !slices.Contains(h.connected, true)
+}
+
+// extendPast appends such a round to the epoch before, so that the node's state can be checked. It has no effect for anybody else.
+func (c *checker) extendPast(r *consensus.Round, digest event.ID) {
+	past, after := &c.past, newState(c.w.sc.Members)
+	if n := len(past.turns); n > 0 {
+		after.turns = slices.Clone(past.turns[n-1])
+	}
+	after.apply(r, func(transaction) {})
+	past.decided, past.digests, past.turns = append(past.decided, *r), append(past.digests, digest), append(past.turns, after.turns)
+}
+
 // forget records that of each member no event behind the one with this number is left.
 func (c *checker) forget(known []uint64) {
 	for creator, last := range known {
