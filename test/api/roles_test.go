@@ -1,0 +1,123 @@
+package api
+
+import (
+	"bytes"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// firstRelease is what loopback has always had without a token.
+var firstRelease = []string{
+	"GET /healthz", "GET /readyz", "GET /status", "GET /metrics", "GET /v1/bans", "POST /v1/bans", "DELETE /v1/bans/x/x",
+}
+
+// request returns a request for the operation, about things named x.
+func (op *operation) request() string {
+	return op.method + " " + regexp.MustCompile(`{\w+}`).ReplaceAllString(op.path, "x")
+}
+
+// TestEveryRouteKnowsItsRole goes by methods and paths, not by the roles that the document claims.
+func TestEveryRouteKnowsItsRole(t *testing.T) {
+	t.Parallel()
+	c, nodes := start(t, cluster.Config{Nodes: 1})
+	n := nodes[0]
+	n.expect("POST /v1/users", `{"name": "x", "password": "SECRET", "is_superuser": true}`, 200, "")
+	n.enter(mqtt.Connect{
+		ClientID: "x", HasUsername: true, Username: "x", HasPassword: true, Password: []byte("SECRET"), SessionExpiry: 60, ReceiveMaximum: 1,
+		Will: &mqtt.Will{Topic: "x", Payload: []byte("PAYLOAD")},
+	}, "x")
+	for range 2 {
+		n.as(publisher).expect("POST /v1/publish", `{"topic": "x", "payload": "PAYLOAD", "qos": 1, "retain": true, "properties": {"correlation_data": "PAYLOAD"}}`, 200, "")
+	}
+	secrets := regexp.MustCompile("SECRET|argon2|" + n.token + "|" + viewer)
+	for _, op := range n.document.operations() {
+		request := op.request()
+		if !slices.Contains(firstRelease, request) {
+			n.as("").expect(request, "", 401, "UNAUTHORIZED")
+			n.as("a-token-that-nobody-has").expect(request, "", 401, "UNAUTHORIZED")
+		}
+		if !regexp.MustCompile(`z$|publish|whoami|openapi`).MatchString(op.path) {
+			n.as(publisher).expect(request, "", 403, "FORBIDDEN")
+		}
+		if !strings.HasSuffix(op.path, "z") {
+			n.expectNoOtherSite(request)
+		}
+		switch {
+		case op.method != http.MethodGet, op.path == "/v1/backup":
+			n.as(viewer).expect(request, "", 403, "FORBIDDEN")
+		case op.path == "/v1/messages":
+			m := n.as(viewer).watch("retained=true")()
+			equal(t, "a viewer watches", m, inspect.Message{Topic: "x", Retain: true, Size: 7, Encoding: "hidden", Index: m.Index, Time: m.Time})
+		default:
+			if code, seen := n.as(viewer).send(request, ""); code == 403 || code >= 500 || bytes.Contains(seen, []byte("PAYLOAD")) {
+				t.Errorf("%s of a viewer: %d %s", request, code, seen)
+			}
+			if _, seen := n.send(request, ""); secrets.Match(seen) {
+				t.Errorf("%s shows %s", request, secrets.Find(seen))
+			}
+		}
+	}
+	n.as("").expect("POST /v1/bans", `{"kind": "client", "value": "eve"}`, 200, "eve")
+	n.as("").expect("DELETE /v1/bans/client/nobody", "", 404, `"error": "there is no such ban"`)
+	for _, line := range []string{`admin.*POST /v1/users.*done.*user\W+x`, `paul.*POST /v1/publish.*done`, `no token.*POST /v1/bans.*client eve`} {
+		n.Await("the log to have "+line, func() bool { return regexp.MustCompile(line).MatchString(n.Said()) })
+	}
+	if secrets.MatchString(n.Said()) || strings.Contains(n.Said(), "PAYLOAD") {
+		t.Errorf("the log tells too much:\n%s", n.Said())
+	}
+
+	c.Terminate(0)
+	n.Start("--admin-token=one-that-the-operator-has-set")
+	n.WaitReady()
+	for _, op := range n.document.operations() {
+		if !strings.HasSuffix(op.path, "z") {
+			n.expect(op.request(), "", 401, "") // the node's own token no longer counts
+			if answer := n.as("").expect(op.request(), "", 401, ""); bytes.Contains(answer, []byte("token_file")) {
+				t.Errorf("strangers are told %s", answer)
+			}
+		}
+	}
+}
+
+func (c caller) expectNoOtherSite(request string) {
+	c.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	for header, value := range map[string]string{"Origin": "https://example.org", "Sec-Fetch-Site": "same-site"} {
+		req, _ := http.NewRequest(method, "http://"+c.Admin+path, nil)
+		req.Header = http.Header{header: {value}, "Authorization": {"Bearer " + c.token}}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil || resp.StatusCode != http.StatusForbidden {
+			c.t.Fatalf("%s with %s: %v, %v", request, header, resp, err)
+		}
+		resp.Body.Close()
+	}
+}
+
+func TestTokensComeAndGo(t *testing.T) {
+	t.Parallel()
+	c, nodes := start(t, cluster.Config{Nodes: 1})
+	n := nodes[0]
+	if info, err := os.Stat(filepath.Join(c.DataDir(0), "admin-token")); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the node's token: %v, %v", info, err)
+	}
+	c.Terminate(0)
+	n.Start()
+	n.WaitReady()
+	equal(t, "after a restart", command(t, "token", "show", "--admin-addr", n.Admin), n.token)
+	ada := n.as(command(t, "token", "add", "ada", c.Dir(), "--role", "administrator"))
+	known := func() bool { code, _ := ada.send("GET /v1/whoami", ""); return code == 200 }
+	kit.Await(t, "the token to hold", known)
+	equal(t, "list", command(t, "token", "list", c.Dir()), "NAME  ROLE\nada   administrator\npaul  publisher\nvera  viewer")
+	command(t, "token", "remove", "ada", c.Dir())
+	kit.Await(t, "the token to lapse", func() bool { return !known() })
+}
