@@ -39,6 +39,12 @@ func (i *instance) defineQuestions() {
 	i.offload = offload.Node{Load: i.load, Shed: i.broker.Shed, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload")}
 }
 
+// pooled is a trace.Pool.
+func (i *instance) pooled() (waiting int, applied uint64) {
+	s := i.node.Status()
+	return s.PoolCount, s.OrderLatency.Count()
+}
+
 // Ready implements admin.Node.
 func (i *instance) Ready() (ready bool, reason string) {
 	if i.server.offloader.Progress().Draining {

@@ -146,7 +146,7 @@ func (i *instance) assemble() error {
 		return err
 	}
 	i.members = i.newMembers()
-	i.tracer = trace.New(i.members, i.node.Graph())
+	i.tracer = trace.New(i.members, i.node.Graph(), i.pooled)
 	if len(keys) > 1 {
 		epoch, domain := i.node.Epoch()
 		i.gossip, err = gossip.New(gossip.Config{

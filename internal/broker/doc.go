@@ -10,7 +10,7 @@
 // that wait for room in the stream), outbox (queue and writer) and observer (hooks). The path of a PUBLISH: source.go reads it,
 // publish.go checks and submits it, result.go takes the result, dispatch.go queues the message for matching clients, and
 // write.go sends it. Deliveries to lasting sessions and by shared subscriptions come through numbered.go, and report.go
-// reports what became of them.
+// reports what became of them. trace.go tells traces of each step.
 //
 // # Concurrency
 //

@@ -19,7 +19,7 @@ func traced(t *testing.T, config broker.Config, script func(k *kit), want ...str
 	t.Helper()
 	var g *graph.Recorder
 	g = graph.NewRecorder(0, func() { go g.Turn(consensus.New(consensus.Config{Members: 1}), nil, nil) })
-	config.Tracer = trace.New(members.New(members.Config{Numbers: func() []int { return []int{0} }}), g)
+	config.Tracer = trace.New(members.New(members.Config{Numbers: func() []int { return []int{0} }}), g, func() (int, uint64) { return 0, 0 })
 	var got []string
 	play(t, config, func(k *kit) {
 		if _, err := config.Tracer.Start(k.t.Context(), trace.Spec{Name: "t", Type: "topic", Topic: "#"}); err != nil {

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -61,9 +62,8 @@ func (t *Tracer) tidy() (claims []claim, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.review()
-	for now := time.Now(); t.expiring.Len() > 0 && now.After(t.expiring.First().at); t.expiring.Pop() {
-		delete(t.recent, t.expiring.First().key)
-		t.crowded.Store(false)
+	for now := time.Now(); t.expiring.Len() > 0 && now.After(t.expiring.First().at); {
+		t.forgetOldest()
 	}
 	for _, r := range t.recordings {
 		if r.unclaimed != nil {
@@ -78,9 +78,19 @@ func (t *Tracer) remember(w *Way) {
 	if t.crowded.Load() {
 		return
 	}
+	// What a new trace will be asked for comes at the end of its warm-up and after it.
+	for t.expiring.Len() >= maxRecent/2 && slices.ContainsFunc(t.recordings, (*recording).warmsUp) {
+		t.forgetOldest()
+	}
 	t.recent[w.key] = w
 	t.expiring.Push(expiry{w.key, time.Now().Add(linger)})
 	t.crowded.Store(t.expiring.Len() >= maxRecent)
+}
+
+func (t *Tracer) forgetOldest() {
+	delete(t.recent, t.expiring.First().key)
+	t.expiring.Pop()
+	t.crowded.Store(false)
 }
 
 // wayOf returns the way of an ordered message: the one that is known, or a new one. The caller holds mu.
@@ -105,6 +115,7 @@ func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 			w := t.wayOf(k)
 			w.carriedBy(carrier)
 			r.add(w)
+			t.claimed.Store(max(t.claimed.Load(), k.Index))
 		}
 		t.mu.Unlock()
 	}

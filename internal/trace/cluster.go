@@ -26,16 +26,20 @@ var (
 type Tracer struct {
 	members *ask.Members
 	graph   *graph.Recorder
+	pool    Pool
 	wakes   chan struct{} // capacity 1: a trace has started
 
-	start *ask.Question[Spec, Trace]
-	end   *ask.Question[ending, bool]
-	list  *ask.Question[struct{}, []Trace]
-	read  *ask.Question[string, *report]
-	claim *ask.Question[claim, struct{}]
+	start  *ask.Question[Spec, Trace]
+	settle *ask.Question[struct{}, struct{}]
+	begin  *ask.Question[string, Trace]
+	end    *ask.Question[ending, bool]
+	list   *ask.Question[struct{}, []Trace]
+	read   *ask.Question[string, *report]
+	claim  *ask.Question[claim, struct{}]
 
 	active  atomic.Pointer[[]*recording] // those that run or linger; nil: none
 	crowded atomic.Bool                  // recent is full
+	claimed atomic.Uint64                // the highest index in a claim, which this node may not have reached yet
 	serial  atomic.Uint32                // of the last message without a place
 
 	mu         sync.Mutex
@@ -44,10 +48,15 @@ type Tracer struct {
 	expiring   queues.FIFO[expiry] // of recent; guarded by mu
 }
 
+// Pool tells how many of the node's own transactions wait to be applied, and how many have been.
+type Pool func() (waiting int, applied uint64)
+
 // New returns a Tracer, and defines its questions. Run must run beside it.
-func New(members *ask.Members, g *graph.Recorder) *Tracer {
-	t := &Tracer{members: members, graph: g, wakes: make(chan struct{}, 1), recent: map[key]*Way{}}
+func New(members *ask.Members, g *graph.Recorder, pool Pool) *Tracer {
+	t := &Tracer{members: members, graph: g, pool: pool, wakes: make(chan struct{}, 1), recent: map[key]*Way{}}
 	t.start = ask.Define(members, "trace.start", t.startHere)
+	t.settle = ask.Define(members, "trace.settle", t.settleHere)
+	t.begin = ask.Define(members, "trace.begin", t.beginHere)
 	t.end = ask.Define(members, "trace.end", t.endHere)
 	t.list = ask.Define(members, "trace.list", t.listHere)
 	t.read = ask.Define(members, "trace.read", t.readHere)
@@ -57,17 +66,6 @@ func New(members *ask.Members, g *graph.Recorder) *Tracer {
 
 func (t *Tracer) peers() []int {
 	return slices.DeleteFunc(slices.Clone(t.members.Numbers()), func(n int) bool { return n == t.members.Self() })
-}
-
-// Start starts a trace on all nodes that answer, and returns when they record.
-func (t *Tracer) Start(ctx context.Context, spec Spec) (Trace, error) {
-	trace, err := t.start.One(ctx, t.members.Self(), &spec)
-	if err != nil {
-		return Trace{}, err
-	}
-	t.start.Each(context.WithoutCancel(ctx), t.peers(), func(int) *Spec { return &trace.Spec })
-	time.Sleep(warmUp)
-	return trace, nil
 }
 
 // Stop stops a trace. It can still be read.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,12 +22,15 @@ import (
 // pair is members 0 and 2 of a cluster whose member 5 is down.
 type pair struct {
 	*testing.T
-	a, b  *Tracer
-	index uint64
+	a, b   *Tracer
+	index  uint64
+	pooled atomic.Int32
 }
 
 func inPair(t *testing.T, script func(p *pair)) {
 	synctest.Test(t, func(t *testing.T) {
+		p := &pair{T: t}
+		pool := func() (int, uint64) { return int(p.pooled.Load()), 0 }
 		tracers := map[int]*Tracer{}
 		for _, self := range []int{0, 2} {
 			request := func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
@@ -38,10 +42,11 @@ func inPair(t *testing.T, script func(p *pair)) {
 			}
 			var g *graph.Recorder
 			g = graph.NewRecorder(self, func() { go g.Turn(consensus.New(consensus.Config{Members: 1}), nil, nil) })
-			tracers[self] = New(ask.New(ask.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g)
+			tracers[self] = New(ask.New(ask.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g, pool)
 			go tracers[self].Run(t.Context())
 		}
-		script(&pair{T: t, a: tracers[0], b: tracers[2]})
+		p.a, p.b = tracers[0], tracers[2]
+		script(p)
 	})
 }
 
@@ -132,6 +137,50 @@ func TestBoundsOnMessages(t *testing.T) {
 			}
 			p.a.mu.Unlock()
 			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestWarmUpWaitsForThePoolAndLeavesRoom(t *testing.T) {
+	inPair(t, func(p *pair) {
+		p.pooled.Store(1)
+		go p.a.Start(p.Context(), Spec{Name: "t", Type: "clientid", ClientID: "sub"})
+		time.Sleep(settleWithin / 2)
+		for range maxRecent {
+			p.pass("", "sub")
+		}
+		p.pooled.Store(0)
+		time.Sleep(2 * catchUp)
+		p.pass("", "sub")
+		if all := p.read("t", false).Messages; len(all) != 1 || len(all[0].Steps) != 2 {
+			p.Errorf("%+v", all)
+		}
+	})
+}
+
+func TestABusyNodeThatLagsKeepsWhatWasClaimed(t *testing.T) {
+	inPair(t, func(p *pair) {
+		p.start(Spec{Name: "t", Type: "topic", Topic: "#", MaxMessages: 1})
+		late := Publication{Message: &replica.Message{Topic: "a"}, Index: 1}
+		p.a.Ordered(new(late))
+		time.Sleep(2 * claimEvery)
+		p.b.crowded.Store(true)
+		p.b.Ordered(&late)
+		p.b.Delivery(&late, Client{ID: "sub"}).Mark(Queued, "")
+		if log := p.read("t", false); log.Count != 1 {
+			p.Errorf("%+v", log)
+		}
+	})
+}
+
+func TestNodesThatStartApartKeepTheFirstMessages(t *testing.T) {
+	inPair(t, func(p *pair) {
+		p.start(Spec{Name: "t", Type: "topic", Topic: "#", MaxMessages: 2})
+		p.a.claimHere(p.Context(), &claim{"t", []key{{Index: 8}, {Index: 9}}})
+		p.a.claimHere(p.Context(), &claim{"t", []key{{Index: 6}, {Index: 7}}})
+		p.pass("", "sub")
+		if all := p.read("t", false).Messages; len(all) != 1 || len(all[0].Steps) != 2 {
+			p.Errorf("%+v", all)
 		}
 	})
 }

@@ -1,6 +1,6 @@
 // Package trace follows messages through the cluster, and tells when each node took each step (docs/tracing.md).
 //
-// A trace is started on all nodes (cluster.go), and each keeps a recording of its own (recording.go). While one is on, the broker shows
+// A trace is started on all nodes (start.go), and each keeps a recording of its own (recording.go). While one is on, the broker shows
 // the Tracer every message (select.go), and marks the steps of those that get a Way (way.go). What happens to their events is known
 // from package graph. Whoever reads a trace asks all nodes for their reports (report.go), measures the differences of their clocks
 // (clocks.go) and puts the steps in one order (merge.go).

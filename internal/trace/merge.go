@@ -16,7 +16,7 @@ func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
 	ordered, messages := map[key][]part{}, []Message{}
 	for _, r := range reports {
-		for _, p := range r.Parts[:min(len(r.Parts), 3*limit)] {
+		for _, p := range r.Parts[:min(len(r.Parts), 2*limit)] {
 			p.of, p.Steps = r, p.Steps[:min(len(p.Steps), maxSteps)]
 			switch {
 			case len(p.Steps) == 0:
@@ -33,7 +33,7 @@ func merge(reports []*report, within time.Duration) []Message {
 	slices.SortFunc(messages, byTime)
 	messages = messages[:min(len(messages), limit)]
 
-	keys := slices.SortedFunc(maps.Keys(ordered), func(a, b key) int { return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Tag, b.Tag)) })
+	keys := slices.SortedFunc(maps.Keys(ordered), key.compare)
 	for _, k := range keys[:min(len(keys), limit)] {
 		messages = append(messages, join(fmt.Sprintf("%d-%08x", k.Index, k.Tag), ordered[k], c))
 	}

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -10,9 +11,6 @@ import (
 
 const (
 	maxTraces = 8
-	// warmUp is how long a new trace keeps nothing. Otherwise it would fill with messages that were under way when it began, whose
-	// first steps nobody has seen.
-	warmUp = 250 * time.Millisecond
 	// linger is how long a message can be claimed, and how long messages are still followed after their trace has stopped.
 	linger  = 3 * time.Second
 	keptFor = time.Hour // after a trace has stopped
@@ -22,23 +20,24 @@ const (
 type recording struct {
 	Spec
 	addresses netip.Prefix
-	from      time.Time
 	stopped   atomic.Bool
 
 	// Guarded by Tracer.mu.
-	until     time.Time
-	ordered   map[key]*Way
-	unordered map[key]*Way // refused, or still waiting
-	unclaimed []key        // of ordered; the other nodes have not been told
+	from, until time.Time
+	ordered     map[key]*Way
+	unordered   map[key]*Way // refused, or still waiting
+	unclaimed   []key        // of ordered; the other nodes have not been told
 }
 
 func (r *recording) describe() Trace {
-	t := Trace{Spec: r.Spec, Status: Running, StartAt: r.from, EndAt: r.until, Count: min(len(r.ordered), r.MaxMessages) + len(r.unordered)}
+	t := Trace{Spec: r.Spec, Status: Running, StartAt: r.from, EndAt: r.until, Count: len(r.ordered) + len(r.unordered)}
 	if r.stopped.Load() {
 		t.Status = Stopped
 	}
 	return t
 }
+
+func (r *recording) warmsUp() bool { return time.Now().Before(r.from) }
 
 func (r *recording) stop() {
 	r.stopped.Store(true)
@@ -51,7 +50,7 @@ func (r *recording) stop() {
 func (r *recording) keep(w *Way) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
-	case r.stopped.Load() || time.Now().Before(r.from):
+	case r.stopped.Load() || r.warmsUp():
 		return false
 	case w.key.Index != 0:
 		r.add(w)
@@ -64,10 +63,11 @@ func (r *recording) keep(w *Way) bool {
 	return true
 }
 
-// add adds the way of an ordered message. Nodes do not start at the same index, so each has room for as many more from the others.
+// add adds the way of an ordered message. Nodes do not start at the same index, but all end up with the same messages: the first ones.
 func (r *recording) add(w *Way) {
-	if len(r.ordered) < 2*r.MaxMessages {
-		r.ordered[w.key] = w
+	r.ordered[w.key] = w
+	if len(r.ordered) > r.MaxMessages {
+		delete(r.ordered, slices.MaxFunc(slices.Collect(maps.Keys(r.ordered)), key.compare))
 	}
 	if len(r.ordered) >= r.MaxMessages {
 		r.stop()
@@ -99,41 +99,10 @@ func (t *Tracer) review() {
 	}
 	if active == nil {
 		t.active.Store(nil)
+		t.claimed.Store(0)
 	} else {
 		t.active.Store(&active)
 	}
-}
-
-func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
-	if err := spec.Check(); err != nil {
-		return Trace{}, err
-	}
-	select {
-	case <-t.graph.Watch():
-	case <-ctx.Done():
-		return Trace{}, ctx.Err()
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.named(spec.Name) != nil {
-		return Trace{}, ErrExists
-	}
-	if len(t.recordings) == maxTraces {
-		oldest := slices.IndexFunc(t.recordings, func(r *recording) bool { return r.stopped.Load() })
-		if oldest < 0 {
-			return Trace{}, ErrTooMany
-		}
-		t.recordings = slices.Delete(t.recordings, oldest, oldest+1)
-	}
-	r := &recording{Spec: *spec, addresses: spec.network(), from: time.Now().Add(warmUp), ordered: map[key]*Way{}, unordered: map[key]*Way{}}
-	r.until = r.from.Add(time.Duration(r.Seconds) * time.Second)
-	t.recordings = append(t.recordings, r)
-	t.review()
-	select {
-	case t.wakes <- struct{}{}:
-	default:
-	}
-	return r.describe(), nil
 }
 
 // ending asks a node to stop a trace.

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"bytes"
+	"cmp"
 	"hash/crc32"
 	"net/netip"
 
@@ -31,6 +32,10 @@ type key struct {
 	Tag   uint32 `json:"tag"` // tells the messages of one index apart
 }
 
+func (k key) compare(other key) int {
+	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag))
+}
+
 // key includes the topic since Part is not known when a stored message is delivered later.
 func (p *Publication) key() key {
 	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
@@ -52,7 +57,7 @@ func (t *Tracer) Received(m *replica.Message, from Client) *Way {
 
 // Ordered is told of a message that has been applied. It sets p.Way if a trace may want it.
 func (t *Tracer) Ordered(p *Publication) {
-	if p.Way != nil || t.mayWant(p.Message.Topic, p.From) {
+	if p.Way != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
 		t.offer(p, p.From)
 	}
 }
