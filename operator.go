@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/pages"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/status"
 )
@@ -25,6 +27,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Tracer: i.tracer, Graph: i.node.Graph(),
 		Backup: func(ctx context.Context, to io.Writer) error { return i.node.Backup(ctx, i.id.Founding, to) },
 		Dial:   func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+		Pages:  func(api *admin.Server) http.Handler { return pages.New(api, &i.server.sessions) },
 	}
 	if i.id.Alone {
 		cfg.Note = status.AloneNote

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/offload"
+	"github.com/foxmq/foxmq/internal/pages"
 	"github.com/foxmq/foxmq/internal/pipe"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/sources"
@@ -33,6 +34,7 @@ type Server struct {
 	token     string // that the node has made itself; only Run uses it
 	limits    limits
 	offloader offload.Offloader
+	sessions  pages.Sessions
 
 	mu      sync.Mutex
 	ran     bool

@@ -127,7 +127,7 @@ var packages = []struct {
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 	}},
-	{"internal/pages", []string{"internal/admin", "internal/ask", "internal/graph", "internal/inspect", "internal/node", "internal/status", "internal/tokens", "internal/trace"}},
+	{"internal/pages", []string{"internal/admin", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
 		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs",
