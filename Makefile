@@ -69,6 +69,10 @@ restores: ## real nodes under load, all lost and restored from copies of differe
 backup-figures: ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written, as a table
 	@$(GO) test ./test/restore -run '^TestFigures$$' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
 
+.PHONY: api-figures
+api-figures: ## what lists and pages cost with 100,000 clients, as a table
+	@$(GO) test ./test/api -run '^TestFigures$$' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
+
 .PHONY: upgrade-soak
 upgrade-soak: ## a cluster of the last release and this program, harmed for MINUTES by faults drawn from SEED, and then upgraded
 	$(GO) test ./test/upgrade -run '^TestUpgrade$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES)

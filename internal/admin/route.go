@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -119,10 +120,16 @@ func begin(w http.ResponseWriter, status int, media string) {
 	w.WriteHeader(status)
 }
 
+// indentUpTo is the longest answer that is laid out for people, in bytes. That takes longer than encoding it.
+const indentUpTo = 1 << 20
+
 func writeJSON(w http.ResponseWriter, status int, value any) error {
-	body, err := json.MarshalIndent(value, "", "  ")
+	body, err := json.Marshal(value)
 	if err != nil {
 		return refusal(http.StatusInternalServerError, "INTERNAL_ERROR", "cannot encode response: %v", err)
+	}
+	if indented := new(bytes.Buffer); len(body) <= indentUpTo && json.Indent(indented, body, "", "  ") == nil {
+		body = indented.Bytes()
 	}
 	begin(w, status, jsonMedia)
 	_, _ = w.Write(append(body, '\n')) // the client is gone

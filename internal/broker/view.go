@@ -25,6 +25,12 @@ func (b *Broker) Views() iter.Seq[View] {
 	}
 }
 
+// Subscribers returns the ids of the clients whose Subscriptions match a topic, once for each of these.
+func (b *Broker) Subscribers(topic string) (ids []string) {
+	b.trie.Match(topic, func(c *client, _ subscription) { ids = append(ids, c.id) })
+	return ids
+}
+
 // View returns a client, if it is connected to this node.
 func (b *Broker) View(id string) (View, bool) {
 	c := b.byID[id]

@@ -82,6 +82,22 @@ func (t *top) tidy() {
 }
 
 func (t *top) sorted() []key {
+	gather(t.keys)
 	slices.SortFunc(t.keys, func(a, b key) int { return t.direction * a.compare(b) })
 	return t.keys[:min(len(t.keys), t.n)]
+}
+
+// gather copies the texts of keys into one piece of memory. They come from all over the heap, where sorting would wait for each of
+// them many times.
+func gather(keys []key) {
+	var all strings.Builder
+	all.Grow(32 * len(keys))
+	for i := range keys {
+		if k, start := &keys[i], all.Len(); len(k.text)+len(k.client) <= maxKey {
+			all.WriteString(k.text)
+			all.WriteString(k.client)
+			both := all.String()[start:]
+			k.text, k.client = both[:len(k.text)], both[len(k.text):]
+		}
+	}
 }

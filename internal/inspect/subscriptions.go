@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"errors"
+	"iter"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -45,7 +46,10 @@ func (q *SubscriptionQuery) matchesClient(id string, node int) bool {
 }
 
 func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
-	group, filter, _ := topic.Parse(s.Filter)
+	group, filter := "", s.Filter
+	if strings.HasPrefix(filter, "$") { // Parse checks the whole filter, which takes longer than all the rest
+		group, filter, _ = topic.Parse(filter)
+	}
 	return (is(q.Topic, s.Filter) || is(q.Topic, filter)) && is(q.QoS, s.QoS) && is(q.ShareGroup, group) &&
 		(q.MatchTopic == "" || topic.Match(filter, q.MatchTopic))
 }
@@ -53,6 +57,28 @@ func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
 // Subscriptions returns a page of the cluster's subscriptions.
 func (c *Cluster) Subscriptions(ctx context.Context, q *SubscriptionQuery) (List[Subscription], error) {
 	return c.subscriptions.list(ctx, q)
+}
+
+// candidates returns the clients that may have wanted subscriptions: all, unless the query names a topic or a client.
+func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool)) iter.Seq[V] {
+	var ids []string
+	switch {
+	case q.ClientID != nil:
+		ids = []string{*q.ClientID}
+	case q.MatchTopic != "":
+		ids = subscribers(q.MatchTopic)
+	default:
+		return all
+	}
+	return func(yield func(V) bool) {
+		seen := map[string]bool{}
+		for _, id := range ids {
+			if v, ok := one(id); ok && !seen[id] && !yield(v) {
+				return
+			}
+			seen[id] = true
+		}
+	}
 }
 
 // visit passes on a subscription if it is wanted, and reports whether to go on.
@@ -65,10 +91,10 @@ func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn fu
 
 // localSubscriptions are those that only this node has.
 func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
-	self := c.cfg.Members.Self()
+	self, b := c.cfg.Members.Self(), c.cfg.Broker
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(_ *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {
-			for v := range c.cfg.Broker.Views() {
+			for v := range candidates(q, b.Views(), b.Subscribers, b.View) {
 				if q.matchesClient(v.ID(), self) {
 					for s := range v.Subscriptions() {
 						if !q.visit(v.ID(), s, goOn, found) {
@@ -82,7 +108,7 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 			}
 		},
 		row: func(_ *replica.Machine, k key) *Subscription {
-			if v, ok := c.cfg.Broker.View(k.client); ok {
+			if v, ok := b.View(k.client); ok {
 				if s, ok := v.Subscription(k.text); ok {
 					return describeSubscription(k.client, self, false, s)
 				}
@@ -99,7 +125,7 @@ func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscriptio
 			if m.Counts().Subscriptions == 0 {
 				return
 			}
-			for v := range m.ViewSessions() {
+			for v := range candidates(q, m.ViewSessions(), m.Subscribers, m.ViewSession) {
 				if v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node) {
 					for s := range m.ViewSubscriptions(v.ClientID) {
 						if !q.visit(v.ClientID, s, goOn, found) {

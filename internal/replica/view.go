@@ -79,6 +79,17 @@ func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 	}
 }
 
+// Subscribers returns the client IDs of the sessions whose subscriptions match a topic, once for each of these.
+func (m *Machine) Subscribers(topic string) (ids []string) {
+	m.plain.Match(topic, func(s *session, _ subscription) { ids = append(ids, s.client) })
+	m.shared.Match(topic, func(g *group, _ struct{}) {
+		for _, h := range g.members {
+			ids = append(ids, h.session.client)
+		}
+	})
+	return ids
+}
+
 // ViewQueue returns the unfinished deliveries of a session, oldest first. Nothing may be applied meanwhile.
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {

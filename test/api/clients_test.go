@@ -43,7 +43,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 		ClientID: "b", HasUsername: true, Username: "alice", HasPassword: true, Password: []byte("secret"), ReceiveMaximum: 2,
 	}, "t/+")
 	nodes[2].enter(mqtt.Connect{ClientID: "c", SessionExpiry: 3600}, "t/1").Close()
-	lasting := nodes[3].enter(mqtt.Connect{ClientID: "a", SessionExpiry: 3600, ReceiveMaximum: 1, Will: &mqtt.Will{Topic: "w", Payload: []byte("bye")}}, "t/#")
+	lasting := nodes[3].enter(mqtt.Connect{ClientID: "a", SessionExpiry: 3600, ReceiveMaximum: 1, Will: &mqtt.Will{Topic: "w", Payload: []byte("bye")}}, "t/#", "+/2")
 	kit.Await(t, "c to sleep", func() bool { return nodes[2].clients("conn_state=disconnected") == "c" })
 	for i := range 5 {
 		nodes[2].expect("POST /v1/publish", fmt.Sprintf(`{"topic": "t/1", "qos": 1, "payload": "m%d"}`, i), 200, "")
@@ -67,7 +67,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 			equal(t, query, n.clients(query), want)
 		}
 		for query, want := range map[string]string{
-			"match_topic=t/2": "d@0:$share/g/t/# a@3:t/# b@1:t/+", "clientid=d&page=2&limit=2": "d@0:y", "share_group=g": "d@0:$share/g/t/#",
+			"match_topic=t/2": "d@0:$share/g/t/# a@3:+/2 a@3:t/# b@1:t/+", "clientid=d&page=2&limit=2": "d@0:y", "share_group=g": "d@0:$share/g/t/#",
 			"topic=t/1": "c@2:t/1", "node=1": "b@1:t/+", "qos=2": "",
 		} {
 			equal(t, query, n.subscriptions(query), want)
@@ -75,7 +75,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 	}
 
 	a, b := get[inspect.ClientDetail](nodes[0], "/v1/clients/a"), get[inspect.ClientDetail](nodes[0], "/v1/clients/b")
-	equal(t, "a", []any{a.Node, a.Lasting, a.Queued, a.Queue[0].Payload, a.Flights[0].Awaits, a.Flights[0].Message.Payload, a.Will.Payload, a.SubscriptionList[0].Topic},
+	equal(t, "a", []any{a.Node, a.Lasting, a.Queued, a.Queue[0].Payload, a.Flights[0].Awaits, a.Flights[0].Message.Payload, a.Will.Payload, a.SubscriptionList[1].Topic},
 		[]any{3, true, 4, "m1", "PUBACK", "m0", "bye", "t/#"})
 	equal(t, "b", []any{b.Username, fmt.Sprint(b.IPAddress, ":", b.Port), b.Queue[0].Payload, len(b.Flights), b.Received, b.Sent, b.SubscriptionList[0].Topic},
 		[]any{"alice", local.LocalAddr().String(), "m2", 2, uint64(1), uint64(2), "t/+"})
