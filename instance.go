@@ -250,7 +250,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 		group.Go(func() error { status.TellMissing(core, i.node, i.book.Load(), i.log); return nil })
 	}
 	if i.admin != nil {
-		group.Go(func() error { return i.admin.Run(core) })
+		group.Go(func() error { defer tokens.Leave(i.id.DataDir); return i.admin.Run(core) })
 		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)

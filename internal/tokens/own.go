@@ -42,6 +42,9 @@ func Keep(dir, token, addr string) error {
 	return errors.Join(errs...)
 }
 
+// Leave notes that the node no longer listens, so that whoever takes its address is not sent its token.
+func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // there may be none
+
 // Find reads the file that the listener at an address has named as that of its token. Any user of the machine can listen and name a
 // file, so it must be a token's file, and of the node with that very address.
 func Find(path, addr string) (string, error) {

@@ -27,6 +27,10 @@ func TestOnlyTheNodesOwnTokenIsFound(t *testing.T) {
 			t.Errorf("another listener names %s and is sent %q", named, got)
 		}
 	}
+	Leave(dir)
+	if _, err := Find(path, "127.0.0.1:1"); err == nil {
+		t.Error("found for a node that has stopped")
+	}
 	if os.WriteFile(path, []byte(token[:10]), 0o600); !validOwn.MatchString(Own(dir)) {
 		t.Error("a torn file gives a short token")
 	}
