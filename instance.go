@@ -30,6 +30,7 @@ import (
 	"github.com/foxmq/foxmq/internal/status"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -59,6 +60,7 @@ type instance struct {
 	members      *ask.Members
 	cluster      *inspect.Cluster
 	offload      offload.Node
+	tracer       *trace.Tracer
 }
 
 // open opens the data directory and makes the parts. After an error nothing is open.
@@ -140,6 +142,7 @@ func (i *instance) assemble() error {
 		return err
 	}
 	i.members = i.newMembers()
+	i.tracer = trace.New(i.members, i.node.Graph(), i.pooled)
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {
 		listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
@@ -230,6 +233,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
+	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
@@ -237,7 +241,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.gossip.keepBook(core) })
 	group.Go(func() error { status.TellMissing(core, i.node, i.list(), i.log); return nil })
 	if i.admin != nil {
-		group.Go(func() error { return i.admin.Run(core) })
+		group.Go(func() error { defer tokens.Leave(i.id.DataDir); return i.admin.Run(core) })
 		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)

@@ -85,6 +85,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newHealth(),
 		newStatus(),
 		newMembers(),
+		newTrace(),
 		newLevel(),
 		newLog(),
 		newBench(),

@@ -24,32 +24,30 @@ var (
 	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while somebody looks or traces")
 )
 
-// Watch keeps the recorder on for at least so long. The channel is closed when recording has begun.
-func (r *Recorder) Watch(d time.Duration) <-chan struct{} {
+// Watch keeps the recorder on for a while. The channel is closed when recording has begun.
+func (r *Recorder) Watch() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.on.Swap(true) {
 		r.recording = recording{begun: make(chan struct{}), arrived: map[event.ID]*Vertex{}, byID: map[event.ID]*Vertex{}}
 		r.wake()
 	}
-	if until := time.Now().Add(d); until.After(r.until) {
-		r.until = until
-	}
+	r.until = time.Now().Add(lookLasts)
 	return r.begun
 }
 
 // Look returns up to limit events: the latest, or if index is not 0 those around the event with that transaction.
 func (r *Recorder) Look(ctx context.Context, limit int, index uint64) (Graph, error) {
 	select {
-	case <-r.Watch(lookLasts):
+	case <-r.Watch():
 	case <-time.After(beginWithin):
 		return Graph{}, ErrNotRunning
 	case <-ctx.Done():
 		return Graph{}, ctx.Err()
 	}
 	vertices := make([]Vertex, min(max(limit, 1), MaxEvents))
-	n, round, err := r.copyTo(vertices, index)
-	g := Graph{Node: r.self, Now: time.Now(), Round: round, Events: make([]Event, n)}
+	g, n, err := r.copyTo(vertices, index)
+	g.Now, g.Events = time.Now(), make([]Event, n)
 	for i := range n {
 		vertices[i].nameParents()
 		g.Events[i] = vertices[i].Event
@@ -57,7 +55,7 @@ func (r *Recorder) Look(ctx context.Context, limit int, index uint64) (Graph, er
 	return g, err
 }
 
-func (r *Recorder) copyTo(dst []Vertex, index uint64) (n int, round uint64, err error) {
+func (r *Recorder) copyTo(dst []Vertex, index uint64) (g Graph, n int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n = min(len(dst), r.inserted.Len())
@@ -68,14 +66,14 @@ func (r *Recorder) copyTo(dst []Vertex, index uint64) (n int, round uint64, err 
 			place--
 		}
 		if place < 0 {
-			return 0, 0, ErrNotRecorded
+			return g, 0, ErrNotRecorded
 		}
 		first = min(first, max(0, place-n/4)) // the events that order it come after it
 	}
 	for i := range n {
 		dst[i] = **r.inserted.At(first + i)
 	}
-	return n, r.pending, nil
+	return Graph{Node: r.self, Round: r.pending}, n, nil
 }
 
 // Find returns the vertex of an event, or nil.
@@ -98,6 +96,13 @@ func (r *Recorder) carrier(index uint64) *Vertex {
 		return nil
 	}
 	return *r.applied.At(i)
+}
+
+// Sightings returns those of the latest events.
+func (r *Recorder) Sightings(now time.Time) []Sighting {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sightings(256, nil, now)
 }
 
 // Read returns a copy of a vertex.

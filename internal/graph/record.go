@@ -15,6 +15,7 @@ import (
 const (
 	keptEvents   = 8192 // some seconds of a busy cluster
 	keptMessages = 3    // of an event
+	keptAround   = 24   // sightings of a round
 )
 
 // Recorder keeps the latest events, without their payloads, while somebody looks.
@@ -22,12 +23,13 @@ const (
 // Concurrency: the node's loop calls Seen and Turn, its applier Applying and Applied. The other methods are safe for use by many
 // goroutines, and hold the lock only to copy.
 type Recorder struct {
-	self int
 	wake func() // makes the loop call Turn
 	on   atomic.Bool
 
 	mu        sync.Mutex
-	recording // guarded by mu
+	self      int     // guarded by mu
+	numbers   numbers // guarded by mu
+	recording         // guarded by mu
 }
 
 // recording is zero while nobody looks.
@@ -46,6 +48,15 @@ type recording struct {
 // NewRecorder returns the recorder of a member. It calls wake when it needs a call of Turn.
 func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
 
+// Seat begins the graph of another list, whose members have these numbers. Sequence numbers begin anew with it, so the events of
+// the last one are dropped.
+func (r *Recorder) Seat(self int, members []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.self, r.numbers, r.inserted, r.open = self, members, queues.FIFO[*Vertex]{}, nil
+	clear(r.byID)
+}
+
 // record calls f with the lock held, if somebody looks.
 func (r *Recorder) record(f func(now time.Time)) {
 	if !r.on.Load() {
@@ -63,7 +74,7 @@ func (r *Recorder) Seen(events ...*event.Event) {
 	r.record(func(now time.Time) {
 		for _, e := range events {
 			if id := e.ID(); r.arrived[id] == nil && r.byID[id] == nil {
-				r.arrived[id] = newVertex(e, now)
+				r.arrived[id] = r.newVertex(e, now)
 			}
 		}
 	})
@@ -111,9 +122,9 @@ func (r *Recorder) insert(e *event.Event, now time.Time) {
 	}
 	v := r.arrived[e.ID()]
 	if v == nil { // it has waited for a parent
-		v = newVertex(e, now)
+		v = r.newVertex(e, now)
 	}
-	if e.Creator == r.self {
+	if v.Creator == r.self {
 		v.Sent = now
 	}
 	if r.inserted.Len() == keptEvents {
@@ -138,7 +149,7 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 			continue
 		}
 		if around == nil && v.Transactions > 0 {
-			around = r.sightings(round.Judges, now)
+			around = r.sightings(keptAround, round.Judges, now)
 		}
 		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, time.Unix(0, o.Time).UTC(), around
 	}

@@ -13,15 +13,26 @@ type Vertex struct {
 	Event
 	Sent    time.Time  // of an own event: when it was in the log and about to leave
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // other events of the time when it was ordered
+	Around  []Sighting // made when it was ordered
 
 	id      event.ID
 	parents []event.Parent
+	numbers numbers
 }
 
-func newVertex(e *event.Event, seen time.Time) *Vertex {
-	return &Vertex{id: e.ID(), parents: e.Parents, Event: Event{
-		Ref: Ref{e.Creator, e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen, Transactions: e.Transactions(), BirthRound: e.BirthRound,
+// numbers are those of the members, by the places that events name. Nil: they are the same.
+type numbers []int
+
+func (n numbers) of(place int) int {
+	if place < len(n) { // a liar may claim any parent
+		return n[place]
+	}
+	return place
+}
+
+func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
+	return &Vertex{id: e.ID(), parents: e.Parents, numbers: r.numbers, Event: Event{
+		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen, Transactions: e.Transactions(), BirthRound: e.BirthRound,
 	}}
 }
 
@@ -29,7 +40,7 @@ func newVertex(e *event.Event, seen time.Time) *Vertex {
 func (v *Vertex) nameParents() {
 	v.Parents = make([]Ref, len(v.parents))
 	for i, p := range v.parents {
-		v.Parents[i] = Ref{p.Creator, p.Seq}
+		v.Parents[i] = Ref{v.numbers.of(p.Creator), p.Seq}
 	}
 }
 
@@ -50,12 +61,11 @@ func (v *Vertex) addMessages(results []replica.Result) {
 // bound the difference of their clocks.
 type Sighting struct {
 	Ref
-	Before time.Duration // how long before Event.Decided
+	Before time.Duration // how long before the list was made
 }
 
 // sightings returns those of the latest events, and of the judges, which every node lists for this round.
-func (r *Recorder) sightings(judges []event.ID, now time.Time) []Sighting {
-	const latest = 24
+func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
 	list := make([]Sighting, 0, latest+len(judges))
 	add := func(v *Vertex) {
 		if v != nil && !v.Sighted().IsZero() {

@@ -102,6 +102,8 @@ func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	for i := 0; b != nil && i < len(members); i++ {
 		if index, ok := b.Find(members[i].Key); ok {
 			members[i].Addr = b.Members[index].Addr
+		} else if index, ok := id.Founding.Find(members[i].Key); ok && members[i].Addr == "" {
+			members[i].Addr = id.Founding.Members[index].Addr
 		}
 	}
 	return members

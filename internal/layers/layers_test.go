@@ -98,7 +98,7 @@ var packages = []struct {
 		"internal/event", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
 	}},
 	{"internal/graph", []string{"internal/consensus", "internal/event", "internal/queues", "internal/replica"}},
-	{"internal/trace", []string{"internal/graph"}},
+	{"internal/trace", []string{"internal/ask", "internal/event", "internal/graph", "internal/queues", "internal/replica", "internal/topic"}},
 	{"internal/pending", []string{"internal/event", "internal/fair", "internal/latency", "internal/queues", "internal/replica"}},
 	// L3: the two halves of a node. They do not know each other; only the package at the root knows both.
 	{"internal/assembly", []string{
@@ -122,13 +122,13 @@ var packages = []struct {
 	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
 	{"internal/admin", []string{
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
-		"internal/topic", "internal/users", "internal/membership",
+		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
 	}},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users", "internal/membership",
 	}},
-	{"internal/pages", []string{"internal/admin", "internal/ask", "internal/graph", "internal/inspect", "internal/node", "internal/status", "internal/tokens", "internal/trace"}},
+	{"internal/pages", []string{"internal/admin", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
 		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs", "internal/membership",
@@ -146,7 +146,8 @@ var packages = []struct {
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
-		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users", "internal/membership",
+		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
+		"internal/trace", "internal/membership",
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
@@ -154,7 +155,7 @@ var packages = []struct {
 		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
-		"internal/users", "internal/membership",
+		"internal/users", "internal/trace", "internal/membership",
 	}},
 }
 

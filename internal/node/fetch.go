@@ -43,6 +43,7 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 	defer func() { n.turn++ }()
 	n.follow(ctx)
 	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.follow(ctx) {
+		alone := n.outside() != "" && n.connected.Load() == 0 // as a newcomer is until it is let in
 		for _, peer := range n.toAsk() {
 			if !n.lost() {
 				break
@@ -54,9 +55,15 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 			if errors.Is(err, errTooLong) {
 				limit *= 2
 			}
-			n.cfg.Logger.Info("checkpoint cannot be fetched", n.named(peer), zap.Error(err))
+			if !alone {
+				n.cfg.Logger.Info("checkpoint cannot be fetched", n.named(peer), zap.Error(err))
+			}
 		}
-		rest(ctx, fetchPause)
+		if alone {
+			rest(ctx, lookChange)
+		} else {
+			rest(ctx, fetchPause)
+		}
 	}
 	return nil
 }

@@ -236,7 +236,7 @@ func (v *levels) tell() {
 	words, waits := "", s.WaitsFor
 	switch {
 	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+settled: // they may not have answered yet
-	case s.Held || s.Level >= level.Highest:
+	case s.Held || s.Level >= level.Highest || v.node.outside() != "":
 	case s.Next > s.Level && len(v.lacks) > 0:
 		words, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.lacks)
 	case s.Next > s.Level:

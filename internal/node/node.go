@@ -212,6 +212,7 @@ func (n *Node) init() {
 	n.backlog = newBacklog(n.wake)
 	n.levels = newLevels(n)
 	n.assembly = n.newAssembly()
+	n.graph.Seat(n.number(), membership.Numbers(n.list.Members))
 	n.poll.Store(&membership.Poll{})
 	n.roster.Store(n.newRoster(nil))
 	n.feed, n.links = &feed{}, newLinks(len(n.roster.Load().Peers))

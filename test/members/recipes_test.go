@@ -1,0 +1,155 @@
+package members
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// site has the machines that the recipes name: each is a directory and ports on loopback.
+type site struct {
+	t     *testing.T
+	root  string
+	udp   map[string]string
+	nodes map[string]*cluster.Node
+}
+
+// follow runs the commands under a heading of the manual.
+func (s *site) follow(heading string) {
+	s.t.Helper()
+	manual, err := os.ReadFile("../../docs/operations.md")
+	block := regexp.MustCompile("(?s)### " + heading + "\n.*?```console\n(.*?)```").FindSubmatch(manual)
+	if block == nil {
+		s.t.Fatalf("there is no recipe %q: %v", heading, err)
+	}
+	for line := range strings.Lines(string(block[1])) {
+		machine, command, _ := strings.Cut(line, "$ ")
+		switch words := strings.Fields(command); {
+		case words[0] == "scp":
+			s.copy(machine, words[1:len(words)-1], strings.Replace(words[len(words)-1], ":", "/", 1))
+		case words[1] == "run":
+			s.start(machine, append(words, "foxmq.d")[2])
+		default:
+			s.command(machine, words[1:])
+		}
+	}
+}
+
+func (s *site) copy(from string, files []string, to string) {
+	s.t.Helper()
+	for _, file := range files {
+		data, err := os.ReadFile(filepath.Join(s.root, from, file))
+		err = errors.Join(err, os.MkdirAll(filepath.Join(s.root, to), 0o700), os.WriteFile(filepath.Join(s.root, to, filepath.Base(file)), data, 0o600))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func (s *site) start(machine, dir string) {
+	s.t.Helper()
+	if old := s.nodes[machine]; old != nil {
+		old.WaitEnd()
+	}
+	s.nodes[machine] = cluster.NewNode(s.t, filepath.Join(s.root, machine, dir), cluster.Program{})
+	s.nodes[machine].Start()
+}
+
+// command runs foxmq on a machine, with the addresses that the machines have here.
+func (s *site) command(machine string, args []string) {
+	s.t.Helper()
+	for i := range args {
+		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], func(addr string) string {
+			s.udp[addr] = cmp.Or(s.udp[addr], kit.FreeAddr(s.t, "udp"))
+			return s.udp[addr]
+		})
+		if i > 0 && args[i-1] == "--admin" {
+			args[i] = regexp.MustCompile(`\w`).ReplaceAllStringFunc(args[i], func(name string) string { return s.nodes[name].Admin })
+		}
+	}
+	cmd := exec.Command(cluster.Binary(s.t), args...)
+	cmd.Dir, cmd.Env = filepath.Join(s.root, machine), append(os.Environ(), "FOXMQ_ADMIN_ADDR="+s.nodes[machine].Admin)
+	out, err := cmd.CombinedOutput()
+	if s.t.Logf("%s$ foxmq %s\n%s", machine, strings.Join(args, " "), out); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// expect waits until the machines, one a letter, are the members of a list, with its book and with what was retained at first.
+func (s *site) expect(list uint64, machines string) {
+	s.t.Helper()
+	for _, name := range strings.Split(machines, "") {
+		n := s.nodes[name]
+		n.AwaitList(list)
+		kit.ExpectRetained(s.t, n.MQTT, "kept", "from the start")
+		n.Await("the address book", func() bool {
+			b, err := addressbook.Load(filepath.Join(s.root, name, "foxmq.d", "address-book.toml"))
+			return err == nil && b.Later.List == list && !b.Later.Proposed && len(b.Members) == len(machines)
+		})
+	}
+}
+
+// TestRecipes takes one cluster through all recipes of the manual. A client of its first node stays connected until that stops.
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
+	if err := os.MkdirAll(filepath.Join(s.root, "a", "foxmq.d"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.start("a", "foxmq.d")
+	s.nodes["a"].WaitReady()
+	retain(t, s.nodes["a"], "from the start")
+	var wills atomic.Int32
+	stays := kit.Dial(t, s.nodes["a"].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { wills.Add(1) }})
+	kit.Subscribe(t, stays, "wills", 1)
+
+	s.follow("Growing from one node to four")
+	s.expect(2, "abcd")
+	if _, reason := s.nodes["a"].Ready(); strings.Contains(reason, "alone") {
+		t.Errorf("the first node says %q", reason)
+	}
+	cluster.Kill(s.nodes["d"])
+	s.follow("Replacing a dead machine")
+	s.expect(3, "abce")
+	s.follow("Changing a key")
+	s.expect(4, "abce")
+	s.follow("Growing from four to seven")
+	s.expect(5, "abcefgh")
+	kit.Dial(t, s.nodes["b"].MQTT, client.Options{Will: &mqtt.Will{Topic: "wills"}})
+	s.follow("Shrinking")
+	s.expect(6, "acgh")
+	kit.Await(t, "the will of a client whose member has left", func() bool { return wills.Load() == 1 })
+	kit.Publish(t, stays, "last", "words", 1, true)
+
+	s.nodes["d"].Start() // it has slept since list 2
+	for name, key := range map[string]string{"b": "key_1.pem", "d": "key_3.pem"} {
+		n := s.nodes[name]
+		for _, says := range []string{"this node was removed from the cluster", key + " is erased"} {
+			if code := n.WaitEnd(); code != 1 || !strings.Contains(n.Said(), says) {
+				t.Fatalf("%s ends with %d, and does not say %q", name, code, says)
+			}
+			n.Start()
+		}
+	}
+
+	cluster.Kill(s.nodes["a"], s.nodes["c"], s.nodes["g"], s.nodes["h"])
+	s.follow("When too many members are gone for good")
+	s.nodes["a"].WaitReady()
+	kit.ExpectRetained(t, s.nodes["a"].MQTT, "last", "words")
+	s.command("a", strings.Fields("members add i:19793 --own-addr a:19793 -O ../i/foxmq.d"))
+	s.start("i", "foxmq.d")
+	s.nodes["i"].AwaitList(2)
+	kit.ExpectRetained(t, s.nodes["i"].MQTT, "last", "words")
+}
