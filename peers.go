@@ -65,7 +65,7 @@ func (p *peers) any() bool {
 // listenAgain is the pause between two attempts of a cluster of one to listen for newcomers.
 const listenAgain = 5 * time.Second
 
-// run exchanges messages as soon as there is a peer. A cluster of one goes on if it cannot listen: the address may be mistyped.
+// run exchanges messages as soon as there is a peer. A cluster of one goes on if it cannot listen: it has never needed the port.
 func (p *peers) run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -77,7 +77,7 @@ func (p *peers) run(ctx context.Context) error {
 		if !errors.Is(err, gossip.ErrSocket) || p.id.Peers() {
 			return err
 		}
-		p.log.Error("cannot listen for newcomers; retrying", zap.Error(err), zap.String("hint", "see --own-addr of foxmq members add"))
+		p.log.Error("cannot listen for newcomers; retrying", zap.Error(err), zap.String("hint", "--cluster-addr says where"))
 		select {
 		case <-ctx.Done():
 			return nil

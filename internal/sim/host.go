@@ -41,6 +41,7 @@ type host struct {
 	copies       []diskCopy // copies of its disk
 	leaving      int        // the moment at which it is stopped to be copied; 0: none
 	away         bool       // its machine has not come to this list yet, or has gone on
+	incarnation  uint64     // that the process has brought from the list before; 0: none
 	passage
 	crossing
 }

@@ -147,6 +147,7 @@ func (h *host) restart() {
 	if h.carried {
 		h.source.back(h.state.turns[h.index])
 	} else {
+		h.incarnation = 0
 		h.source.again()
 	}
 	if h.replay(&f); h.crashed {

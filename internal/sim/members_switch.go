@@ -11,12 +11,11 @@ import (
 
 // crossing is what a process knows of the end of its graph.
 type crossing struct {
-	end         *membership.Change   // by its own state, once the log is synced
-	votes       map[int]event.Vote   // by place
-	shown       []*membership.Change // all links from the first list on, verified, if they lead further than its own
-	tries       int                  // to reach the end since then
-	carried     bool                 // it has come from the graph before without a restart
-	incarnation uint64               // that it has brought along; 0: none
+	end     *membership.Change   // by its own state, once the log is synced
+	votes   map[int]event.Vote   // by place
+	shown   []*membership.Change // all links from the first list on, verified, if they lead further than its own
+	tries   int                  // to reach the end since then
+	carried bool                 // it has come from the graph before without a restart
 }
 
 // place returns how many lists came before this one.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Present returns the nodes that are members, or about to be. A node's index in Nodes is its number.
@@ -74,12 +76,12 @@ func (c *Cluster) AwaitRemoved(i int) {
 	}
 }
 
-// AwaitList waits until the node is a ready member of the list with that number.
+// AwaitList waits until the node is a ready member of the list with that number, at a level at which that can change.
 func (n *Node) AwaitList(number uint64) {
 	n.t.Helper()
 	n.Await(fmt.Sprintf("list %d", number), func() bool {
 		s, err := n.Status()
-		return err == nil && s.Node.List.Number == number && s.Node.Quorum
+		return err == nil && s.Node.List.Number == number && s.Node.Quorum && s.Node.Level.Level >= membership.Level
 	})
 	n.WaitReady()
 }

@@ -12,7 +12,7 @@ import (
 // A list takes the words of q operators, and q of its own members. Until then the cluster goes on as it is.
 func TestWhatAChangeWaitsFor(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 4, Spares: 3})
+	c := start(t, cluster.Config{Nodes: 4, Spares: 3})
 	all := c.Present()
 	join, addrs := c.Spares(3)
 	add := append([]string{"add"}, addrs...)

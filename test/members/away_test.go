@@ -18,7 +18,7 @@ import (
 // with nothing but that book and its key.
 func TestSleeperComesBack(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 4, Spares: 3})
+	c := start(t, cluster.Config{Nodes: 4, Spares: 3})
 	founding, err := os.ReadFile(filepath.Join(c.Dir(), "address-book.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestSleeperComesBack(t *testing.T) {
 // A member that is cut off while the others switch reads the rest of the old graph from them, and keeps its clients.
 func TestLaggardKeepsItsClients(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 5, Behind: true, Flags: []string{"--node-timeout", "1h"}})
+	c := start(t, cluster.Config{Nodes: 5, Behind: true, Flags: []string{"--node-timeout", "1h"}})
 	stays := kit.Dial(t, c.Nodes[3].MQTT, client.Options{})
 	c.Network.Partition(3)
 	c.WaitNotReady(3) // nothing is under way to it any more
@@ -73,7 +73,7 @@ func TestLaggardKeepsItsClients(t *testing.T) {
 // After a change, a backup of the new list is restored on all members, and one of the old list is refused.
 func TestRestoreAfterAChange(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 5})
+	c := start(t, cluster.Config{Nodes: 5})
 	foxmq := func(says string, args ...string) {
 		t.Helper()
 		if out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput(); !strings.Contains(string(out), says) {
@@ -102,7 +102,7 @@ func TestRestoreAfterAChange(t *testing.T) {
 // All members are started from copies of their data, some of before a change and some of after it.
 func TestCopiesOfTwoLists(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 5})
+	c := start(t, cluster.Config{Nodes: 5})
 	stay := []int{1, 2, 3, 4}
 	copies := []func(){c.Backup(1), c.Backup(2), c.Backup(3)}
 	c.Propose(stay, "remove", "0")

@@ -15,6 +15,16 @@ func TestMain(m *testing.M) {
 	cluster.Cleanup()
 }
 
+// start starts a cluster, and waits until its members can change.
+func start(t *testing.T, config cluster.Config) *cluster.Cluster {
+	t.Helper()
+	c := cluster.New(t, config)
+	for _, i := range c.Present() {
+		c.Nodes[i].AwaitList(1)
+	}
+	return c
+}
+
 // retain has a node retain a payload on the topic kept.
 func retain(t *testing.T, n *cluster.Node, payload string) {
 	t.Helper()

@@ -63,18 +63,21 @@ func (s *site) start(machine, dir string) {
 	if old := s.nodes[machine]; old != nil {
 		old.WaitEnd()
 	}
-	s.nodes[machine] = cluster.NewNode(s.t, filepath.Join(s.root, machine, dir), cluster.Program{})
+	s.nodes[machine] = cluster.NewNode(s.t, filepath.Join(s.root, machine, dir), cluster.Program{}, "--cluster-addr", s.addr(machine+":19793"))
 	s.nodes[machine].Start()
+}
+
+// addr returns what stands for the address of a machine here.
+func (s *site) addr(named string) string {
+	s.udp[named] = cmp.Or(s.udp[named], kit.FreeAddr(s.t, "udp"))
+	return s.udp[named]
 }
 
 // command runs foxmq on a machine, with the addresses that the machines have here.
 func (s *site) command(machine string, args []string) {
 	s.t.Helper()
 	for i := range args {
-		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], func(addr string) string {
-			s.udp[addr] = cmp.Or(s.udp[addr], kit.FreeAddr(s.t, "udp"))
-			return s.udp[addr]
-		})
+		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], s.addr)
 		if i > 0 && args[i-1] == "--admin" {
 			args[i] = regexp.MustCompile(`\w`).ReplaceAllStringFunc(args[i], func(name string) string { return s.nodes[name].Admin })
 		}
@@ -109,7 +112,7 @@ func TestRecipes(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.start("a", "foxmq.d")
-	s.nodes["a"].WaitReady()
+	s.nodes["a"].AwaitList(1)
 	retain(t, s.nodes["a"], "from the start")
 	var wills atomic.Int32
 	stays := kit.Dial(t, s.nodes["a"].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { wills.Add(1) }})

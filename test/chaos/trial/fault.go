@@ -92,6 +92,9 @@ func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	}
 	changes, changed := slices.Contains(kinds, Members), time.Time{}
 	kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return kind == Members })
+	if changes {
+		s.awaitList()
+	}
 	for ends := time.Now().Add(lasts); time.Now().Before(ends); {
 		if changes && (len(kinds) == 0 || time.Since(changed) > changeEvery) {
 			changed = time.Now()
