@@ -233,7 +233,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
 	refused := nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
 	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
-		defer fmt.Fprintf(out, "once it is in force, erase all copies of the old keys of %s; nodes that run erase theirs and stop\n", membersList(leaving))
+		defer fmt.Fprintf(out, "after the change erase all copies of the key that %s had; running nodes erase theirs and stop\n", membersList(leaving))
 	}
 	for end := time.Now().Add(nodes[0].timeout); ; time.Sleep(20 * time.Millisecond) {
 		list, err := nodes.members(cmd.Context())

@@ -144,6 +144,9 @@ func (id *Identity) writeBook(l *membership.List) error {
 		keys = append(keys, id.Key)
 	}
 	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
+	if err := book.Validate(); err != nil { // an edited address may be a newcomer's, too
+		return err
+	}
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
 		return err
 	}

@@ -36,6 +36,9 @@ type checkpointer struct {
 
 // run writes checkpoints until ctx is done.
 func (c *checkpointer) run(ctx context.Context) {
+	if c.node.heritage != nil {
+		c.node.cfg.Disk.Trim()
+	}
 	look := time.NewTimer(lookEvery)
 	defer look.Stop()
 	for {

@@ -43,12 +43,21 @@
 // package level). When too many members have forgotten what they signed, as after a restore of all, they end the epoch and
 // continue from the newest state that one of them has (epoch.go, packages assembly and epoch).
 //
+// # Members
+//
+// A Node belongs to one list of members (package membership), and names them by their places in it. When the machine has decided
+// on the next list, the applier ends the graph, the loop syncs the log and votes, and with enough votes Run stops all goroutines,
+// writes the new beginning and makes the next Node, which a Host then runs (members_switch.go, host.go). A newcomer is a Node
+// without a place: it reads the feed of a member (members_learner.go, members_feed.go). A node that was away asks its peers for
+// the links to their list (members_links.go).
+//
 // # Concurrency
 //
 // Run reads the disk, then starts eight goroutines and returns after all of them: the loop owns the driver and appends to the
 // log; the applier owns the machine; the checkpointer commits, one checkpoint at a time; one fetches checkpoints and logs; one
 // asks peers for their machine levels; one compares states when an epoch ends; one runs the clock; and one waits for errors
-// that end Run from outside of these. They share the pool, the backlog, the mailboxes, the ballots and the views that peers are
+// that end Run from outside of these. Under a Host there are more: one that waits for the switch, one that reads feeds, and one
+// for each peer that asks it for links. They share the pool, the backlog, the mailboxes, the ballots and the views that peers are
 // served from, each with its own lock or channel. No lock is held while another is taken, a channel is sent on or a file is
 // read. Everything else that is shared is published in atomic fields.
 //

@@ -96,6 +96,7 @@ func (n *Node) begin(a *applier, p *checkpoint.Position, base *driver.Snapshot) 
 	m := p.Meta(nil)
 	err = n.cfg.Disk.Commit(store.Checkpoint{
 		Segment: segment, Base: base.Append(nil), Meta: m.Append(nil), Changes: a.changes, Begins: true,
+		Untrimmed: n.Restored(), // clients wait; the next node removes the old graph
 	})
 	if err != nil {
 		return fmt.Errorf("write the initial state of the epoch: %w", err)

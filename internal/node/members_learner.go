@@ -18,14 +18,14 @@ const (
 	feedLimit = 30 * time.Second
 	// underWay is how long a node that is shown a link waits for the events that were sent before it.
 	underWay = 30 * time.Millisecond
-	// readyEvery is how often a learner repeats that it is ready, in ns.
-	readyEvery = membership.ReadyFor / 4
+	// readyEvery is after how many looks a learner repeats that it is ready.
+	readyEvery = int(membership.ReadyFor / 4 / int64(lookChange))
 )
 
 // catchUp brings the node to the end of its graph where gossip does not: a learner all the time, a member when the others have
 // switched. If no peer has the events, the node starts again in the last epoch and fetches its state.
 func (n *Node) catchUp(ctx context.Context) error {
-	for n.picture.Load() == nil && rest(ctx, time.Millisecond) {
+	for n.picture.Load() == nil && rest(ctx, nudgeEvery) {
 	}
 	learning, stop := context.WithCancel(ctx)
 	var learner sync.WaitGroup
@@ -74,7 +74,7 @@ func (n *Node) busy() bool {
 // learn reads the feed of one member after the other until ctx is done. If they are too far ahead, the node is lost until it
 // decides another round.
 func (n *Node) learn(ctx context.Context) {
-	for pause := time.Duration(0); rest(ctx, pause); pause = lookChange {
+	for pause := time.Duration(0); rest(ctx, pause); pause = fetchPause {
 		pending, tooFar := n.picture.Load().Pending, false
 		for _, peer := range rand.Perm(len(n.peers)) {
 			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = n.readFeed(ctx, peer) || tooFar; return nil })
@@ -87,19 +87,19 @@ func (n *Node) learn(ctx context.Context) {
 	}
 }
 
-// sayReady tells one member after the other how far this learner has come, for each list that would make it a member. The time
+// sayReady tells the members how far this learner has come, for each list that would make it a member. The time
 // of an idle cluster is too old to count, but goes on by that very transaction.
 func (n *Node) sayReady(ctx context.Context) {
 	for turn := 0; rest(ctx, lookChange); turn++ {
-		for _, t := range n.poll.Load().At(n.clusterTime() + membership.ReadyFor - readyEvery).Tallies() {
+		for _, t := range n.poll.Load().At(n.reached.Load()).Tallies() {
 			place := t.List.Find(&n.cfg.Key.PublicKey)
-			if place < 0 || slices.Contains(t.Ready, t.List.Members[place].Number) {
+			if place < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[place].Number) {
 				continue
 			}
-			_ = within(ctx, time.Second, func(ctx context.Context) error { // the next member is told if this fails
+			_ = within(ctx, time.Second, func(ctx context.Context) error { // another member is told if this fails
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.reached.Load())
 				if err == nil {
-					_, err = n.talk(ctx, turn%len(n.peers), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
+					_, err = n.talk(ctx, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
 				}
 				return err
 			})

@@ -84,7 +84,9 @@ func (n *Node) learnLinks(shown []epoch.Link) {
 	defer l.mu.Unlock()
 	for i := range min(len(shown), len(l.later)) {
 		if shown[i].Next() != l.later[i].Next() {
-			n.fail(ErrTwoLinks)
+			if shown[i].Change != nil || l.later[i].Change != nil { // of two links of seals the first counts
+				n.fail(ErrTwoLinks)
+			}
 			return
 		}
 	}
@@ -104,7 +106,7 @@ func (n *Node) watchPeer(ctx context.Context, peer int) {
 			n.askLinks(ctx, peer)
 		}
 		pause = askEvery
-		if _, holds := n.links.of(peer); later && !holds || !n.member() || n.early() || n.ended() {
+		if _, holds := n.links.of(peer); later && !holds || n.learner() && n.bare() || n.early() || n.ended() {
 			pause = askSoonest
 		}
 	}

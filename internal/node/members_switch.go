@@ -93,6 +93,11 @@ func (l *loop) conclude() error {
 	}
 	n.change.synced.Store(true)
 	n.change.news.raise()
+	if n.learner() { // it is sent no votes
+		for _, ask := range n.links.asks {
+			ask.raise()
+		}
+	}
 	return nil
 }
 

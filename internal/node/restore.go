@@ -32,6 +32,8 @@ type Disk interface {
 	Rotate() (segment uint64, err error)
 	// Commit writes a checkpoint: all changes of the state, and a base after which the log continues with the segment.
 	Commit(store.Checkpoint) error
+	// Trim removes the log that an untrimmed checkpoint has left.
+	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
 	// A Disk is also what the node starts from, and what its peers are served from.

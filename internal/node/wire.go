@@ -16,9 +16,9 @@ const (
 	askLevel      = 3 // which machine levels the peer supports; nothing follows
 	askWord       = 4 // the peer's promise to follow to a level
 	askStand      = 5 // how the peer stands in this epoch, with the same about this node
-	askLinks      = 7 // the links from an epoch on
-	askFeed       = 8 // a feedRequest
-	askReady      = 9 // to submit a replica.Confirm
+	askLinks      = 6 // the links from an epoch on
+	askFeed       = 7 // a feedRequest
+	askReady      = 8 // to submit a replica.Confirm
 )
 
 // request encodes itself.

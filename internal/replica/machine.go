@@ -84,6 +84,10 @@ func New(members int, limits Limits) *Machine {
 	return m
 }
 
+func newNode(member int) *node {
+	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
+}
+
 // Index returns the index of the last transaction, 0 before the first.
 func (m *Machine) Index() uint64 { return m.index }
 

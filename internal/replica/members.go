@@ -88,6 +88,8 @@ func (m *Machine) switching() bool { return m.list.Number > m.switches+1 }
 func (m *Machine) enter(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.bury(m.nodes[member], res)
+		m.changes.drop(m.nodes[member])
+		m.nodes[member] = newNode(member) // a liar may have used up the incarnations
 	}
 	for i := range m.nodes {
 		m.nodes[i].suspectedBy = nil
@@ -99,7 +101,7 @@ func (m *Machine) enter(res *Result) {
 // widen makes room for members with numbers below width.
 func (m *Machine) widen(width int) {
 	for len(m.nodes) < width {
-		m.nodes = append(m.nodes, &node{member: len(m.nodes), connections: map[uint64]*session{}, overtaken: map[uint64]*session{}})
+		m.nodes = append(m.nodes, newNode(len(m.nodes)))
 	}
 	m.width = len(m.nodes)
 }

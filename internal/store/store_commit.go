@@ -22,6 +22,8 @@ type Checkpoint struct {
 	Proof []byte
 	// Begins means that the log before Segment is useless: all of it is removed, despite Config.KeepBytes and any Tail.
 	Begins bool
+	// Untrimmed leaves the removal of old segments to Trim, which must be called before the next Commit, or to the next Open.
+	Untrimmed bool
 }
 
 // Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run
@@ -75,13 +77,20 @@ func (s *Store) commit(c Checkpoint, changes []change) error {
 	s.stats.Records = records
 	s.mu.Unlock()
 	s.stepped("state committed")
+	if !c.Untrimmed {
+		s.Trim()
+	}
+	return nil
+}
+
+// Trim removes the segments that the last checkpoint does not need. It must not run during a Commit.
+func (s *Store) Trim() {
 	s.log.limitTails(s.tailBytes())
-	if err := s.log.Trim(c.Segment); err != nil {
+	if err := s.log.Trim(s.segment.Load()); err != nil {
 		// The checkpoint is complete. The next one tries again to remove old files.
 		s.cfg.Logger.Warn("cannot remove old log segments", zap.Error(err))
 	}
 	s.stepped("log trimmed")
-	return nil
 }
 
 // tailBytes returns the present limit of a Tail in bytes.

@@ -1,0 +1,123 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/membership"
+)
+
+// founders returns member 0 of four, and a function that has so many of them vote for a list without one member.
+func founders(t *testing.T) (*Node, func(without, votes int) []epoch.Link) {
+	book, keys, err := addressbook.Generate([]string{"a:1", "b:1", "c:1", "d:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := newTestNode(t, 4, func(cfg *Config) { cfg.Keys, cfg.Key = book.Keys(), keys[0] })
+	return n, func(without, votes int) []epoch.Link {
+		next, err := n.list.Next([]int{without}, nil)
+		c := membership.End(n.domain, next, snapshotEvery, [32]byte{1})
+		for place := range votes {
+			c.Votes = append(c.Votes, event.Vote{Creator: place, Round: c.Round, Digest: c.Next})
+			err = errors.Join(err, c.Votes[place].Sign(keys[place], n.domain))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return []epoch.Link{{Change: c}}
+	}
+}
+
+func TestOnlyOneWholeLinkIsFollowed(t *testing.T) {
+	n, link := founders(t)
+	if n.hearLinks(1, link(2, 2)); len(n.links.known()) > 0 {
+		t.Fatal("two votes of four are a link")
+	}
+	n.hearLinks(1, link(3, 3))
+	n.hearLinks(2, link(3, 4))
+	if n.hearLinks(3, link(2, 2)); len(n.links.known()) != 1 || len(n.fatal) > 0 {
+		t.Fatal("the same link with other votes, or half of another, stops the node")
+	}
+	if n.hearLinks(3, link(2, 3)); len(n.fatal) == 0 || !errors.Is(<-n.fatal, ErrTwoLinks) {
+		t.Error("a second link does not")
+	}
+}
+
+func TestAnotherEndThanTheLinkIsDivergence(t *testing.T) {
+	n, link := founders(t)
+	n.hearLinks(1, link(3, 3))
+	for without, want := range map[int]error{3: errSwitch, 2: ErrDiverged} {
+		n.change.end.Store(&ending{Change: *link(without, 0)[0].Change})
+		if n.change.synced.Store(false); n.switchDue() != nil {
+			t.Error("the node does not wait for its log")
+		}
+		if n.change.synced.Store(true); !errors.Is(n.switchDue(), want) {
+			t.Errorf("got %v, want %v", n.switchDue(), want)
+		}
+	}
+}
+
+func TestFormerMembersGetLinksOnly(t *testing.T) {
+	n, link := founders(t)
+	before := n.list
+	n.notes.Links, n.epoch = link(1, 3), 1
+	n.init()
+	close(n.seated)
+	r, former := n.roster.Load(), 3
+	if r.Peers[former].Number != 1 || r.Dials(former) {
+		t.Fatalf("roster %+v", r)
+	}
+	for _, kind := range []byte{askCheckpoint, askLog, askLevel, askWord, askFeed, askReady, '?'} {
+		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNoMember) {
+			t.Errorf("request %d: %v", kind, err)
+		}
+	}
+	var answer bytes.Buffer
+	if err := r.Serve(t.Context(), former, []byte{askLinks, 0}, &answer); err != nil || !bytes.Equal(answer.Bytes(), n.notes.Links[0].Append([]byte{1})) {
+		t.Errorf("links: %x, %v", answer.Bytes(), err)
+	}
+	n.restored.Store(true)
+	n.level.Store(membership.Level)
+	if err := n.mayApprove(&membership.List{Number: 3, Members: before.Members}); err == nil || !strings.Contains(err.Error(), "former member") {
+		t.Errorf("its key returns: %v", err)
+	}
+}
+
+func TestFeedIsBounded(t *testing.T) {
+	var f feed
+	payload := make([]byte, feedBytes/4)
+	for round := range uint64(10) {
+		f.add([]*event.Event{{BirthRound: round, Payload: payload}})
+	}
+	if _, ok := f.start(6); ok {
+		t.Error("a node is fed that lacks events which are gone")
+	}
+	position, _ := f.start(7)
+	if e, _ := f.at(position); e == nil || e.BirthRound != 7 {
+		t.Errorf("the oldest is at %d", position)
+	}
+	if e, grown := f.at(position - 1); e != nil || grown != nil {
+		t.Error("a reader that has fallen behind goes on")
+	}
+	_, grown := f.at(10)
+	if f.close(); !closed(grown) {
+		t.Error("a reader waits after the end")
+	}
+}
+
+// The checkpoint with which the next list begins has the changes of one that the switch has interrupted.
+func TestInterruptedCheckpointIsNotLost(t *testing.T) {
+	c := &checkpointer{jobs: make(chan job, 1)}
+	c.jobs <- job{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}
+	later := map[string][]byte{"changed": {2}, "deleted": nil}
+	if c.giveBack(later); !reflect.DeepEqual(later, map[string][]byte{"kept": {1}, "changed": {2}, "deleted": nil}) {
+		t.Error(later)
+	}
+}

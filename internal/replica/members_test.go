@@ -1,0 +1,101 @@
+package replica_test
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// changing is a machine of four founders whose records are loaded again after each transaction.
+type changing struct {
+	*testing.T
+	machine *replica.Machine
+	list    *membership.List
+	headers map[int]replica.Header
+	records map[string][]byte
+}
+
+func newChanging(t *testing.T, level uint64) (c *changing, next *membership.List, newcomer *ecdsa.PrivateKey) {
+	book, keys, err := addressbook.Generate([]string{"a:1", "b:1", "c:1", "d:1", "e:1", "f:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c = &changing{t, replica.New(4, replica.DefaultLimits), membership.Founding(book.Keys()[:4]), map[int]replica.Header{}, map[string][]byte{}}
+	c.machine.Raise(level)
+	c.machine.Seat(c.list)
+	if next, err = c.list.Next([]int{1}, []membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}}); err != nil {
+		t.Fatal(err)
+	}
+	return c, next, keys[5]
+}
+
+func (c *changing) apply(member int, cmd replica.Command, want replica.Outcome) {
+	c.Helper()
+	h := cmp.Or(c.headers[member], replica.Header{Incarnation: 1})
+	var res replica.Result
+	if c.machine.Apply(1e9, member, cmd.Append(h.Append(nil)), &res); res.Outcome != want {
+		c.Fatalf("%T of member %d: outcome %d, want %d", cmd, member, res.Outcome, want)
+	}
+	h.Number++
+	c.headers[member] = h
+	c.machine.Flush(func(key, value []byte) { c.records[string(key)] = value })
+	loaded, err := replica.Load(4, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
+		for _, key := range slices.Sorted(maps.Keys(c.records)) {
+			if value := c.records[key]; value != nil && !yield([]byte(key), value) {
+				return
+			}
+		}
+	})
+	if err != nil || loaded.Hash() != c.machine.Hash() {
+		c.Fatalf("after %T the records are of another state: %v", cmd, err)
+	}
+	c.machine = loaded
+	c.machine.Seat(c.list)
+}
+
+// Member 1 leaves, 3 is replaced and 4 joins.
+func TestMembersChange(t *testing.T) {
+	c, next, newcomer := newChanging(t, membership.Level)
+	c.headers[3] = replica.Header{Incarnation: math.MaxUint64} // a liar must not spoil its number for good
+	for member := range 4 {
+		c.apply(member, &replica.Connect{Connection: 1, ClientID: strconv.Itoa(member), Expiry: 60}, replica.Applied)
+		c.apply(member, &replica.Approve{List: next, Until: 2e9}, replica.Applied)
+	}
+	word, err := membership.SignReady(next, newcomer, 1e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.apply(0, &replica.Confirm{List: next.Digest(), Word: *word}, replica.Applied)
+	c.apply(0, &replica.Approve{}, replica.Stale)
+	c.apply(1, &replica.Suspect{Member: 2, Incarnation: 1}, replica.Applied)
+
+	c.list = next
+	if c.machine.Seat(next); len(changedBy(c.machine)) > 0 || !c.machine.Poll().Empty() || c.machine.Connections(4) != 0 {
+		t.Fatal("the new graph does not begin with the state that ended the old one")
+	}
+	delete(c.headers, 3)
+	c.apply(3, &replica.Tick{}, replica.Applied)
+	for member, want := range []int{1, 0, 1, 0} {
+		if c.machine.Connections(member) != want || !c.machine.Stored(strconv.Itoa(member)) || len(c.machine.Suspected(member)) > 0 {
+			t.Errorf("member %d has %d connections, is suspected, or its client's session is gone", member, c.machine.Connections(member))
+		}
+	}
+	c.apply(4, &replica.Connect{Connection: 1, ClientID: "1", Expiry: 60}, replica.Applied)
+	c.apply(0, &replica.Suspect{Member: 1}, replica.Invalid)
+	c.apply(0, &replica.Approve{List: next, Until: 2e9}, replica.Stale)
+}
+
+func TestMembersStayBelowTheirLevel(t *testing.T) {
+	c, next, _ := newChanging(t, membership.Level-1)
+	for _, cmd := range []replica.Command{&replica.Approve{List: next, Until: 2e9}, &replica.Approve{}, &replica.Confirm{}} {
+		c.apply(0, cmd, replica.Invalid)
+	}
+}
