@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -13,6 +14,8 @@ import (
 var (
 	// ErrStopped says that the server has stopped.
 	ErrStopped = errors.New("foxmq: the server has stopped")
+	// ErrRemoved is the end of Run on a node that a change of members has left out. It cannot run again with its key.
+	ErrRemoved = membership.ErrRemoved
 	// ErrClosed says that the client or the subscription was closed.
 	ErrClosed = errors.New("foxmq: closed")
 	// ErrUncertain is the end of a publish that was accepted, and of which the program cannot know whether it was or will be

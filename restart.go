@@ -62,7 +62,7 @@ func (s *Server) prepare(id *identity.Identity, err error) (again bool, _ error)
 	case id.Peers() && (errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) || errors.Is(err, node.ErrCorrupt) || errors.As(err, &corrupt)):
 		err := setAside(id.DataDir, s.log, err)
 		return err == nil, err
-	case errors.Is(err, node.ErrRemoved):
+	case errors.Is(err, ErrRemoved):
 		if err := id.EraseKey(); err != nil {
 			s.log.Warn("cannot erase this node's key; erase it and all copies", zap.Error(err))
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/build"
 )
 
@@ -23,6 +24,7 @@ const (
 	exitUsage     = 2 // wrong usage
 	exitUnchecked = 3 // could not check what was to be checked
 
+	exitRemoved = 4  // the node is no member any more, so a supervisor need not start it again
 	exitTimeout = 27 // nothing more came in time, as Mosquitto's clients say it
 )
 
@@ -54,6 +56,9 @@ func run(ctx context.Context, args []string, std stdio) int {
 	}
 	if _, unchecked := errors.AsType[*uncheckedError](err); unchecked {
 		return exitUnchecked
+	}
+	if errors.Is(err, foxmq.ErrRemoved) {
+		return exitRemoved
 	}
 	if exit, ok := errors.AsType[*exitError](err); ok {
 		return exit.code

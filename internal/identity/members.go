@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ecdsa"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -179,7 +180,7 @@ func readKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := addressbook.LoadKey(path)
 	if err != nil {
 		if data, _ := os.ReadFile(path); bytes.Equal(data, []byte(erased)) {
-			return nil, refuse(HowToReturn, "this node was removed from its cluster, and %s is erased", path)
+			return nil, fmt.Errorf("%w: %w", membership.ErrRemoved, refuse(HowToReturn, "%s is erased", path))
 		}
 	}
 	return key, err

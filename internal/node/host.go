@@ -72,7 +72,7 @@ func NewHost(cfg Config, network Network) (*Host, error) {
 	return h, nil
 }
 
-// Run is Node.Run for all lists of members. It returns ErrRemoved when the cluster needs this node no more.
+// Run is Node.Run for all lists of members. It returns membership.ErrRemoved when the cluster needs this node no more.
 func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	for n := h.Node(); ; h.present.Store(n) {
 		if err := n.Run(ctx, nil, consumer); n.next == nil {
@@ -112,8 +112,8 @@ func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
 // Backup is Node.Backup. It begins again if the members change while it waits for a checkpoint.
 func (h *Host) Backup(ctx context.Context, founding *addressbook.Book, to io.Writer) error {
 	for {
-		err := h.Node().Backup(ctx, founding, to)
-		if !errors.Is(err, ErrStopped) || closed(h.over) {
+		err := h.Node().Backup(ctx, founding, to) // ErrStopped comes only before anything is written
+		if !errors.Is(err, ErrStopped) || closed(h.over) || !rest(ctx, nudgeEvery) {
 			return err
 		}
 	}

@@ -75,7 +75,7 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 		t.Fatalf("roster %+v", r)
 	}
 	for _, kind := range []byte{askCheckpoint, askLog, askLevel, askWord, askFeed, askReady, '?'} {
-		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNoMember) {
+		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNotAllowed) {
 			t.Errorf("request %d: %v", kind, err)
 		}
 	}

@@ -20,9 +20,6 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// ErrRemoved ends Run when the node is no member any more, and the members do not need its state.
-var ErrRemoved = errors.New("this node was removed from the cluster")
-
 // errSwitch ends the goroutines of a node that has the link to the next list, and its state.
 var errSwitch = errors.New("the members change")
 
@@ -137,10 +134,10 @@ func (n *Node) switchDue() error {
 	return errSwitch
 }
 
-// released returns ErrRemoved if this node has left, and has no state that the new members may still need.
+// released returns membership.ErrRemoved if this node has left, and has no state that the new members may still need.
 func (n *Node) released() error {
 	if n.left && (n.bare() || len(n.links.known()) > 0 || len(n.peers)-len(n.notSwitched()) >= n.quorum) {
-		return fmt.Errorf("%w: list %d does not have its key", ErrRemoved, n.list.Number)
+		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
 	}
 	return nil
 }

@@ -62,16 +62,18 @@ func (r *Roster) Dials(peer int) bool {
 	return peer >= r.Members+r.Former
 }
 
-// errNoMember is what a peer is told that may ask for links only.
-var errNoMember = errors.New("the asking node is no member here")
+// errNotAllowed is what a peer is told that may not send a request.
+var errNotAllowed = errors.New("the asking node may not ask that here")
 
 // Serve is Node.Serve for those who may ask.
 func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
 	switch kind := request[0]; {
+	case kind == askReady && (peer < r.Members || !learns):
+		return errNotAllowed
 	case peer < r.Members, kind == askLinks, kind == askStand:
-	case !learns || kind == askWord:
-		return errNoMember
+	case !learns || !slices.Contains([]byte{askCheckpoint, askLog, askFeed, askReady}, kind):
+		return errNotAllowed
 	}
 	select {
 	case <-r.Node.seated:

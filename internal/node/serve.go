@@ -131,7 +131,9 @@ func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 	if c, err := n.certified(round, n.ballots.enough); c != nil || err != nil {
 		return c, err
 	}
-	n.tellAll(n.ballots.signed())
+	if votes := n.ballots.signed(); len(votes) > 0 { // else Run may not have begun
+		n.tellAll(votes)
+	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
 	nudge := time.NewTicker(nudgeEvery)

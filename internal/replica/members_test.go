@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -23,7 +25,7 @@ type changing struct {
 	records map[string][]byte
 }
 
-func newChanging(t *testing.T, level uint64) (c *changing, next *membership.List, newcomer *ecdsa.PrivateKey) {
+func newChanging(t *testing.T, level int) (c *changing, next *membership.List, newcomer *ecdsa.PrivateKey) {
 	book, keys, err := addressbook.Generate([]string{"a:1", "b:1", "c:1", "d:1", "e:1", "f:1"})
 	if err != nil {
 		t.Fatal(err)
@@ -91,6 +93,15 @@ func TestMembersChange(t *testing.T) {
 	c.apply(4, &replica.Connect{Connection: 1, ClientID: "1", Expiry: 60}, replica.Applied)
 	c.apply(0, &replica.Suspect{Member: 1}, replica.Invalid)
 	c.apply(0, &replica.Approve{List: next, Until: 2e9}, replica.Stale)
+
+	c.machine.Trust(func(*event.Word) bool { return true })
+	rise := &replica.Rise{Level: level.Highest + 1}
+	for place := range next.Members {
+		rise.Words = append(rise.Words, event.Word{Creator: place, Level: rise.Level, Time: 1e9})
+	}
+	if c.machine.Apply(1e9, 0, rise.Append(c.headers[0].Append(nil)), &replica.Result{}); c.machine.Level() != rise.Level {
+		t.Error("the words of the new list do not raise the level")
+	}
 }
 
 func TestMembersStayBelowTheirLevel(t *testing.T) {

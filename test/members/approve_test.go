@@ -38,6 +38,13 @@ func TestWhatAChangeWaitsFor(t *testing.T) {
 		return strings.Contains(out, "approved by members 0, 1 (3 needed); new and ready: members 4, 5;")
 	})
 	c.WaitReason(4, "newcomer")
+	learner := c.Nodes[4]
+	for path, text := range map[string]string{"/v1/nodes": "may not ask that", "/v1/graph": "creator", "/v1/members": "proposals", "/v1/clients": "may not ask that"} {
+		learner.Await(path, func() bool {
+			_, answer := learner.Request(learner.Token(), http.MethodGet, path, nil)
+			return strings.Contains(string(answer), text)
+		})
+	}
 	expectSays(t, c, all[2:3], "joins", "approve", book)
 	expectList(t, c, 2, "goes on", c.Present()...)
 	expectSays(t, c, all, "list 2 cannot follow list 2", "approve", rival)

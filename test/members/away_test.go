@@ -1,6 +1,9 @@
 package members
 
 import (
+	"bytes"
+	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,6 +71,15 @@ func TestLaggardKeepsItsClients(t *testing.T) {
 	c.Network.Heal()
 	expectList(t, c, 2, "meanwhile", 3)
 	kit.Publish(t, stays, "still", "here", 1, false)
+
+	n := c.Nodes[4] // whose place is 3 now
+	for path, key := range map[string]string{"/v1/graph": "creator", "/v1/nodes": "node", "/v1/members": "node"} {
+		n.Await(path+" to name members by their numbers", func() bool {
+			_, answer := n.Request(n.Token(), http.MethodGet, path, nil)
+			names := func(number int) bool { return bytes.Contains(answer, fmt.Appendf(nil, "%q: %d,", key, number)) }
+			return names(1) && names(4) && !names(0) && !bytes.Contains(answer, []byte(`"reason"`))
+		})
+	}
 }
 
 // After a change, a backup of the new list is restored on all members, and one of the old list is refused.
@@ -76,7 +88,7 @@ func TestRestoreAfterAChange(t *testing.T) {
 	c := start(t, cluster.Config{Nodes: 5})
 	foxmq := func(says string, args ...string) {
 		t.Helper()
-		if out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput(); !strings.Contains(string(out), says) {
+		if out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput(); !strings.Contains(string(out), says) || says == "" && err != nil {
 			t.Fatalf("foxmq %v does not say %q: %v\n%s", args, says, err, out)
 		}
 	}
@@ -87,9 +99,13 @@ func TestRestoreAfterAChange(t *testing.T) {
 	expectList(t, c, 2, "saved", stay...)
 	foxmq("index", "backup", after, "--admin-addr", c.Nodes[0].Admin)
 	retain(t, c.Nodes[0], "not saved")
-	c.Kill(stay...)
+	for _, i := range stay {
+		c.Terminate(i)
+	}
 	for _, i := range stay {
 		node := []string{c.Dir(), "--data-dir", c.DataDir(i), "--secret-key-file", filepath.Join(c.Dir(), addressbook.KeyFile(i))}
+		foxmq("", append([]string{"check", "--allow-anonymous-login"}, node...)...)
+		foxmq("", "log", "verify", c.DataDir(i))
 		foxmq("the backup is not of list 2", append([]string{"restore", before}, node...)...)
 		foxmq("restored in", append([]string{"restore", after}, node...)...)
 		c.Restart(i)

@@ -140,7 +140,7 @@ func TestRecipes(t *testing.T) {
 	for name, key := range map[string]string{"b": "key_1.pem", "d": "key_3.pem"} {
 		n := s.nodes[name]
 		for _, says := range []string{"this node was removed from the cluster", key + " is erased"} {
-			if code := n.WaitEnd(); code != 1 || !strings.Contains(n.Said(), says) {
+			if code := n.WaitEnd(); code != 4 || !strings.Contains(n.Said(), says) {
 				t.Fatalf("%s ends with %d, and does not say %q", name, code, says)
 			}
 			n.Start()
