@@ -40,8 +40,9 @@ func changing(s *Scenario, r *rand.Rand) {
 	*s = s.Resized(min(s.Members, mostMembers))
 	s.Switches = pick(r, 1, 1, 2, 2, 3)
 	s.SnapshotEvery, s.CheckpointGap = cmp.Or(s.SnapshotEvery, 8), min(s.CheckpointGap, 200e6)
-	if s.Apply > 0 { // a node has to apply the last round before it dies again
-		s.Kill = min(s.Kill, 0.0005)
+	s.RiseAfter = min(s.RiseAfter, 20*s.Delay) // the members change after the rise
+	if s.Apply > 0 {                           // nodes have to apply the last round under load, and before they die again
+		s.Apply, s.Kill = 2*s.Delay, min(s.Kill, 0.0005)
 	}
 	if s.Outage > 0 { // the operators would repeat themselves for an hour
 		s.Outage, s.Span = 20e9, 0
