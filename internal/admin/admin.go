@@ -93,6 +93,7 @@ type Server struct {
 	pages     http.Handler // nil: none
 	publisher publisher
 	watchers  chan struct{} // has an element for each open GET /v1/messages
+	large     chan struct{} // and for each request with a large body
 }
 
 // Listen opens the listener. Requests wait until Run is called; without Run, Close must be called. The error is
@@ -112,7 +113,10 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for admin requests: %w", err)
 	}
-	s := &Server{cfg: cfg, listener: netutil.LimitListener(l, MaxConnections), watchers: make(chan struct{}, maxWatchers)}
+	s := &Server{
+		cfg: cfg, listener: netutil.LimitListener(l, MaxConnections),
+		watchers: make(chan struct{}, maxWatchers), large: make(chan struct{}, largeBodies),
+	}
 	s.mount()
 	return s, nil
 }

@@ -65,6 +65,7 @@ type mounted struct {
 func (m mounted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := m.server.admit(w, r, m.route)
 	if err == nil {
+		defer m.server.makeRoom(w, r)()
 		if err = m.serve(w, r); m.changes() {
 			m.server.audit(r, err)
 		}

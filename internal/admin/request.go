@@ -21,6 +21,24 @@ import (
 // maxBody bounds a body in bytes, unless its tag says otherwise.
 const maxBody = "16384"
 
+// Few requests with a large body are served at a time, and these get longer to send it.
+const (
+	largeBody   = 1 << 20
+	largeBodies = 4
+	largeWithin = time.Minute
+)
+
+// makeRoom waits until a request may be read, and returns what to call when it is answered.
+func (s *Server) makeRoom(w http.ResponseWriter, r *http.Request) (done func()) {
+	if r.ContentLength >= 0 && r.ContentLength <= largeBody {
+		return func() {}
+	}
+	s.large <- struct{}{}
+	control, due := http.NewResponseController(w), time.Now().Add(largeWithin)
+	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // a call within the process has none
+	return func() { <-s.large }
+}
+
 // read fills a struct with the parameters of a request. The tags of its fields say where from, and what they may be:
 //
 //	path, query  the parameter's name

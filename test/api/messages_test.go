@@ -3,6 +3,7 @@ package api
 import (
 	"bufio"
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -101,4 +102,16 @@ func TestRetainedAndTheirTree(t *testing.T) {
 	equal(t, "below a", scroll(n, "/v1/topics?prefix=a/", branch), []string{":0 true", "x:0 true", "y:1 false"})
 	cut := get[inspect.Scroll[inspect.Message]](n, "/v1/retained?payload_limit=4").Data[0]
 	equal(t, "cut within a character", []any{cut.Payload, cut.Size, cut.Truncated}, []any{"aü", 5, true})
+}
+
+func TestLongestPayload(t *testing.T) {
+	t.Parallel()
+	_, nodes := start(t, cluster.Config{Nodes: 1})
+	n, payload := nodes[0], base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0xFF}, 8<<20))
+	for range 5 { // more than are read at a time
+		n.expect("POST /v1/publish", `{"payload": "`+payload[:2<<20]+`"}`, 400, "topic")
+	}
+	body := admin.Publish{Topic: "t", Payload: payload, Encoding: "base64", Retain: true}
+	kit.Await(t, "it to be ordered", func() bool { code, _ := n.Request(n.token, "POST", "/v1/publish", body); return code == 200 })
+	equal(t, "read back whole", get[inspect.Message](n, "/v1/retained/t").Payload == payload, true)
 }
