@@ -225,6 +225,7 @@ func (d *dev) welcome(nodes []devNode) {
 	fmt.Fprintf(&b, "Subscribe on one and publish on another:\n")
 	fmt.Fprintf(&b, "    %s sub -p %d 'swarm/#' -v\n", os.Args[0], d.mqttPort+len(nodes)-1)
 	fmt.Fprintf(&b, "    %s pub -p %d swarm/hello 'first!'\n", os.Args[0], d.mqttPort)
+	fmt.Fprintf(&b, "Watch them at http://%s, with the token of: %s token show --admin-addr %[1]s\n", nodes[0].admin, os.Args[0])
 	fmt.Fprintf(&b, "Ctrl-C stops them.")
 	fmt.Fprintln(d.out, b.String())
 }
