@@ -69,8 +69,8 @@ func (b tour) roles() {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 9 {
-		b.t.Errorf("an administrator has the forms %q, want 9", forms)
+	if len(forms) != 10 { // two bans can be lifted
+		b.t.Errorf("an administrator has the forms %q, want 10", forms)
 	}
 
 	b.logIn(publisher)

@@ -194,6 +194,7 @@ func (b *browser) inspect(name string) {
 	b.t.Helper()
 	for _, l := range looks {
 		b.dress(l)
+		b.eval(`document.getAnimations().forEach(a => a.finish())`)
 		for fault, expression := range map[string]string{
 			"is wider than the window": `document.documentElement.scrollWidth > innerWidth`,
 			"cuts off a card":          `$$(".card").some(e => e.scrollWidth > e.clientWidth + 1)`,

@@ -10,7 +10,9 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 var age = flag.Duration("age", 0, "run the load for so long first, which fills the charts of the screenshots")
@@ -150,13 +152,20 @@ func (b tour) bans() {
 	b.click("Ban")
 	b.sees("Banned 192.0.2.0/24.", "Tries passwords", "1 ban at index")
 	b.inspect("bans")
-	b.follow("Lift")
-	b.sees("Lifted the ban", "Nobody is banned")
+
+	// A new row above must not put another ban under the focus.
+	action := b.eval(`$("td button").focus(), document.activeElement.form.action`)
+	b.fill("value", "10.0.0.0/8")
+	b.click("Ban")
+	b.await(`$("td").textContent == "10.0.0.0/8" && document.activeElement.form.action == %s`, action)
+	do(b.browser, chromedp.KeyEvent(kb.Enter))
+	b.sees("Lifted the ban of 192.0.2.0/24.", "1 ban at index")
 }
 
 func (b tour) graph() {
-	b.open("/graph", "Node 3", "Round ", "/heat")
-	b.await(`$$("#scene .judge").length > 8 && $("#order button") && ($("#play").click(), true)`)
+	b.open("/graph", "Node 3", "Round ")
+	b.eval(`$("#speed").value = 0`)
+	b.await(`$$("#scene .judge").length > 8 && $$("#order button").length == 5 && ($("#play").click(), true)`)
 	b.inspect("graph")
 	b.eval(`$$("#order button").at(-1).focus()`)
 	do(b.browser, chromedp.KeyEvent(kb.Enter))
@@ -167,21 +176,25 @@ func (b tour) graph() {
 	before := b.eval(`$("#stage").focus(), $(".event.followed").dataset.name`)
 	do(b.browser, chromedp.KeyEvent(b.eval(`%s[0] == "0" ? %s : %s`, before, kb.ArrowDown, kb.ArrowUp)))
 	b.await(`$(".event.followed").dataset.name[0] != %s[0]`, before)
-	const latest = `$$(".event.there").at(-1).dataset.name`
-	before = b.eval(latest)
+	b.eval(`$("#speed").value = 0.5, $("#step").value = 1, $("#step").dispatchEvent(new Event("input"))`)
+	b.await(`$$(".event.there").length == 1 && !$(".followed")`)
 	do(b.browser, chromedp.KeyEvent(" "))
-	b.await(`!$(".followed") && `+latest+` != %s`, before)
+	b.await(`$$(".event.there").length > 1 && $("#scene .event:not(.there)")`)
 	b.open("/graph?index=1", "Play shows the present")
 }
 
 func (b tour) traces() {
 	b.open("/traces", "No traces")
-	b.fill("value", "plant/lyon/oven/#", "name", "lyon-oven")
+	b.fill("value", "plant/lyon/oven/door", "name", "lyon-oven")
 	b.click("Start")
 	b.sees("Started the trace lyon-oven.", "Running")
 	b.inspect("traces")
+	door := kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: "lyon-door"})
+	for range 10 {
+		kit.Publish(b.t, door, "plant/lyon/oven/door", "open", 1, false)
+	}
 	b.follow("lyon-oven")
-	b.sees("over 4 nodes", "received", "decided", "acknowledged", "historian", "clock difference")
+	b.sees("10 messages", "over 4 nodes", "received", "decided", "acknowledged", "historian", "clock difference")
 	b.follow("Stop")
 	b.sees("Stopped the trace.")
 	b.follow("Slowest first")

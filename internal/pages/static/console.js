@@ -3,6 +3,7 @@
 import { $, parse } from "./pages.js";
 
 const KEPT = 200;
+const FLOOD = 1000; // messages a second; the node pays for those that it leaves out too
 
 const form = $("#subscribe"), feed = $("#feed");
 let query = null, source = null;
@@ -24,14 +25,17 @@ function connect() {
     feed.children[KEPT]?.remove();
   };
   source.addEventListener("skipped", ({ data }) => {
+    if (Number(data) > FLOOD) return stop("Stopped: too many messages match. Choose a narrower filter, or use foxmq sub.");
     skipped += Number(data);
     say("warn dot", `Subscribed. Too many to show: ${skipped.toLocaleString("en")} left out.`);
   });
-  source.addEventListener("refused", ({ data }) => {
-    query = null;
-    connect();
-    say("bad", JSON.parse(data));
-  });
+  source.addEventListener("refused", ({ data }) => stop(JSON.parse(data)));
+}
+
+function stop(why) {
+  query = null;
+  connect();
+  say("bad", why);
 }
 
 form.addEventListener("submit", (event) => {

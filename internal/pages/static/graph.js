@@ -166,7 +166,7 @@ async function run() {
   if ((await load(index || "")) && index) follow(scene.order.find((e) => e.last_index >= index), index);
   glide();
   for (;;) {
-    const speed = Number($("#speed").value); // events a second; 0: no replay
+    const speed = $("#speed").value * members.length; // events a second; 0: no replay
     await sleep(1000 / (speed || 10));
     if (!playing) continue;
     if (speed && step < scene?.events.length) show(step + 1);

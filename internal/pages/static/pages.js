@@ -63,14 +63,16 @@ function update(page, ...parts) {
   for (const part of parts) if ($(part, page)) morph($(part), $(part, page));
 }
 
-// A page without data-every is refreshed by hand. It only asks how the node is.
+// The content is refreshed after data-every seconds, unless that is 0. In between, the page only asks how the node is.
 async function refresh() {
-  for (;;) {
-    const every = Number($("#content").dataset.every);
-    await sleep((every || 3) * 1000);
+  for (let last = performance.now(); ; ) {
+    await sleep(3000);
     await shown();
-    const answer = await ask(every ? location.href : "/pulse");
-    if (answer) update(parse(answer.text), "#pulse", ...(every ? ["#content"] : []));
+    const every = Number($("#content").dataset.every);
+    const due = every > 0 && Math.round((performance.now() - last) / 1000) >= every;
+    const answer = await ask(due ? location.href : "/pulse");
+    if (answer) update(parse(answer.text), "#pulse", ...(due ? ["#content"] : []));
+    if (due) last = performance.now();
   }
 }
 

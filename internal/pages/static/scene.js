@@ -32,7 +32,7 @@ export class Scene {
     this.svg = svg;
     this.events = events;
     this.members = [...new Set([...members, ...events.map((e) => e.creator)])].sort((a, b) => a - b);
-    this.lane = Math.max(36, Math.min(120, 280 / this.members.length));
+    this.lane = Math.max(36, Math.min(120, 264 / this.members.length));
     this.bottom = TOP + this.lane * this.members.length;
     this.#place();
     this.#time();
@@ -53,8 +53,9 @@ export class Scene {
   }
 
   show(step) {
-    this.svg.setAttribute("width", Math.max(this.reach(step), this.svg.parentNode.clientWidth));
     for (const [element, name, from] of this.#changes) element.classList.toggle(name, step >= from);
+    // Measured only now, or a new scene would fade in.
+    this.svg.setAttribute("width", Math.max(this.reach(step), this.svg.parentNode.clientWidth));
   }
 
   // follow marks an event, if any, and a way from it to each judge that ordered it. It returns these judges.
