@@ -52,7 +52,7 @@ soak: ## simulated clusters of every kind for MINUTES; the table goes to bin/soa
 
 FAULTS ?=
 .PHONY: chaos
-chaos: build ## four real nodes, harmed for MINUTES by faults drawn from SEED, all of them or FAULTS=kill,freeze,cut,wipe,rollback,killall
+chaos: build ## four real nodes, harmed for MINUTES by faults drawn from SEED, all of them or FAULTS=kill,freeze,cut,wipe,rollback,killall,members
 	$(GO) test ./test/chaos -run '^TestRandomFaults$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) $(if $(FAULTS),-faults $(FAULTS))
 
 TIMES ?= 50
@@ -68,6 +68,10 @@ restores: ## real nodes under load, all lost and restored from copies of differe
 .PHONY: backup-figures
 backup-figures: ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written, as a table
 	@$(GO) test ./test/restore -run '^TestFigures$$' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
+
+.PHONY: members-figures
+members-figures: ## the pauses that subscribers see in 100 changes of members
+	$(GO) test ./test/members -run '^TestSwitchesUnderLoad$$' -count=1 -v -switches 100 -timeout 0
 
 .PHONY: api-figures
 api-figures: ## what lists and pages cost with 100,000 clients, as a table

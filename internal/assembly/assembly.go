@@ -107,7 +107,7 @@ type Assembly struct {
 // New returns an Assembly. Run starts it.
 func New(cfg Config) *Assembly {
 	a := &Assembly{
-		cfg: cfg, members: event.Members(len(cfg.List.Members)), notes: cfg.Notes, news: make(chan struct{}, 1), heard: make([]event.Domain, len(cfg.List.Members)),
+		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: make(chan struct{}, 1), heard: make([]event.Domain, cfg.List.Size()),
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails

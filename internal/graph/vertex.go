@@ -32,7 +32,8 @@ func (n numbers) of(place int) int {
 
 func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
 	return &Vertex{id: e.ID(), parents: e.Parents, numbers: r.numbers, Event: Event{
-		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen, Transactions: e.Transactions(), BirthRound: e.BirthRound,
+		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen,
+		Transactions: e.Transactions(), BirthRound: e.BirthRound,
 	}}
 }
 

@@ -54,7 +54,8 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	switch {
 	case o.alone:
-		return refuse("to continue alone, or to grow by foxmq members add, move "+path+" and the key away; to join the cluster without these data, move "+dir+" away",
+		return refuse("to continue alone, or to grow by foxmq members add, move "+path+" and the key away; "+
+			"to join the cluster without these data, move "+dir+" away",
 			"%s is from when this node ran alone, and cannot join a cluster", dir)
 	case o.founding == nil:
 		return refuse("start this node once with the address book that it had before; then addresses may change",

@@ -126,7 +126,8 @@ var packages = []struct {
 	}},
 	{"internal/status", []string{
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
-		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users", "internal/membership",
+		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
+		"internal/membership",
 	}},
 	{"internal/pages", []string{"internal/admin", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{

@@ -1,14 +1,17 @@
 package pages
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
@@ -65,6 +68,20 @@ func TestVerdict(t *testing.T) {
 		answers.Data[3] = last
 		if got := join(list, answers).Verdict(); !strings.HasPrefix(got.Tone+": "+got.Detail, want) {
 			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}
+
+func TestAChangeOfMembersIsShown(t *testing.T) {
+	list := admin.MemberList{Quorum: 3, List: membership.Status{
+		Number: 7, NotSwitched: []int{5}, Proposals: []membership.Proposal{{Members: []int{0, 2}, Approved: []int{0, 3}, CatchingUp: []int{2}}},
+	}}
+	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(list) }}, &Sessions{})
+	cookie, _ := logIn(h, "token", "/")
+	page := send(h, cookie, http.MethodGet, "/members").Body.String()
+	for _, text := range []string{"as list 7", "this list yet: 5.", "has members 0, 2.", "Approved by 0, 3; it takes 3.", "catching up: 2."} {
+		if !strings.Contains(page, text) {
+			t.Errorf("the page does not say %q", text)
 		}
 	}
 }
