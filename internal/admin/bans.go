@@ -2,6 +2,9 @@ package admin
 
 import (
 	"context"
+	"net/http"
+	"reflect"
+	"strconv"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/tokens"
@@ -35,8 +38,7 @@ type Ban struct {
 
 // BanList is the answer to GET /v1/bans.
 type BanList struct {
-	Bans  []Ban  `json:"bans"`
-	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
+	Bans []Ban `json:"bans"`
 }
 
 // BanRequest is the body of POST /v1/bans.
@@ -53,15 +55,19 @@ type banPath struct {
 }
 
 func (s *Server) banRoutes() []route {
+	list := raw("GET /v1/bans", tokens.Viewer, "The bans in force; the header Foxmq-Index has their index", jsonMedia, s.listBans)
+	list.out = reflect.TypeFor[BanList]()
 	return when(s.cfg.Bans != nil, released(
-		operation("GET /v1/bans", tokens.Viewer, "The bans in force", s.listBans),
+		list,
 		operation("POST /v1/bans", tokens.Administrator, "Ban a client, a user or an address", ordered(s.addBan)),
 		operation("DELETE /v1/bans/{kind}/{value...}", tokens.Administrator, "Lift a ban", ordered(s.removeBan)),
 	)...)
 }
 
-func (s *Server) listBans(context.Context, *none) (BanList, error) {
-	return BanList{Index: s.cfg.Node.Index(), Bans: s.cfg.Bans.List()}, nil
+// listBans keeps the index out of the body, which scripts may compare between nodes and over time.
+func (s *Server) listBans(w http.ResponseWriter, _ *http.Request, _ *none) error {
+	w.Header().Set("Foxmq-Index", strconv.FormatUint(s.cfg.Node.Index(), 10))
+	return writeJSON(w, http.StatusOK, BanList{s.cfg.Bans.List()})
 }
 
 func (s *Server) addBan(ctx context.Context, in *struct{ Body BanRequest }) (Ban, error) {

@@ -50,6 +50,9 @@ func TestBans(t *testing.T) {
 	base, stop := serve(t, admin.Config{Node: &node{}, Bans: fakeBans{}})
 	defer func() { _ = stop() }()
 	const json, list = "application/json", "/v1/bans"
+	if resp, err := http.Head(base + list); err != nil || resp.Header.Get("Foxmq-Index") != "7" {
+		t.Errorf("no index in %v: %v", resp, err)
+	}
 	for _, c := range []struct {
 		method, path, kind, body string
 		header                   [2]string

@@ -11,9 +11,7 @@ import (
 func bans(v *visit) (any, error) {
 	all, err := get[admin.BanList](v, "/v1/bans")
 	found := slices.DeleteFunc(all.Bans, func(b admin.Ban) bool { return !strings.Contains(b.Value, v.Query.Get("like")) })
-	shown := paginate(v, found, pageRows)
-	shown.Meta.Index = all.Index
-	return shown, err
+	return paginate(v, found, pageRows), err
 }
 
 func addBan(v *visit) (next, outcome string, err error) {
