@@ -96,7 +96,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.backlog.init(c)
 	c.deadlines.conn = conn
 	c.source = source{
-		conn: conn, deadlines: &c.deadlines, received: &b.counters.bytesReceived, own: &c.received.bytes, client: c,
+		conn: conn, deadlines: &c.deadlines, client: c,
 		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize),
 		turn:   b.turns.Turn(fair.Key{Address: fair.Host(c.address), Client: c.number}),
 	}

@@ -41,15 +41,16 @@ func (p *pace) take(size, rate, byteRate int, now int64) time.Duration {
 	return max(p.messages.take(1, rate, now), p.bytes.take(size, byteRate, now))
 }
 
-// keepPace counts a publish, and delays the reader of a client that exceeds its own rate or its user's. Nothing is lost, and the keep alive
+// keepPace delays the reader of a client that exceeds its own rate or its user's. Nothing is lost, and the keep alive
 // does not run meanwhile. A client that never pauses is disconnected in the end.
 func (u *publisher) keepPace(p *mqtt.Publish) error {
 	c := u.client
-	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
-	if c.received.add(1, now); c.program != nil {
+	config := c.broker.limits.Load()
+	if c.program != nil || config.MaxPublishRate == 0 && config.MaxPublishBytes == 0 && !c.userQuota.limitsRate() {
+		u.hasty = 0
 		return nil
 	}
-	config := c.broker.limits.Load()
+	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
 	wait := u.pace.take(size, config.MaxPublishRate, config.MaxPublishBytes, now)
 	if wait = max(wait, c.userQuota.take(size, now)); wait == 0 {
 		u.hasty = 0

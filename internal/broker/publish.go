@@ -61,6 +61,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 		return errClosing
 	}
 	c.broker.counters.received.Add(1)
+	c.received.messages.Add(1)
 	if err := u.keepPace(p); err != nil {
 		return err
 	}

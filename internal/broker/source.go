@@ -18,8 +18,6 @@ const deadlineSlack = 250 * time.Millisecond
 type source struct {
 	conn      net.Conn
 	deadlines *deadlines
-	received  *atomic.Uint64 // counts the bytes of all clients
-	own       *atomic.Uint64 // and of this one
 	client    waiter
 	parked    atomic.Bool // the reader waits for a packet to begin
 
@@ -33,8 +31,9 @@ type source struct {
 	buffer   readBuffer
 }
 
-// waiter is told that the reader is about to wait.
+// waiter is told what the reader has read, and that it is about to wait.
 type waiter interface {
+	countRead(bytes int)
 	wakeAcked()     // before waiting for input
 	wakeReplied()   // before any wait
 	forgetMessage() // when the buffer is released
@@ -54,8 +53,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 	default:
 		n, err = s.readOn(p)
 	}
-	s.received.Add(uint64(n))
-	s.own.Add(uint64(n))
+	s.client.countRead(n)
 	s.turn.Spend(readWork + n)
 	return n, err
 }

@@ -22,6 +22,13 @@ func (t *traffic) add(n uint64, now int64) {
 	t.messages.Add(n)
 }
 
+// countRead counts bytes from the client. The messages in them count as of now, which saves a look at the clock for each.
+func (c *client) countRead(bytes int) {
+	c.broker.counters.bytesReceived.Add(uint64(bytes))
+	c.received.bytes.Add(uint64(bytes))
+	c.received.add(0, c.broker.elapsed())
+}
+
 // base returns how many messages there had been when the window before this one began.
 func (t *traffic) base(window int64) uint64 {
 	switch age := window - t.window.Load(); {

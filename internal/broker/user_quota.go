@@ -26,15 +26,21 @@ type userQuota struct {
 	pace    pace // guarded by mu
 }
 
-// take counts a publish as pace does. A nil userQuota, that of an anonymous client, has no limit.
-func (a *userQuota) take(size int, now int64) time.Duration {
+// limitsRate reports whether the user's publishes are limited. A nil userQuota, that of an anonymous client, has no limit.
+func (a *userQuota) limitsRate() bool {
 	if a == nil {
+		return false
+	}
+	limits := a.limits.Load()
+	return limits.PublishRate != 0 || limits.PublishBytes != 0
+}
+
+// take counts a publish as pace does.
+func (a *userQuota) take(size int, now int64) time.Duration {
+	if !a.limitsRate() {
 		return 0
 	}
 	limits := a.limits.Load()
-	if limits.PublishRate == 0 && limits.PublishBytes == 0 {
-		return 0
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.pace.take(size, limits.PublishRate, limits.PublishBytes, now)

@@ -50,7 +50,7 @@ type transaction struct {
 	command []byte
 	token   replica.Token
 	connect bool
-	cost    int           // the room that it has taken
+	cost    int32         // the room that it has taken
 	since   time.Duration // when it was submitted
 }
 
@@ -61,6 +61,7 @@ func New(bytes int, wake func()) *Pool {
 		wake:    wake,
 		epoch:   time.Now(),
 		waiting: fair.NewQueue[transaction](credit),
+		flying:  queues.FIFO[transaction]{Keep: 1 << 14},
 		window:  window{size: firstWindow},
 	}
 }
@@ -71,7 +72,7 @@ func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	defer p.mu.Unlock()
 	t, ok := p.waiting.Remove(from, func(t *transaction) bool { return t.connect && t.token == token })
 	if ok {
-		p.bytes -= t.cost
+		p.bytes -= int(t.cost)
 		p.room.give(int64(t.cost))
 	}
 	return ok
@@ -123,7 +124,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 		size += more
 		if !again {
 			p.flying.Push(p.waiting.Pop())
-			p.window.take(t.cost, p.flying.Len())
+			p.window.take(int(t.cost), p.flying.Len())
 		}
 		p.next++
 	}
@@ -174,8 +175,8 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		p.flying.Pop()
 		r.Own, r.Token = true, t.token
 		waits.Observe(now - t.since)
-		p.bytes -= t.cost
-		p.window.give(t.cost)
+		p.bytes -= int(t.cost)
+		p.window.give(int(t.cost))
 		p.room.give(int64(t.cost))
 		p.first++
 		p.next = max(p.next-1, 0)

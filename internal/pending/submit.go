@@ -41,7 +41,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	}
 	_, connect := cmd.(*replica.Connect)
 	// A copy of its own: in memory that it shared with others, it would keep all of that while they come and go.
-	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: cost, since: since})
+	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -61,7 +61,7 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
-	p.add(from, transaction{command: command, token: token, cost: cost, since: since})
+	p.add(from, transaction{command: command, token: token, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (p *Pool) add(from fair.Key, t transaction) {
 func (p *Pool) put(from fair.Key, t transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bytes += t.cost
+	p.bytes += int(t.cost)
 	p.waiting.Push(from, t, int64(t.cost))
 	idle := !p.news
 	p.news = true

@@ -12,7 +12,10 @@ type FIFO[T any] struct {
 	size  int // number of items in items
 
 	later [][]T // full blocks, except for the last one
-	spare []T   // an empty block, or nil
+	spare [][]T // empty blocks
+
+	// Keep is for how many items memory is kept beyond need, in a queue that fills and empties all the time.
+	Keep int
 }
 
 // Len returns the number of items.
@@ -40,14 +43,20 @@ func (q *FIFO[T]) Push(item T) {
 func (q *FIFO[T]) pushLater(item T) {
 	last := len(q.later) - 1
 	if last < 0 || len(q.later[last]) == block {
-		fresh := q.spare
-		if q.spare = nil; fresh == nil {
-			fresh = make([]T, 0, block)
-		}
-		q.later = append(q.later, fresh)
+		q.later = append(q.later, q.fresh())
 		last++
 	}
 	q.later[last] = append(q.later[last], item)
+}
+
+func (q *FIFO[T]) fresh() []T {
+	last := len(q.spare) - 1
+	if last < 0 {
+		return make([]T, 0, block)
+	}
+	fresh := q.spare[last]
+	q.spare[last], q.spare = nil, q.spare[:last]
+	return fresh
 }
 
 // At returns the item after the i oldest ones.
@@ -81,11 +90,15 @@ func (q *FIFO[T]) Pop() {
 // next replaces the used-up items by the next block.
 func (q *FIFO[T]) next() {
 	next := q.later[0]
-	q.spare = q.items[:0]
+	if len(q.spare)*block <= q.Keep {
+		q.spare = append(q.spare, q.items[:0])
+	}
 	q.items, q.start, q.size = next[:block], 0, len(next)
 	q.later[0] = nil
 	if q.later = q.later[1:]; len(q.later) == 0 {
-		q.later, q.spare = nil, nil
+		if q.later = nil; q.Keep == 0 {
+			q.spare = nil
+		}
 	}
 }
 

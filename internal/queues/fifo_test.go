@@ -46,7 +46,7 @@ func TestFIFOForgetsWhatPassed(t *testing.T) {
 			q.Push(0)
 			q.Pop()
 		}
-		room := cap(q.items) + cap(q.spare)
+		room := cap(q.items) + block*len(q.spare)
 		for _, b := range q.later {
 			room += cap(b)
 		}
@@ -84,5 +84,23 @@ func BenchmarkFIFOGrows(b *testing.B) {
 		for range 1 << 16 {
 			q.Push(entry{})
 		}
+	}
+}
+
+func TestFIFOKeepsItsMemoryIfAsked(t *testing.T) {
+	q := FIFO[int]{Keep: 10_000}
+	allocations := testing.AllocsPerRun(10, func() {
+		for i := range q.Keep {
+			q.Push(i)
+		}
+		for i := range q.Keep {
+			if *q.First() != i {
+				t.Fatalf("item %d is %d", i, *q.First())
+			}
+			q.Pop()
+		}
+	})
+	if allocations > 20 { // the list of blocks, as it grows
+		t.Errorf("%v allocations", allocations)
 	}
 }
