@@ -19,7 +19,7 @@ func (s *Server) link() client.Link {
 // publisherIdle is how long the publisher stays connected after a request has begun. It is longer than a request may take.
 const publisherIdle = 2 * orderTimeout
 
-// publisher is the MQTT client through which the API publishes, so that its messages meet the limits and hooks that all others do.
+// publisher is the MQTT client through which the API publishes, so that its messages take the way of all others.
 type publisher struct {
 	mu     sync.Mutex
 	client *client.Publisher // nil before the first request; guarded by mu
