@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/membership"
 )
 
@@ -64,6 +65,7 @@ func (l *learner) fetch(from *host) {
 	}
 	l.driver.Hold(true)
 	l.state, l.read = from.disk.state.clone(), map[*log]int{}
+	l.state.speaks = level.Highest // whatever program has written the checkpoint
 }
 
 // follow reads the events that a member has taken in, and applies what they decide.
