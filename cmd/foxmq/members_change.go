@@ -182,7 +182,10 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 		number := next.Members[next.Find(&key.PublicKey)].Number
 		fmt.Fprintf(out, "start member %d with it and %s\n", number, filepath.Join(dir, addressbook.KeyFile(number)))
 	}
-	return c.approve(cmd, present, book)
+	if err = c.approve(cmd, present, book); err != nil && hint.Of(err) == "" {
+		err = hint.With(err, "foxmq members approve %s tries again", path)
+	}
+	return err
 }
 
 // book returns the address book of the next list, and the keys that were made for it.
@@ -233,7 +236,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
 	refused := nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
 	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
-		defer fmt.Fprintf(out, "after the change erase all copies of the key that %s had; running nodes erase theirs and stop\n", membersList(leaving))
+		defer fmt.Fprintf(out, "after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n", membersList(leaving))
 	}
 	for end := time.Now().Add(nodes[0].timeout); ; time.Sleep(20 * time.Millisecond) {
 		list, err := nodes.members(cmd.Context())

@@ -48,7 +48,8 @@ func (c *Cluster) Propose(at []int, args ...string) (book string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if out, err := c.Members(at, append(args, "--output-dir", dir)...); err != nil {
+	out, err := c.Members(at, append(args, "--output-dir", dir)...)
+	if err != nil && !strings.Contains(out, "but it may be later") { // as at a node that has just hung, and is catching up
 		c.t.Fatalf("foxmq members %v: %v\n%s", args, err, out)
 	}
 	return filepath.Join(dir, "address-book.toml")
