@@ -84,6 +84,7 @@ func (w *World) succeed() {
 // after returns the scenario for the next list, without the faults that happen once.
 func (s Scenario) after(members int) Scenario {
 	s.Rate = s.Rate * int64(members) / int64(s.Members)
+	s.Slow = min(s.Slow, members-1) // or one link would be slowed again and again
 	s.Members, s.Switches = members, s.Switches-1
 	s.Dead, s.Stopped, s.Found, s.Copies, s.Upgrades = 0, 0, false, Copies{}, Upgrades{}
 	return s
