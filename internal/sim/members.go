@@ -40,8 +40,10 @@ func changing(s *Scenario, r *rand.Rand) {
 	*s = s.Resized(min(s.Members, mostMembers))
 	s.Switches = pick(r, 1, 1, 2, 2, 3)
 	s.SnapshotEvery, s.CheckpointGap = cmp.Or(s.SnapshotEvery, 8), min(s.CheckpointGap, 200e6)
-	s.RiseAfter = min(s.RiseAfter, 20*s.Delay) // the members change after the rise
-	if s.SnapshotEvery > 8 && !s.forgets() {   // a node has to get through its long log before it dies again
+	if s.Upgrade { // the members change after the rise, for which all must be up at once
+		s.RiseAfter, s.Kill = min(s.RiseAfter, 20*s.Delay), 0
+	}
+	if s.SnapshotEvery > 8 && !s.forgets() { // a node has to get through its long log before it dies again
 		s.Kill = min(s.Kill, 0.002)
 	}
 	if s.Apply > 0 { // nodes have to apply the last round under load, and before they die again
