@@ -105,6 +105,9 @@ func (n *Node) named(peer int) zap.Field {
 
 // Request sends a request to the member with that number.
 func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
+	if !n.member() {
+		return nil, errors.New("this node is no member; ask one that is")
+	}
 	select {
 	case <-n.seated:
 		return n.transport.Request(ctx, n.list.Place(member), request)
