@@ -71,7 +71,11 @@ func TestBackup(t *testing.T) {
 	d, book := founded(t, 4)
 	d.boot(0, 1, 2, 3)
 	d.load(0, 100, 0, 1, 2, 3)
-	index := d.members[3].node.Status().Index
+	var index uint64
+	for i := range d.members {
+		index = max(index, d.members[i].node.Status().Stream.Index)
+	}
+	d.agree(index, 3) // it may still lack the last messages of the others
 	want := d.retained(3)
 	file := d.backup(0, book)
 	d.load(1000, 100, 0, 1, 2, 3)

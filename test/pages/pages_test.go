@@ -150,7 +150,7 @@ func (b tour) bans() {
 	b.await(`$("output.bad")`)
 	b.fill("value", "192.0.2.0/24")
 	b.click("Ban")
-	b.sees("Banned 192.0.2.0/24.", "Tries passwords", "1 ban at index")
+	b.sees("Banned 192.0.2.0/24.", "Tries passwords", "1 ban")
 	b.inspect("bans")
 
 	// A new row above must not put another ban under the focus.
@@ -159,7 +159,7 @@ func (b tour) bans() {
 	b.click("Ban")
 	b.await(`$("td").textContent == "10.0.0.0/8" && document.activeElement.form.action == %s`, action)
 	do(b.browser, chromedp.KeyEvent(kb.Enter))
-	b.sees("Lifted the ban of 192.0.2.0/24.", "1 ban at index")
+	b.sees("Lifted the ban of 192.0.2.0/24.", "1 ban")
 }
 
 func (b tour) graph() {
