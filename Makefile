@@ -39,7 +39,7 @@ fuzz: ## each fuzz target for FUZZTIME
 
 .PHONY: sim
 sim: ## SEEDS simulated clusters, of N members and of KIND if these are set
-	$(GO) run ./cmd/simulate -seed $(SEED) -seeds $(SEEDS) $(if $(N),-members $(N)) $(if $(KIND),-kind $(KIND))
+	$(GO) run ./cmd/simulate -seed $(SEED) -seeds $(SEEDS) $(if $(N),-members $(N)) $(if $(KIND),-kind '$(KIND)')
 
 .PHONY: sim-watch
 sim-watch: ## the run of SEED, or of the line REPLAY that a failure printed, step by step
@@ -48,7 +48,7 @@ sim-watch: ## the run of SEED, or of the line REPLAY that a failure printed, ste
 .PHONY: soak
 soak: ## simulated clusters of every kind for MINUTES; the table goes to bin/soak.md
 	@mkdir -p bin
-	$(GO) run ./cmd/simulate -seed $(SEED) -minutes $(MINUTES) -out bin/soak.md $(if $(KIND),-kind $(KIND))
+	$(GO) run ./cmd/simulate -seed $(SEED) -minutes $(MINUTES) -out bin/soak.md $(if $(KIND),-kind '$(KIND)')
 
 FAULTS ?=
 .PHONY: chaos
