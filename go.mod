@@ -3,6 +3,7 @@ module github.com/foxmq/foxmq
 go 1.26.0
 
 require (
+	filippo.io/nistec v0.0.4
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8
