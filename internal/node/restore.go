@@ -95,7 +95,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 	if err := n.recollect(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
-	l.orphans = n.member() && (a.machine.Connections(n.number()) > 0 || n.list.Number > 1)
+	l.orphans = n.member() && (a.machine.Serves(n.number()) || n.list.Number > 1)
 	a.publishProgress()
 	n.cfg.Clock.Agreed(a.machine.Time())
 	n.watchDeadline(a.machine)

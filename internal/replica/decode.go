@@ -97,6 +97,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.disconnect()
 	case kindPut:
 		return d.put()
+	case kindSetBridges, kindSteerBridge, kindImport:
+		return d.bridgeCommand(kind)
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:

@@ -13,6 +13,7 @@
 //   - retained messages: retained.go
 //   - bans: bans.go
 //   - what operators keep in the state: entries.go
+//   - bridges to other systems: bridge.go
 //   - members that are declared dead: suspicion.go
 //   - members that come and go: members.go
 //

@@ -21,6 +21,9 @@ const (
 	kindPut
 	kindApprove
 	kindConfirm
+	kindSetBridges
+	kindSteerBridge
+	kindImport
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

@@ -114,6 +114,8 @@ func (l *loader) record(kind byte) record {
 		return l.group()
 	case recordBan:
 		return l.ban()
+	case recordBridge:
+		return l.bridge()
 	case recordEntry:
 		return l.entry()
 	}

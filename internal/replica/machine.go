@@ -20,6 +20,7 @@ type Machine struct {
 	clients  map[string]*session    // by client id
 	retained retained
 	bans     bans
+	bridges  bridges
 	entries  entries
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
@@ -180,6 +181,8 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 		return m.dismiss(c, res)
 	case *Put:
 		return m.put(c, res)
+	case bridgeCommand:
+		return c.apply(m, res)
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:

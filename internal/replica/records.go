@@ -23,6 +23,7 @@ import (
 //	group         $share/group/filter    whose turn it is
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
+//	bridge        name                   its configuration, owner, place, losses and offsets
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -37,6 +38,7 @@ const (
 	recordGroup
 	recordBan
 	recordEntry
+	recordBridge
 )
 
 // The flags of a session's record.

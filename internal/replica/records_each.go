@@ -20,6 +20,9 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, b := range m.bans.byTarget {
 		w.give(b)
 	}
+	for _, b := range m.bridges.byName {
+		w.give(b)
+	}
 	for _, e := range m.entries.byKey {
 		w.give(e)
 	}
