@@ -115,6 +115,14 @@ fmt: ## format the whole tree
 bench: build ## throughput and latency beside Mosquitto, in one run
 	bin/foxmq bench
 
+# ARGS selects a part, such as ARGS='-rows light -rounds 1'. Only a whole run writes its tables into docs/performance.md.
+SPEED = $(GO) test -C test/speed -timeout 0 -figures -foxmq '$(CURDIR)/bin/foxmq' $(ARGS)
+
+.PHONY: bench-peers
+bench-peers: build ## one and four nodes beside Mosquitto, Mochi and three NATS servers, in about 6 minutes
+	CGO_ENABLED=0 $(GO) build -C test/speed/peers -trimpath -o '$(CURDIR)/bin/' ./mochi tool
+	@$(SPEED) -run '^TestPeers$$'
+
 .PHONY: bench-failover
 bench-failover: build ## how long order pauses when one of four nodes is killed
 	FOXMQ_FAILOVER=24 $(GO) test ./test/e2e -run TestKill -count=1 -v -timeout 1h | grep -E 'paused|^(---|ok|FAIL)'

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
 // Broker is a running broker or cluster.
@@ -29,6 +31,9 @@ type Config struct {
 	Duration  time.Duration // of measuring; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
+	Version   mqtt.Version  // of MQTT; default 5
+	// Observe, if not nil, is called when a run begins to measure, and its result when the run stops measuring.
+	Observe func() (end func())
 }
 
 func (c Config) withDefaults() Config {
@@ -68,11 +73,16 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return report, nil
 }
 
+// Measure makes one run against a broker that is running. It ignores the targets, workloads and rounds of c.
+func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error) {
+	return newRun(w, b, c.withDefaults()).measure(ctx)
+}
+
 // runOnce starts a target, measures one run and stops the target.
 func runOnce(ctx context.Context, w Workload, t Target, c *Config) (Result, error) {
 	var result Result
 	err := with(ctx, t, func(b Broker) (err error) {
-		result, err = newRun(w, b, c).measure(ctx)
+		result, err = Measure(ctx, w, b, *c)
 		return err
 	})
 	return result, err
