@@ -107,7 +107,7 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 		if v.ancient || visited > limit || v.known.has(peer) || d.wasSent(v, peer) {
 			return false
 		}
-		if v.since <= old {
+		if v.since+transit(v.event) <= old {
 			missed = append(missed, v)
 		}
 		return true

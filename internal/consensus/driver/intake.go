@@ -215,6 +215,7 @@ func (d *Driver) accept(a arrival) {
 		}
 	}
 	d.window.mark(v, a.from)
+	d.noteTransit(a)
 	if a.event.Creator == d.self {
 		d.boot.grown = d.time
 		d.checkAuthor(v, a.from)

@@ -38,6 +38,8 @@ type wants struct {
 	byID map[event.ID]*want
 	list []*want
 	due  int64 // the earliest due time, or before it
+
+	heavyTill int64 // see askAt
 }
 
 // want schedules a request for the event with this ID, to the given peer first. It leaves time for a push of the event
@@ -139,6 +141,10 @@ func (d *Driver) ask() {
 				delete(d.wants.byID, w.id)
 				d.peers[w.from].wants--
 				return true
+			}
+			if at := d.askAt(w); at > d.time {
+				d.wants.due = min(d.wants.due, at)
+				return false
 			}
 			if d.spares(w) {
 				late = true
