@@ -6,6 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/ledger"
 )
 
 // brokerConfig is what the settings make of the broker. It works on the node.
@@ -14,7 +15,7 @@ func (i *instance) brokerConfig() broker.Config {
 	c := broker.Config{
 		Stream: i.node, State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
 		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
-		Alone: func() bool { return !i.gossip.any() },
+		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= ledger.Level },
 
 		UserLimits:     i.userLimits,
 		AllowAnonymous: i.allowAnonymous,

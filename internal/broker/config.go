@@ -38,6 +38,8 @@ type Config struct {
 	// not block. UsersChanged means that connected clients may have other rights, see Broker.UsersChanged. Nil means that
 	// nobody wants them.
 	Entries func(*replica.Entry) (usersChanged bool)
+	// NamesUsers reports whether the machine level allows user names in the stream; nil means no.
+	NamesUsers func() bool
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 

@@ -38,6 +38,8 @@ var packages = []struct {
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
 	{"internal/latency", nil},
+	{"internal/merkle", nil},
+	{"internal/ledger", []string{"internal/merkle"}},
 	{"internal/signatures", []string{"internal/event"}},
 	{"internal/udp", nil},
 	{"internal/clock", []string{"internal/atomicfile"}},
@@ -61,6 +63,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
+		"internal/ledger", "internal/merkle",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -95,6 +98,7 @@ var packages = []struct {
 	{"internal/store/faultfs", []string{"internal/store/vfs"}},
 	{"internal/store", []string{"internal/atomicfile", "internal/clock", "internal/store/vfs"}},
 	{"internal/checkpoint", []string{
+		"internal/ledger",
 		"internal/blocks", "internal/consensus", "internal/consensus/driver", "internal/event", "internal/level", "internal/replica",
 		"internal/replica/lthash", "internal/signatures", "internal/store",
 	}},
@@ -110,6 +114,7 @@ var packages = []struct {
 		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level", "internal/membership",
 	}},
 	{"internal/node", []string{
+		"internal/ledger",
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
 		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues",
@@ -148,6 +153,7 @@ var packages = []struct {
 	{"cmd/simulate", []string{"internal/event", "internal/consensus", "internal/sim", "internal/sim/picture"}},
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
+		"internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/mqtt", "internal/topic",
@@ -169,7 +175,7 @@ var packages = []struct {
 // is banned from them.
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
-	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session",
+	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session", "internal/merkle", "internal/ledger",
 }
 
 var banned = map[string]string{

@@ -28,7 +28,7 @@ func (h *Hasher) Leaf(e *Entry) merkle.Hash {
 func (h *Hasher) leafOfSeveral(e *Entry) merkle.Hash {
 	var items merkle.Edge
 	for i := range e.Items {
-		items.Add(h.Item(&e.Items[i]))
+		items.Add(h.Item(&e.Items[i]), nil)
 	}
 	return h.LeafOver(e, items.Size, items.Root())
 }

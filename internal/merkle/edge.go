@@ -1,5 +1,4 @@
-// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. It keeps only a tree's right
-// edge; audit paths are built from earlier edges.
+// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. Proofs may be for a range of leaves.
 package merkle
 
 import (
@@ -31,30 +30,34 @@ type Edge struct {
 	peaks [64]Hash // by height: a full subtree for each bit of Size that is set, else zero
 }
 
-// Add appends a leaf. It hashes one inner node on average.
-func (e *Edge) Add(leaf Hash) {
-	height := bits.TrailingZeros64(^e.Size)
-	e.peaks[height] = e.join(leaf, 0, height)
-	clear(e.peaks[:height])
-	e.Size++
+// Node is the full subtree over the leaves in [Number<<Height, (Number+1)<<Height).
+type Node struct {
+	Height int
+	Number uint64
 }
 
-// join returns the hash over the peaks with heights in [low, high), followed by the subtree right.
-func (e *Edge) join(right Hash, low, high int) Hash {
-	for height := low; height < high; height++ {
-		if e.has(height) {
-			right = parent(&e.peaks[height], &right)
+// Add appends a leaf, and calls completed, unless it is nil, for each inner node that is now full: one on average.
+func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
+	top, height := leaf, 0
+	for e.has(height) {
+		top = parent(&e.peaks[height], &top)
+		e.peaks[height] = Hash{}
+		if height++; completed != nil {
+			completed(Node{height, e.Size >> height}, top)
 		}
 	}
-	return right
+	e.peaks[height] = top
+	e.Size++
 }
 
 func (e *Edge) has(height int) bool { return e.Size>>height&1 == 1 }
 
-// tail returns the hash over the peaks below a height. There must be one.
-func (e *Edge) tail(height int) Hash {
-	lowest := bits.TrailingZeros64(e.Size)
-	return e.join(e.peaks[lowest], lowest+1, height)
+// Lookup is a Source of the nodes on the edge.
+func (e *Edge) Lookup(n Node) (Hash, bool) {
+	if !e.has(n.Height) || n.Number != e.Size>>n.Height-1 {
+		return Hash{}, false
+	}
+	return e.peaks[n.Height], true
 }
 
 // Root returns the hash of the tree.
@@ -62,7 +65,11 @@ func (e *Edge) Root() Hash {
 	if e.Size == 0 {
 		return sha256.Sum256(nil)
 	}
-	return e.tail(bits.Len64(e.Size))
+	root := e.peaks[bits.TrailingZeros64(e.Size)]
+	for rest := e.Size & (e.Size - 1); rest > 0; rest &= rest - 1 {
+		root = parent(&e.peaks[bits.TrailingZeros64(rest)], &root)
+	}
+	return root
 }
 
 // Append appends the encoding: the size in eight bytes, and the peaks from the lowest on.

@@ -131,6 +131,7 @@ func (a *applier) rounds(ctx context.Context) {
 
 func (a *applier) event(o *consensus.Ordered) {
 	a.node.graph.Applying(o.Event, a.machine.Index()+1)
+	a.machine.Enter(o.Event.ID())
 	a.effects = a.effects[:0]
 	o.Event.EachTransaction(func(i int, tx []byte) {
 		if a.beyond() {

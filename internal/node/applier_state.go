@@ -32,6 +32,7 @@ func (a *applier) beginning() (*checkpoint.Position, *driver.Snapshot) {
 func (a *applier) position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
 		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.node.chain.Load(), State: a.machine.Hash(), Base: base.Anchor(),
+		Tree: a.machine.TreeHead(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
 )
 
@@ -144,6 +145,9 @@ func (n *Node) signed(w *event.Word) bool { return n.verifier.Word(w, n.domain) 
 func (n *Node) rose(to uint64) {
 	if n.level.Swap(to) == to {
 		return
+	}
+	if to >= ledger.Level {
+		n.pool.Salt()
 	}
 	_ = n.levels.secure(to) // checkpoints call secure again
 	n.levels.mu.Lock()

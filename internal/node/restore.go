@@ -253,6 +253,7 @@ func (a *applier) again(s *stage) {
 	for i := range s.Events {
 		o := &s.Events[i]
 		var res replica.Result
+		a.machine.Enter(o.Event.ID())
 		a.effects = a.effects[:0]
 		o.Event.EachTransaction(func(i int, tx []byte) {
 			if a.beyond() {

@@ -3,6 +3,7 @@
 package pending
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,7 @@ type Pool struct {
 	news    bool                     // something came to wait since News was last called; guarded by mu
 	bytes   int                      // of all transactions here, with overhead; guarded by mu
 	window  window                   // of the flying ones; guarded by mu
+	salts   *rand.ChaCha8            // nil before Salt; guarded by mu
 }
 
 // transaction is a command in the pool.
@@ -133,7 +135,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	var number []byte
 	for i := first; i < p.next; i++ {
 		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
-		number = header.Append(number[:0])
+		number = header.Append(p.appendSalt(number[:0]))
 		t := p.flying.At(i)
 		payload = event.AppendTransaction(payload, number, t.command)
 		if f, ok := t.token.Owner.(Follower); ok {

@@ -1,6 +1,10 @@
 package replica
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+)
 
 // Conn identifies a client connection. It is unique in the cluster for all time: Number counts the connections of one
 // run of a node, from 1, and Incarnation identifies the run. Number 0 means no connection.
@@ -51,6 +55,7 @@ const Never = 1<<32 - 1
 type Connect struct {
 	Connection uint64   // number of the connection, never used before in the node's incarnation
 	ClientID   string   // never empty; the broker assigns one if the client did not
+	User       string   // the name with which the client logged in; only from ledger.Level on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
@@ -177,8 +182,8 @@ type Header struct {
 	Number      uint64 // counts the transactions of that run, from 0
 }
 
-// MaxHeader is the maximum size of an encoded Header in bytes.
-const MaxHeader = 2 * binary.MaxVarintLen64
+// MaxHeader is the maximum size of an encoded Header with its salt, in bytes.
+const MaxHeader = 1 + len(ledger.Salt{}) + 2*binary.MaxVarintLen64
 
 // MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of 16 MiB, and for a
 // CONNECT with a client ID and a will of the maximum size.

@@ -125,7 +125,7 @@ func (d *decoder) connect() *Connect {
 	if !validClientID(id) {
 		d.fail("client id")
 	}
-	c.ClientID = string(id)
+	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
 	if flags&connectWill != 0 {
 		c.WillDelay = d.uint32()

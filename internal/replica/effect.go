@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/mqtt"
+import (
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
 
 // Kind is the kind of an Effect.
 type Kind uint8
@@ -49,6 +53,7 @@ type Effect struct {
 	Kind     Kind
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
+	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
 	Message  *Message          // for Deliver
 	Delivery *Delivery         // for Send
 	Session  *Session          // for Connected
@@ -139,4 +144,9 @@ type Result struct {
 	// package sets them.
 	Own   bool
 	Token Token
+
+	Event  [8]byte     // start of the ID of the event that carried the transaction
+	Leaf   merkle.Hash // in the tree over the stream; zero below ledger.Level
+	salt   ledger.Salt
+	inTree bool // the transaction has a leaf
 }

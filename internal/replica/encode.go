@@ -38,6 +38,7 @@ const (
 const (
 	connectClean = 1 << iota
 	connectWill
+	connectUser
 	connectEnd
 )
 
@@ -83,8 +84,8 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill))
-	dst = appendString(dst, c.ClientID)
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser))
+	dst = appendUser(appendString(dst, c.ClientID), c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {
 		return dst

@@ -112,6 +112,9 @@ func (m *Machine) gather() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
 	}
+	if m.tree.edge.Size > 0 {
+		m.changes.touch(&m.tree)
+	}
 	for i := range m.nodes {
 		if m.nodes[i].incarnation > 0 {
 			m.changes.touch(m.nodes[i])

@@ -62,7 +62,7 @@ const freeClientID = 256
 
 // cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the excess length of its
 // client ID.
-func (s *session) cost() int { return sessionCost(s.client, s.will) }
+func (s *session) cost() int { return sessionCost(s.client, s.will) + userCost(s.user) }
 
 func sessionCost(client string, will *Message) int {
 	cost := max(0, len(client)-freeClientID)

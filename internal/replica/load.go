@@ -96,6 +96,8 @@ func (l *loader) record(kind byte) record {
 	switch kind {
 	case recordMeta:
 		return l.meta()
+	case recordTree:
+		return l.tree()
 	case recordMember:
 		return l.member()
 	case recordBody:

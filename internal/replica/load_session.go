@@ -15,7 +15,7 @@ func (l *loader) session() record {
 	willAt, endAt := l.time(), l.time()
 	s.queue.next, s.queue.offered = d.uvarint(), d.uvarint()
 	s.queue.recorded = s.queue.next
-	s.client = l.client()
+	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.uvarint(), Number: d.connection()}
 	}

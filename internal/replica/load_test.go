@@ -41,7 +41,7 @@ func allKinds(t testing.TB) (*replica.Machine, records) {
 	for key := range disk {
 		seen[key[0]] = true
 	}
-	if len(seen) != len(recordKinds)-1 {
+	if len(seen) != len(recordKinds) {
 		t.Fatalf("only %d kinds", len(seen))
 	}
 	return s.machine, disk

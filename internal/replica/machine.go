@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
@@ -22,6 +23,7 @@ type Machine struct {
 	bans     bans
 	bridges  bridges
 	entries  entries
+	tree     tree
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 
@@ -111,6 +113,10 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.enter(res)
 	}
 	d := decoder{rest: tx, level: m.level, topics: &m.topics}
+	res.Event, res.inTree = [8]byte(m.tree.event[:]), m.level >= ledger.Level
+	if res.inTree {
+		res.salt = d.salt()
+	}
 	res.Header = d.header()
 	if d.err == nil && m.inTurn(res) {
 		cmd := d.command()
@@ -120,6 +126,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		}
 	}
 	m.count(res.Outcome)
+	if res.inTree {
+		m.tree.add(res)
+	}
 }
 
 // inTurn reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher
@@ -202,5 +211,5 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 }
 
 func (r *Result) effect(kind Kind, s *session) {
-	r.Effects = append(r.Effects, Effect{Kind: kind, Conn: s.conn, ClientID: s.client})
+	r.Effects = append(r.Effects, Effect{Kind: kind, Conn: s.conn, ClientID: s.client, User: s.user})
 }

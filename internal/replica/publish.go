@@ -76,7 +76,7 @@ func (g *matching) session(s *session, sub subscription) {
 // deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
-	res.Effects = append(res.Effects, Effect{Kind: Deliver, Conn: from.conn, ClientID: from.client, Message: msg})
+	res.Effects = append(res.Effects, Effect{Kind: Deliver, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
 		m.deliverByName(from, msg, res)
 	}

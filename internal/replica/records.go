@@ -24,6 +24,7 @@ import (
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
 //	bridge        name                   its configuration, owner, place, losses and offsets
+//	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -48,6 +49,7 @@ const (
 	sessionWill
 	sessionNoticed // its end is, see timer
 	sessionOvertook
+	sessionUser
 	sessionEnd
 )
 
@@ -140,10 +142,11 @@ func (s *session) appendKey(dst []byte) []byte {
 
 func (s *session) appendValue(dst []byte) []byte {
 	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.lasting, sessionLasting)|
-		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook))
+		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook)|
+		bit(s.user != "", sessionUser))
 	dst = appendNumbers(dst, s.epoch, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
 		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next, s.queue.offered)
-	dst = appendString(dst, s.client)
+	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
 		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)
 	}

@@ -5,6 +5,7 @@ package replica
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, visit: f, bodies: map[*body]struct{}{}}
 	w.give(&m.meta)
+	w.give(&m.tree)
 	for i := range m.nodes {
 		w.give(m.nodes[i])
 	}

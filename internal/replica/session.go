@@ -9,6 +9,7 @@ import (
 type session struct {
 	mark
 	client    string
+	user      string // of conn
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
 	connected bool
@@ -46,7 +47,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	var overtaken Conn
 	if old != nil {
-		if old.connected {
+		if old.connected && old.user == c.User { // late messages are published under the session's user
 			overtaken = old.conn
 		}
 		m.succeed(old, present, res)
@@ -63,6 +64,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
+	m.setUser(s, c.User)
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
 	m.changes.touch(s)
@@ -83,7 +85,7 @@ func (m *Machine) roomForSession(old *session) bool {
 // roomForWill reports whether the limits allow the CONNECT's will and client ID in place of those of old, which may be
 // nil. A CONNECT that needs no space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
-	had, wants := 0, sessionCost(c.ClientID, c.Will)
+	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	if old != nil {
 		had = old.cost()
 	}
