@@ -123,6 +123,15 @@ bench-peers: build ## one and four nodes beside Mosquitto, Mochi and three NATS 
 	CGO_ENABLED=0 $(GO) build -C test/speed/peers -trimpath -o '$(CURDIR)/bin/' ./mochi tool
 	@$(SPEED) -run '^TestPeers$$'
 
+.PHONY: bench-release
+bench-release: build ## four nodes beside those of the last release: 40 ms apart, who comes first, silence; about 3 minutes
+	@$(SPEED) -run '^TestRelease$$'
+
+.PHONY: profile
+profile: ## where a message's time goes, stage by stage, in about a minute; the profiles go to bin/
+	CGO_ENABLED=0 $(GO) build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq
+	@$(SPEED) -run '^TestProfile$$' -foxmq '$(CURDIR)/bin/foxmq-profile'
+
 .PHONY: bench-failover
 bench-failover: build ## how long order pauses when one of four nodes is killed
 	FOXMQ_FAILOVER=24 $(GO) test ./test/e2e -run TestKill -count=1 -v -timeout 1h | grep -E 'paused|^(---|ok|FAIL)'

@@ -32,8 +32,7 @@ type Config struct {
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
 	Version   mqtt.Version  // of MQTT; default 5
-	// Observe, if not nil, is called when a run begins to measure, and its result when the run stops measuring.
-	Observe func() (end func())
+	During    func()        // if not nil, a run measures for as long as this takes, instead of Duration
 }
 
 func (c Config) withDefaults() Config {

@@ -65,6 +65,8 @@ func (r *run) fail(note string) {
 // measure runs the workload. An error means that there is no result: the clients could not connect, or ctx has ended.
 func (r *run) measure(ctx context.Context) (Result, error) {
 	defer r.close()
+	stop := sync.OnceFunc(func() { close(r.stop) })
+	defer stop() // Config.During may end the goroutine
 	if err := r.connect(ctx); err != nil {
 		return Result{}, err
 	}
@@ -75,9 +77,9 @@ func (r *run) measure(ctx context.Context) (Result, error) {
 			r.drain(ctx)
 		})
 	} else if r.start(); r.watch(ctx, r.config.Warmup, never) {
-		result = r.window(func() { r.watch(ctx, r.config.Duration, never) })
+		result = r.window(func() { r.wait(ctx) })
 	}
-	close(r.stop)
+	stop()
 	r.drain(ctx)
 	r.close()
 	if err := ctx.Err(); err != nil {
@@ -153,9 +155,6 @@ func (r *run) start() {
 
 // window measures until wait returns.
 func (r *run) window(wait func()) Result {
-	if r.config.Observe != nil {
-		defer r.config.Observe()()
-	}
 	cpu, own := CPUTime(r.broker.PIDs...), CPUTime(os.Getpid())
 	r.began = r.now()
 	r.measuring.Store(true)
@@ -167,6 +166,15 @@ func (r *run) window(wait func()) Result {
 		LoadCPU: CPUTime(os.Getpid()) - own,
 		Memory:  peakMemory(r.broker.PIDs...),
 	}
+}
+
+// wait returns when the run has measured for long enough.
+func (r *run) wait(ctx context.Context) {
+	if r.config.During != nil {
+		r.config.During()
+		return
+	}
+	r.watch(ctx, r.config.Duration, never)
 }
 
 // drain waits until all published messages have arrived.

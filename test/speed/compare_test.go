@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // trial is a measurement that gives some rows of a comparison.
@@ -14,9 +15,10 @@ type trial struct {
 	name     string
 	run      func(*testing.T, broker) sample
 	rows     []row
-	without  []string // targets to which it does not apply
-	once     bool     // one round, because it takes long or repeats itself
-	together bool     // all targets at the same time, because it only waits
+	delay    time.Duration // between the nodes, one way
+	without  []string      // targets to which it does not apply
+	once     bool          // one round, because it takes long or repeats itself
+	together bool          // all targets at the same time, because it only waits
 }
 
 type row struct {
@@ -65,7 +67,7 @@ func (tr trial) measure(t *testing.T, targets []target) samples {
 	var mu sync.Mutex
 	run := func(b target) {
 		s := sample{problem: "the run failed"}
-		t.Run(tr.name+"-"+b.name, func(t *testing.T) { s = tr.run(t, b.start(t)) })
+		t.Run(tr.name+"-"+b.name, func(t *testing.T) { s = tr.run(t, b.start(t, tr.delay)) })
 		fmt.Printf("%-10s %-10s %s  %s\n", tr.name, b.name, strings.Join(s.text, ", "), s.problem)
 		mu.Lock()
 		defer mu.Unlock()
@@ -91,8 +93,8 @@ func (r row) cells(targets []target, all samples) []string {
 	cells := make([]string, 1+len(targets))
 	cells[0] = r.title
 	for i, b := range targets {
-		if v, ok := all.median(b.name, r.figure); ok {
-			cells[1+i] = r.figure.format(v)
+		if e, ok := all.estimate(b.name, r.figure); ok {
+			cells[1+i] = r.figure.format(e.value)
 		}
 	}
 	var verdicts []string
@@ -106,35 +108,43 @@ func (r row) cells(targets []target, all samples) []string {
 
 // judge says whether the goal holds, or returns "" if a figure that it needs was not measured.
 func (g goal) judge(f figure, all samples) string {
-	v, ok := all.median(g.target, f)
-	text := fmt.Sprintf("%s %s %s:", g.target, g.relation, f.format(g.bound))
+	got, ok := all.estimate(g.target, f)
+	limit, text := estimate{value: g.bound}, fmt.Sprintf("%s %s %s:", g.target, g.relation, f.format(g.bound))
 	if g.times != "" {
-		reference, _ := all.median(g.times, f)
-		v, ok = v/reference, ok && reference > 0
-		text = fmt.Sprintf("%s %s %g × %s: %.2f ×,", g.target, g.relation, g.bound, g.times, v)
+		reference, known := all.estimate(g.times, f)
+		limit, ok = estimate{g.bound * reference.value, g.bound * reference.noise}, ok && known
+		text = fmt.Sprintf("%s %s %g × %s: %.2f ×,", g.target, g.relation, g.bound, g.times, got.value/reference.value)
 	}
+	excess := got.value - limit.value
+	if g.relation == atLeast {
+		excess = -excess
+	}
+	misses := fmt.Sprintf("misses by %.0f %%", max(1, 100*excess/limit.value))
 	switch {
 	case !ok:
 		return ""
 	case slices.ContainsFunc(all[g.target], func(s sample) bool { return s.problem != "" }):
 		return text + " **void**, see below"
-	case g.relation == atMost && v <= g.bound, g.relation == atLeast && v >= g.bound:
+	case excess <= 0:
 		return text + " holds"
+	case excess <= 2*math.Hypot(got.noise, limit.noise):
+		return text + " " + misses + ", within the noise"
 	}
-	return fmt.Sprintf("%s **misses by %.0f %%**", text, max(1, 100*math.Abs(v/g.bound-1)))
+	return text + " **" + misses + "**"
 }
 
 func TestGoals(t *testing.T) {
 	runs := func(problem string, values ...float64) (list []sample) {
 		for _, v := range values {
-			list = append(list, sample{values: map[string]float64{rate.name: v}, problem: problem})
+			list = append(list, sample{values: map[string]estimate{rate.name: {value: v}}, problem: problem})
 		}
 		return list
 	}
-	all := samples{"a": runs("", 900, 10, 30), "b": runs("", 5, 15), "lossy": runs("1 lost", 99)}
+	all := samples{"a": runs("", 31, 28, 30), "b": runs("", 9.5, 10.5), "lossy": runs("1 lost", 99)}
 	for g, want := range map[goal]string{
 		{"a", atLeast, 3, "b"}:     "a ≥ 3 × b: 3.00 ×, holds",
 		{"a", atLeast, 4, "b"}:     "a ≥ 4 × b: 3.00 ×, **misses by 25 %**",
+		{"a", atMost, 29, ""}:      "a ≤ 29/s: misses by 3 %, within the noise",
 		{"a", atMost, 20, ""}:      "a ≤ 20/s: **misses by 50 %**",
 		{"b", atMost, 20, ""}:      "b ≤ 20/s: holds",
 		{"lossy", atLeast, 1, ""}:  "lossy ≥ 1/s: **void**, see below",

@@ -24,6 +24,19 @@ func (lines table) String() string {
 	return b.String()
 }
 
+type cell struct{ row, text string }
+
+// withColumn adds a column. The first one also adds the rows.
+func (lines table) withColumn(title string, cells []cell) table {
+	for i, c := range append([]cell{{text: title}}, cells...) {
+		if i == len(lines) {
+			lines = append(lines, []string{c.row})
+		}
+		lines[i] = append(lines[i], c.text)
+	}
+	return lines
+}
+
 // report prints what a make target has measured. After a whole run it also replaces that target's part of the document.
 func report(t *testing.T, command, setup, tables string) {
 	commit, _ := exec.Command("git", "rev-parse", "--short", "HEAD").Output()

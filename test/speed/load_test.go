@@ -2,6 +2,7 @@ package speed
 
 import (
 	"cmp"
+	"runtime"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/bench"
@@ -31,6 +32,17 @@ var (
 	elapsed   = figure{"took", seconds}
 	lost      = figure{"lost", count}
 )
+
+// limitGenerator gives the load generator half of the processors. With all of them it spends a quarter more on waking threads.
+func limitGenerator(t *testing.T) {
+	before := runtime.GOMAXPROCS(max(1, runtime.NumCPU()/2))
+	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
+}
+
+// beside calls f while a workload runs.
+func beside(t *testing.T, w bench.Workload, b broker, f func()) bench.Result {
+	return measure(t, w, b, bench.Config{During: f})
+}
 
 // measure makes one run. All brokers get MQTT 3.1.1, because NATS has no other version.
 func measure(t *testing.T, w bench.Workload, b broker, c bench.Config) bench.Result {

@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bench"
-	"github.com/foxmq/foxmq/test/cluster"
 )
 
 // TestPeers is make bench-peers.
 func TestPeers(t *testing.T) {
 	needFigures(t)
-	one, four := cluster.Config{Nodes: 1}, cluster.Config{Nodes: 4}
-	targets := []target{foxmq("four", "four nodes", *program, four), nats, foxmq("one", "one node", *program, one), mochi}
+	limitGenerator(t)
+	targets := []target{foxmq("four", "four nodes", *program, 4), nats, foxmq("one", "one node", *program, 1), mochi}
 	setup := fmt.Sprintf("medians of %d × %v; NATS %s, Mochi %s", *rounds, *duration, version(t, "nats-server"), version(t, "mochi"))
 	if path := mosquittoPath(); path != "" {
 		help, _ := exec.Command(path, "-h").Output() // its exit code is 3
@@ -27,7 +26,7 @@ func TestPeers(t *testing.T) {
 		setup += ", Mosquitto is not installed"
 	}
 	if *other != "" {
-		targets = append(targets, foxmq("other-four", "other, four nodes", *other, four), foxmq("other-one", "other, one node", *other, one))
+		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4), foxmq("other-one", "other, one node", *other, 1))
 	}
 	report(t, "bench-peers", setup, compare(t, peerTrials, targets))
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,8 +23,9 @@ import (
 type target struct {
 	name    string
 	title   string
-	storage string                  // what it persists, and when it syncs
-	start   func(*testing.T) broker // until the test ends
+	storage string // what it persists, and when it syncs
+	// start runs it until the test ends. Only FoxMQ can have a delay between its nodes.
+	start func(t *testing.T, delay time.Duration) broker
 }
 
 // broker is a running target.
@@ -35,18 +35,32 @@ type broker struct {
 }
 
 // foxmq is a cluster of a program with its default settings.
-func foxmq(name, title, path string, config cluster.Config) target {
-	config.Programs = slices.Repeat([]cluster.Program{{Path: path}}, config.Nodes)
-	return target{name, title, "log on disk, `flush`", func(t *testing.T) broker {
+func foxmq(name, title, path string, nodes int) target {
+	return target{name, title, "log on disk, `flush`", func(t *testing.T, delay time.Duration) broker {
+		config := cluster.Config{Nodes: nodes, Behind: delay > 0}
+		for i := range nodes { // they start when the delay is set, so that they never measure a shorter one
+			config.Programs, config.Away = append(config.Programs, cluster.Program{Path: path}), append(config.Away, i)
+		}
 		b := broker{cluster: cluster.New(t, config)}
+		if delay > 0 {
+			b.cluster.Network.SetAll(cluster.Link{Delay: delay})
+		}
 		for i, node := range b.cluster.Nodes {
+			node.Start()
 			b.Addrs, b.PIDs = append(b.Addrs, node.MQTT), append(b.PIDs, b.cluster.Pid(i))
+		}
+		for _, node := range b.cluster.Nodes {
+			node.WaitReady()
+			node.Await("all peers", func() bool {
+				status, err := node.Status()
+				return err == nil && status.Node.Connected == nodes-1
+			})
 		}
 		return b
 	}}
 }
 
-var mochi = target{"mochi", "Mochi", "none", func(t *testing.T) (b broker) {
+var mochi = target{"mochi", "Mochi", "none", func(t *testing.T, _ time.Duration) (b broker) {
 	addr := kit.FreeAddr(t, "tcp")
 	b.spawn(t, addr, filepath.Join(*binDir, "mochi"), "-addr", addr)
 	b.awaitService(t)
@@ -63,7 +77,7 @@ set_tcp_nodelay true
 log_type error
 `
 
-var mosquitto = target{"mosquitto", "Mosquitto", "none", func(t *testing.T) (b broker) {
+var mosquitto = target{"mosquitto", "Mosquitto", "none", func(t *testing.T, _ time.Duration) (b broker) {
 	port := kit.FreePorts(t, 1, "tcp")[0]
 	b.spawn(t, kit.Loopback(port), mosquittoPath(), "-c", configFile(t, mosquittoConfig, port))
 	b.awaitService(t)
@@ -88,7 +102,7 @@ cluster { name: bench, listen: %q, routes: [%s] }
 mqtt { listen: %q, stream_replicas: 3, max_ack_pending: 1024 }
 `
 
-var nats = target{"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T) (b broker) {
+var nats = target{"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T, _ time.Duration) (b broker) {
 	ports := kit.FreePorts(t, 3, "tcp")
 	var routes []string
 	for _, port := range ports {
