@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/identity"
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/inuse"
@@ -51,6 +52,8 @@ type instance struct {
 	sources      *sources.Sources
 	guard        *guard.Guard
 	store        *store.Store
+	history      *history.Store
+	filler       *history.Filler
 	node         *node.Host
 	gossip       *peers
 	broker       *broker.Broker
@@ -131,17 +134,20 @@ func (i *instance) assemble() error {
 	id := i.id
 	expected, proposed := id.Expected()
 	i.gossip = &peers{id: id, log: i.log, some: make(chan struct{}), lists: make(chan []*membership.List, 1)}
+	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")})
+	i.history = i.openHistory(now.Time)
 	var err error
 	i.node, err = node.NewHost(node.Config{
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
 		Disk: i.disk(), Past: i.past(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
 		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
-		Clock: clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")}),
+		Clock: now, History: i.history,
 	}, i.gossip)
 	if err != nil {
 		return err
 	}
 	i.members = i.newMembers()
+	i.filler = history.NewFiller(i.history, i.members, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.pooled)
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {
@@ -228,7 +234,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 		}
 	})()
 
-	group.Go(func() error { return i.node.Run(core, i.broker) })
+	group.Go(func() error { return i.runNode(core) })
 	group.Go(func() error { return i.store.Run(core) })
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })

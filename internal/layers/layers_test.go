@@ -52,7 +52,7 @@ var packages = []struct {
 	{"internal/tlsutil", []string{"internal/addressbook"}},
 	{"internal/hint", nil},
 	{"internal/inuse", []string{"internal/hint"}},
-	{"internal/config", []string{"internal/hint", "internal/textfile", "internal/tomlfile"}},
+	{"internal/config", []string{"internal/hint", "internal/textfile", "internal/tomlfile", "internal/topic"}},
 	{"internal/build", nil},
 	// L1: the pure core.
 	{"internal/consensus", []string{"internal/event"}},
@@ -80,6 +80,7 @@ var packages = []struct {
 		"internal/guard", "internal/inuse", "internal/listener", "internal/logging", "internal/quiclistener", "internal/tlsutil",
 		"internal/websocket",
 	}},
+	{"internal/history", []string{"internal/ask", "internal/atomicfile", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic"}},
 	{"internal/clusterusers", []string{"internal/passwords", "internal/replica", "internal/users"}},
 	{"internal/sources", []string{
 		"internal/clusterusers", "internal/config", "internal/fair", "internal/filewatch", "internal/logging", "internal/mosquitto", "internal/passwords",
@@ -135,6 +136,7 @@ var packages = []struct {
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
 	}},
 	{"internal/status", []string{
+		"internal/history",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 		"internal/membership",
@@ -156,7 +158,7 @@ var packages = []struct {
 		"internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
-		"internal/event", "internal/mqtt", "internal/topic",
+		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
 		"internal/trace", "internal/membership",

@@ -140,6 +140,7 @@ func (a *applier) event(o *consensus.Ordered) {
 		last := len(a.results)
 		a.results = a.results[:last+1]
 		a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &a.results[last])
+		a.node.cfg.History.Append(a.machine, &a.results[last])
 		a.effects = a.results[last].AppendDigest(a.effects)
 		a.bytes += len(tx)
 		if len(a.results) == batchResults || a.bytes >= batchBytes {

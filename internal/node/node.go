@@ -74,6 +74,8 @@ type Config struct {
 	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
 	Policy driver.Policy // zero: the driver's defaults
 	Limits driver.Limits // likewise
+	// History records what is applied; nil: nothing does.
+	History History
 	// NodeTimeout is how long a peer with clients may be unreachable before this node suspects it to be dead; 0: never.
 	NodeTimeout time.Duration
 	// RiseAfter is how long the cluster waits, once all members support a higher machine level, before it rises to it; 0: this
@@ -221,6 +223,9 @@ func (n *Node) init() {
 func (c *Config) defaults() {
 	if c.PoolBytes == 0 {
 		c.PoolBytes = 64 << 20
+	}
+	if c.History == nil {
+		c.History = noHistory{}
 	}
 	if c.Logger == nil {
 		c.Logger = zap.NewNop()

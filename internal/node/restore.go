@@ -81,6 +81,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 			return fmt.Errorf("restore the checkpoint: %w", err)
 		}
 	}
+	n.cfg.History.Resume(a.machine)
 	events, err := n.replay(ctx, l, a)
 	if err == nil && a.beyond() {
 		err = level.ErrUnsupported
@@ -260,6 +261,7 @@ func (a *applier) again(s *stage) {
 				return
 			}
 			a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &res)
+			a.node.cfg.History.Append(a.machine, &res)
 			a.effects = res.AppendDigest(a.effects)
 		})
 		a.link(o)

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/quiclistener"
@@ -37,6 +38,7 @@ type Status struct {
 	Doors   ports.Stats         `json:"doors"`
 	QUIC    *quiclistener.Stats `json:"quic,omitempty"` // nil: clients do not come over QUIC
 	Admin   admin.Stats         `json:"admin"`
+	History history.Stats       `json:"history"`
 	Memory  Memory              `json:"memory"`
 	Store   *Store              `json:"store,omitempty"` // nil: the node keeps nothing
 }

@@ -160,6 +160,14 @@ var metrics = []metric{
 	{"Store.Scrub.Records", "store_scrub_records", "Records that the last scrub read."},
 	{"Store.Scrub.Bytes", "store_scrub_bytes", "What the last scrub read."},
 	{"Store.Scrub.Corrupt", "store_scrub_corrupt_records", "Records that the last scrub found damaged."},
+
+	{"History.Bytes", "history_bytes", "Size of the stream that is kept for subscribers, receipts and bridges."},
+	{"History.First", "history_first_index", "Lowest index of it; 0: nothing is kept."},
+	{"History.Missing", "history_missing_indexes", "Indexes above that which this node lacks."},
+	{"History.Low", "history_disk_low", "Whether history is given up because the disk is nearly full."},
+	{"History.Fetched", "history_fetched_indexes_total", "Indexes that were fetched from other members."},
+	{"History.Refused", "history_refused_segments_total", "Segments from other members that failed the check."},
+	{"History.Lost", "history_lost_segments_total", "Segments that were damaged, or dropped because the disk did not keep up."},
 }
 
 // peerMetrics are those of each peer, which bear its number in the address book as the label peer.
