@@ -46,13 +46,11 @@ type Message struct {
 const (
 	Connected    = "client.connected"
 	Disconnected = "client.disconnected"
-	Subscribed   = "session.subscribed"
-	Unsubscribed = "session.unsubscribed"
 )
 
 // Record is a message or a client event on its way out. Sides do not change it.
 type Record struct {
-	Message // with its topic in this cluster; of a subscription, the filter and the QoS
+	Message // with its topic in this cluster
 
 	Event  string // empty for a message
 	Place  Place
@@ -63,10 +61,7 @@ type Record struct {
 	Node     string // the client's node
 	ClientID string
 	Username string // empty if it is not known
-
-	CleanStart    bool   // of Connected
-	SessionExpiry uint32 // of Connected, in seconds
-	Reason        string // of Disconnected
+	Reason   string // of Disconnected
 }
 
 // Offset is a position in a source, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
@@ -85,4 +80,18 @@ type Incoming struct {
 	Offset Offset
 	// Stored marks a message from another broker's retained store. It only takes effect if its topic has no retained message.
 	Stored bool
+}
+
+// ByKey returns the positions of the records, grouped by key, in the order in which the keys first appear.
+func ByKey(records []Record) (groups [][]int) {
+	groupOf := map[string]int{}
+	for i := range records {
+		g, known := groupOf[records[i].Key]
+		if !known {
+			g, groups = len(groups), append(groups, nil)
+			groupOf[records[i].Key] = g
+		}
+		groups[g] = append(groups[g], i)
+	}
+	return groups
 }

@@ -17,10 +17,21 @@ type Settings interface {
 
 // Bridge is what a side knows about its bridge.
 type Bridge struct {
-	Name    string
-	Cluster string // the same on all nodes and for ever; hexadecimal. Check does not need it
-	Out     bool   // the bridge sends
-	In      []From // what it receives
+	Name string
+	Out  bool   // the bridge sends
+	In   []From // what it receives
+
+	// Check does not need these.
+	Cluster string // the same on all nodes and for ever; hexadecimal
+	Dir     string // has this node's secrets and certificates
+	Note    Note
+}
+
+// Note is a short text in the replicated state, which a side leaves for its next connection on any node.
+type Note interface {
+	Get() string
+	// Set returns nil once the text has been ordered.
+	Set(ctx context.Context, text string) error
 }
 
 // ID returns a name for the bridge that is unique among clusters.
@@ -38,6 +49,8 @@ type Traits struct {
 	Commits bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
+	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
+	Unmarked string
 	// Events says that the side takes client events.
 	Events bool
 	// Replies says that Receive has to run without any From, and that its messages go to their own Topic.
