@@ -84,7 +84,15 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		codes := r.Effects[decided].Codes
 		q.decided(codes)
 		d.replay, d.lazy = true, q.lazily(codes, r.Index)
+		paused := indexOf(r.Effects, replica.Paused) >= 0
+		if paused {
+			d.lazy = nil
+		}
 		d.effects(r, r.Effects[decided+1:])
+		if paused {
+			q.client.outbox.push(pausedMark(r.Index))
+			d.wakeLater(q.client)
+		}
 	}
 	if r.Outcome != replica.Stale && q.isLast() {
 		q.answer()

@@ -95,7 +95,7 @@ type Release struct {
 
 // Subscribe creates or replaces subscriptions. For a local session all of them must be shared, because its node keeps
 // the others. The Subscribed effect has a reason code for each, and is followed by a Send for each retained message
-// that the client receives.
+// that the client receives, and by Paused if they are too many for one transaction.
 type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all of them; 0: none

@@ -81,6 +81,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.unsubscribe()
 	case kindAck:
 		return d.ack()
+	case kindReplay:
+		return d.replay()
 	case kindTick:
 		return &Tick{}
 	case kindPublishOnce:

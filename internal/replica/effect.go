@@ -41,6 +41,11 @@ const (
 	Dismissed
 	// Changed: Entry was set, or removed if its value is empty.
 	Changed
+	// Paused: the Subscribe or Replay has left retained messages to send. Conn's node sends nothing that comes later until
+	// it has got them with Replay.
+	Paused
+	// Continued: the Sends that follow are those of a Replay. They belong where the Subscribe was Paused.
+	Continued
 )
 
 // Effect is one consequence of a transaction. Effects are the same on every node, and in this order: first those of
@@ -88,6 +93,8 @@ type Session struct {
 	Unfinished []Unfinished
 	// Unreleased lists the packet identifiers of the client's QoS 2 publishes that wait for PUBREL, ascending.
 	Unreleased []uint16
+	// Paused lists the Subscribes that have retained messages left to send, oldest first.
+	Paused []PausedReplay
 }
 
 // Unfinished is a delivery that is not finished.

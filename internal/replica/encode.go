@@ -21,6 +21,7 @@ const (
 	kindPut
 	kindApprove
 	kindConfirm
+	kindReplay
 	kindSetBridges
 	kindSteerBridge
 	kindImport

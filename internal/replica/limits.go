@@ -1,5 +1,7 @@
 package replica
 
+import "math"
+
 // Limits bounds the machine's state. All nodes must have the same limits, or their states would differ, so limits are
 // not a node's setting. A command that would exceed a limit is refused with Full, with reason code 0x97 for a
 // subscription, or with Overflow.
@@ -20,9 +22,11 @@ type Limits struct {
 	Queue      int
 	QueueBytes int
 	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. Here the size of a message counts
-	// only once, however many sessions wait for it, and identifiers and names do not count.
+	// only once, however many sessions wait for it, and each delivery adds its identifiers, its name and deliveryOverhead.
 	Queued      int
 	QueuedBytes int
+
+	Replay int // retained messages that one transaction sends, from levelWithCursors on
 
 	Bans int
 
@@ -43,6 +47,7 @@ var DefaultLimits = Limits{
 	QueueBytes:           32 << 20,
 	Queued:               1 << 24,
 	QueuedBytes:          1 << 30,
+	Replay:               2048,
 	Bans:                 10_000,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
@@ -50,6 +55,13 @@ var DefaultLimits = Limits{
 
 // messageOverhead is added to the size of each message, in bytes, for the memory that its bookkeeping takes.
 const messageOverhead = 256
+
+// deliveryOverhead is the memory that an unfinished delivery takes, in bytes, with its expiry and the garbage collector's
+// headroom.
+const deliveryOverhead = 96
+
+// overhead returns what each delivery counts towards Limits.QueuedBytes at the machine's level.
+func (m *Machine) overhead() int { return one(m.level >= levelWithBlocks) * deliveryOverhead }
 
 // size returns the size of the message that counts towards Limits.
 func (m *Message) size() int {
@@ -126,6 +138,7 @@ func (m *Machine) Connections(member int) int { return len(m.member(member).conn
 func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
+	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
 	c.Groups = len(m.groups)
 	c.Bans = len(m.bans.byTarget)
 	c.Entries, c.EntryBytes = len(m.entries.byKey), m.entries.bytes

@@ -30,6 +30,7 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 		return nil, fmt.Errorf("load records: %w: %d messages without use, %d groups without record",
 			ErrMalformed, l.unused, l.unturned)
 	}
+	m.findUnconverted()
 	m.changes.reset() // what was loaded counts as flushed
 	m.sum = m.hash.Sum()
 	return m, nil
@@ -111,7 +112,11 @@ func (l *loader) record(kind byte) record {
 	case recordPage:
 		return l.page()
 	case recordQueued:
-		return l.queued()
+		return l.single()
+	case recordBlock:
+		return l.block()
+	case recordCursor:
+		return l.cursor()
 	case recordGroup:
 		return l.group()
 	case recordBan:
@@ -179,7 +184,7 @@ func (l *loader) bodyID() uint64 {
 }
 
 func (l *loader) body() record {
-	b := &body{mark: &mark{}, place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
+	b := &body{place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
 	l.check(b.id > 0, "body 0")
 	l.bodies[b.id] = b
 	l.unused++

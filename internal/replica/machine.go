@@ -34,6 +34,9 @@ type Machine struct {
 	shared            topic.Trie[*group, struct{}]
 	subscriptionBytes int // see Limits.SubscriptionBytes
 
+	replayed    map[version]*body // the bodies of the retained messages that are queued for new subscriptions
+	unconverted []*block          // see convert
+
 	matching matching
 	topics   interner
 	counts   Counts // some fields are only computed by Counts
@@ -79,6 +82,7 @@ func New(members int, limits Limits) *Machine {
 		groups:  map[string]*group{},
 	}
 	m.found(members)
+	m.replayed = map[version]*body{}
 	m.retained.limits, m.retained.changes = limits, &m.changes
 	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
 	m.entries.byKey, m.entries.changes = map[string]*storedEntry{}, &m.changes
@@ -104,7 +108,11 @@ func (m *Machine) Stored(client string) bool {
 // and now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
+	before := m.time
 	m.advance(now)
+	if len(m.unconverted) > 0 {
+		m.convert(before)
+	}
 	*res = Result{Index: m.index, Time: m.time, Gaps: m.gaps, Node: node, Outcome: Ignored, Effects: res.Effects[:0]}
 	m.retained.expire(m.time)
 	m.expireBans(res)
@@ -171,6 +179,8 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.unsubscribe(s, c, res)
 	case *Ack:
 		return m.acknowledge(s, c)
+	case *Replay:
+		return m.continueReplay(s, c, res)
 	case *End:
 		return m.end(s, c, res)
 	}

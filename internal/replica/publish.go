@@ -99,11 +99,7 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 	for _, s := range g.sessions {
 		h := &s.hit
 		slices.Sort(h.ids)
-		d := Delivery{
-			Message: msg, Time: m.time, IDs: h.ids, QoS: min(h.qos, msg.QoS), Retain: h.retain && msg.Retain, Order: h.order,
-			Place: b.place,
-		}
-		m.send(s, &pending{Delivery: d, body: b}, res)
+		m.send(s, pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}, res)
 		h.ids = nil // the delivery owns them now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
@@ -116,17 +112,23 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 }
 
 // send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session is connected.
-func (m *Machine) send(s *session, p *pending, res *Result) {
+func (m *Machine) send(s *session, p pending, res *Result) {
 	switch {
-	case p.QoS == 0:
-	case p.replayed && !m.roomForBody(p.body, p.own()), !p.replayed && !m.fits(s, p.body, p.own()):
+	case p.qos == 0:
+		res.send(s, 0, &p)
+	case !m.fits(s, p.body, p.own()):
 		m.refuse(s, res)
-		return
 	default:
-		m.enqueue(s, p)
+		number := m.reserve(s, 1)
+		m.enqueue(s, number, p)
+		res.send(s, number, &p)
 	}
+}
+
+// send adds a Send if the session is connected.
+func (r *Result) send(s *session, number uint64, p *pending) {
 	if s.connected {
-		res.Effects = append(res.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: &p.Delivery})
+		r.Effects = append(r.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
 	}
 }
 

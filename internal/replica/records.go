@@ -19,10 +19,12 @@ import (
 //	session       client id              the session's fields that are in no other record
 //	subscription  epoch, filter          options; position among the members if it is shared
 //	page          epoch, first           packet identifiers that wait for PUBREL, 256 a record
-//	queued        epoch, number          an unfinished delivery, with the ID of its body
+//	queued        epoch, number          an unfinished delivery, with the ID of its body, from below level 6 (single.go)
 //	group         $share/group/filter    whose turn it is
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
+//	block         epoch, first number    up to 64 unfinished deliveries, in ranges (block.go)
+//	cursor        epoch, end of numbers  the retained messages that a subscription has yet to get (cursor.go)
 //	bridge        name                   its configuration, owner, place, losses and offsets
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //
@@ -39,6 +41,8 @@ const (
 	recordGroup
 	recordBan
 	recordEntry
+	recordBlock
+	recordCursor
 	recordBridge
 )
 
@@ -63,12 +67,8 @@ const (
 )
 
 // Stores limit the length of keys, so a key contains at most maxName bytes of a topic, client ID, filter, ban value or
-// entry's key. If the name is longer, a zero byte, which no name contains, and a hash follow. MaxKey is the resulting
-// maximum length of a key.
-const (
-	maxName = 512
-	maxKey  = 1 + 8 + maxName + 1 + sha256.Size
-)
+// entry's key. If the name is longer, a zero byte, which no name contains, and a hash follow.
+const maxName = 512
 
 func appendName(dst []byte, name string) []byte {
 	if len(name) <= maxName {
@@ -178,25 +178,12 @@ func (p *page) appendValue(dst []byte) []byte {
 	return dst
 }
 
-// queued is the record of a pending delivery. It is created by the first Flush after the delivery was queued, so that
-// deliveries that are finished before that need none.
-type queued struct {
-	mark
-	session *session
-	pending *pending
+func (p *pending) flags() byte {
+	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) | bit(p.order, queuedOrder)
 }
 
-func (q *queued) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordQueued, q.session), q.pending.Number)
-}
-
-func (q *queued) appendValue(dst []byte) []byte {
-	p := q.pending
-	dst = append(dst, p.QoS|bit(p.Retain, queuedRetain)|bit(p.received, queuedReceived)|bit(p.replayed, queuedReplayed)|
-		bit(p.Order, queuedOrder))
-	dst = appendNumbers(dst, q.session.epoch, p.Number, p.body.id)
-	dst = appendString(dst, p.group)
-	for _, id := range p.IDs {
+func (p *pending) appendIDs(dst []byte) []byte {
+	for _, id := range p.ids() {
 		dst = binary.AppendUvarint(dst, uint64(id))
 	}
 	return dst

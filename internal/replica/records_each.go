@@ -53,18 +53,24 @@ func (w *walk) session(s *session) {
 	for _, p := range s.unreleased {
 		w.give(p)
 	}
-	for _, slot := range s.queue.slots {
-		if slot.pending != nil {
-			w.pending(slot.pending)
-		}
+	for _, c := range s.cursors {
+		w.give(c)
+	}
+	for _, b := range s.queue.blocks {
+		w.block(b)
 	}
 }
 
-// pending passes the record of a delivery to f and, if it is the first one of its message, that of the message.
-func (w *walk) pending(p *pending) {
-	w.give(p.record)
-	if _, had := w.bodies[p.body]; !had {
-		w.bodies[p.body] = struct{}{}
-		w.give(p.body)
+// block passes the records of a block's deliveries to f, and those of the messages that no earlier block had.
+func (w *walk) block(b *block) {
+	w.give(b)
+	for _, s := range b.singles {
+		w.give(s)
+	}
+	for _, p := range b.list {
+		if _, had := w.bodies[p.body]; !had {
+			w.bodies[p.body] = struct{}{}
+			w.give(p.body)
+		}
 	}
 }

@@ -33,7 +33,7 @@ type retainedEntry struct {
 	mark
 	Retained
 	place int   // in the heap, if the message expires
-	body  *body // shared by its queued deliveries; nil before it is first sent to a new subscription
+	body  *body // see bodyOf; nil unless it was sent to a new subscription below levelWithCursors
 }
 
 // Before implements queues.Item.

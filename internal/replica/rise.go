@@ -53,5 +53,6 @@ func (m *Machine) rise(r *Rise) Outcome {
 		m.placeRetained()
 	}
 	m.level = r.Level
+	m.findUnconverted()
 	return Applied
 }

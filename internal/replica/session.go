@@ -21,6 +21,7 @@ type session struct {
 
 	subscriptions map[string]*holding // by filter, shared ones included
 	queue         queue
+	cursors       []*cursor      // by ascending numbers
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	willAt timer // only without a connection
@@ -138,6 +139,7 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Offered:    s.queue.offer(),
 		Unfinished: s.queue.unfinished(),
 		Unreleased: s.waiting(),
+		Paused:     s.pauses(),
 	}
 }
 

@@ -94,8 +94,8 @@ func (m *Machine) Subscribers(topic string) (ids []string) {
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {
 		if s := m.clients[client]; s != nil {
-			for _, slot := range s.queue.slots {
-				if slot.pending != nil && !yield(&slot.pending.Delivery) {
+			for number, p := range s.queue.from(0) {
+				if !yield(p.delivery(number)) {
 					return
 				}
 			}

@@ -92,7 +92,14 @@ func (s *Session[M]) Report() Report {
 // Unreported returns how many messages the next Report completes, and whether it is urgent, because something waits for
 // it to be ordered.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
-	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent
+	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.atGap()
+}
+
+// atGap reports whether the client has acknowledged everything, and the next message waits only for the report of that,
+// because its number is far ahead.
+func (s *Session[M]) atGap() bool {
+	head := s.head()
+	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
 
 // Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and

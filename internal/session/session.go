@@ -42,6 +42,7 @@ type Session[M any] struct {
 	bytes  int // size of these
 	extra  int // free entries in queue without a number
 	front  []Entry[M]
+	paused bool // until Prepend
 
 	out    window
 	unsent uint64 // lasting: no delivery from this number on has been sent
@@ -147,9 +148,13 @@ func (e *Entry[M]) Refusal() Verdict {
 	return Overflow
 }
 
+// Pause holds up the queue until the next Prepend.
+func (s *Session[M]) Pause() { s.paused = true }
+
 // Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new
 // subscription, of which the broker fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
+	s.paused = false
 	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
 	for i := range entries {
 		s.front[i].Free = true
@@ -197,6 +202,9 @@ func (s *Session[M]) Pop(now int64) (Sending[M], bool) {
 
 // Ready reports whether Pop would return an entry.
 func (s *Session[M]) Ready(now int64) bool {
+	if s.paused {
+		return false
+	}
 	head := s.head()
 	if head == nil || head.lapses(now) {
 		return head != nil
