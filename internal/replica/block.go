@@ -20,6 +20,9 @@ type block struct {
 	first   uint64    // a multiple of blockSize
 	list    []pending // by ascending offset
 	singles singles   // nil, unless it is stored as below levelWithBlocks
+
+	watched int   // 1 + its index in queue.expiring; 0: it is not there
+	expires int64 // if watched: no delivery expires earlier
 }
 
 func newBlock(s *session, number uint64, single bool) *block {
@@ -40,7 +43,8 @@ func (b *block) search(number uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(b.list, int(number-b.first), func(p pending, offset int) int { return int(p.offset) - offset })
 }
 
-func (b *block) insert(number uint64, p pending, c *changes) {
+// insert adds a delivery and returns its index.
+func (b *block) insert(number uint64, p pending, c *changes) int {
 	p.offset, p.via = uint8(number-b.first), b.intern(p.via)
 	if n := len(b.list); n == cap(b.list) { // append would grow beyond blockSize
 		b.list = append(make([]pending, 0, min(max(2*n, 1), blockSize)), b.list...)
@@ -48,6 +52,7 @@ func (b *block) insert(number uint64, p pending, c *changes) {
 	i, _ := b.search(number)
 	b.list = slices.Insert(b.list, i, p)
 	b.touch(i, c)
+	return i
 }
 
 // intern returns the block's via that equals v, or else v. So equal ones are identical within a block.

@@ -12,7 +12,7 @@ import (
 // count returns the number of records of a kind.
 func (r records) count(kind string) (n int) {
 	for key := range r {
-		if int(key[0]) < len(recordKinds) && recordKinds[key[0]] == kind {
+		if recordKinds[key[0]] == kind {
 			n++
 		}
 	}

@@ -18,7 +18,7 @@ type queue struct {
 	live     int                 // number of unfinished deliveries
 	replayed int                 // number of those that are retained messages for new subscriptions
 	bytes    int                 // size of the others
-	expiring queues.Heap[expiry] // expiring deliveries from offered on; may include finished ones
+	expiring queues.Heap[*block] // those with expiring deliveries from offered on (queue_expiry.go)
 }
 
 // fits reports whether the limits allow one more delivery of the message in the session's queue. Own is the result of
@@ -58,20 +58,16 @@ func (m *Machine) enqueue(s *session, number uint64, p pending) {
 
 // admit adds a delivery to its block, and counts it.
 func (m *Machine) admit(b *block, number uint64, p pending) {
-	q := &b.session.queue
-	b.insert(number, p, &m.changes)
-	m.account(q, &p, 1)
+	b.watch(b.insert(number, p, &m.changes))
+	m.account(&b.session.queue, &p, 1)
 	m.use(&p)
-	q.watch(number, &p)
 }
 
-// complete removes the delivery with the given number, and reports whether there was one. The caller tidies the queue.
-func (m *Machine) complete(q *queue, number uint64) bool {
-	b, i := q.find(number)
-	if b != nil {
+// complete removes the delivery with the given number, if there is one. The caller tidies the queue.
+func (m *Machine) complete(q *queue, number uint64) {
+	if b, i := q.find(number); b != nil {
 		m.completeAt(b, i)
 	}
-	return b != nil
 }
 
 func (m *Machine) completeAt(b *block, i int) {
@@ -79,7 +75,10 @@ func (m *Machine) completeAt(b *block, i int) {
 	m.account(q, &b.list[i], -1)
 	m.disuse(&b.list[i])
 	b.remove(i, &m.changes)
-	q.emptied += one(b.gone)
+	if b.gone {
+		q.emptied++
+		b.unwatch()
+	}
 }
 
 // account updates the counts for a delivery that is added (sign 1) or removed (sign -1).
@@ -180,45 +179,6 @@ func (q *queue) fromGroups() (list []numbered) {
 	return list
 }
 
-// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered
-// before.
-func (q *queue) offer() uint64 {
-	first := q.offered
-	q.offered, q.expiring = q.next, nil
-	return first
-}
-
-// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent
-// without DUP.
-func (q *queue) withdraw(unsent uint64) {
-	if unsent >= q.offered {
-		return
-	}
-	q.offered = unsent
-	for number, p := range q.from(unsent) {
-		q.watch(number, p)
-	}
-}
-
-// watch schedules the expiry of a delivery, if it has one and was not offered to a connection yet.
-func (q *queue) watch(number uint64, p *pending) {
-	if b := p.body; number >= q.offered && b.message.HasExpiry {
-		q.expiring.Push(expiry{b.message.deadline(b.time), number})
-	}
-}
-
-// expireQueue removes expired deliveries that were never offered to a connection. Others may have been sent, which only
-// the connection's node can tell.
-func (m *Machine) expireQueue(s *session) {
-	q := &s.queue
-	for len(q.expiring) > 0 && q.expiring[0].at <= m.time {
-		if m.complete(q, q.expiring.Remove(0).number) {
-			m.counts.QueueExpired++
-		}
-	}
-	q.tidy()
-}
-
 func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 	q := &s.queue
 	for _, number := range a.Received {
@@ -233,15 +193,3 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 	q.tidy()
 	return Applied
 }
-
-// expiry is the time at which a delivery expires.
-type expiry struct {
-	at     int64 // consensus time, ns
-	number uint64
-}
-
-// Before implements queues.Item. The order of equal times does not matter.
-func (e expiry) Before(other expiry) bool { return e.at < other.at }
-
-// Moved implements queues.Item.
-func (expiry) Moved(int) {}
