@@ -167,7 +167,9 @@ func ShortTime(d time.Duration) string {
 		return "-"
 	case d < time.Millisecond:
 		return fmt.Sprintf("%d µs", d.Microseconds())
-	case d < time.Second:
+	case d >= 100*time.Second:
+		return Thousands(int(d.Round(time.Second).Seconds())) + " s"
+	case d.Round(time.Millisecond) < time.Second:
 		return strconv.FormatFloat(d.Seconds()*1e3, 'g', 3, 64) + " ms"
 	}
 	return strconv.FormatFloat(d.Seconds(), 'g', 3, 64) + " s"

@@ -48,7 +48,7 @@ var releaseTrials = []trial{
 	{name: "far-1000", delay: far, run: farLoad(light), rows: []row{
 		{"40 ms delay, 1,000 msg/s: p50", p50, noMore}, {"… p99", p99, noMore},
 	}},
-	{name: "far-full", delay: far, run: farLoad(flood), rows: []row{
+	{name: "far-full", delay: far, run: farFlood, rows: []row{
 		{"40 ms delay, full load", rate, noLess}, {"… p50", p50, noMore},
 	}},
 	quietRaces("first", "loopback", 0),
@@ -70,6 +70,11 @@ func farLoad(w bench.Workload) func(*testing.T, broker) sample {
 	}
 }
 
+// farFlood takes longer still, because the rate climbs for seconds.
+func farFlood(t *testing.T, b broker) sample {
+	return sampleOf(flood, measure(t, flood, b, bench.Config{Warmup: 6 * *warmup, Duration: 3 * *duration / 2}))
+}
+
 // silence freezes a node just after the last traffic. That is the worst case, since the next probe is furthest away.
 func silence(t *testing.T, b broker) (s sample) {
 	next := listen(t, b.Addrs[0], "will", 1)
@@ -83,9 +88,9 @@ func silence(t *testing.T, b broker) (s sample) {
 			return err == nil && status.Node.Connected < 3
 		})
 	}
-	const polling = 0.02 // seconds between two looks of Await
-	s.addEstimate(disconnected, estimate{time.Since(start).Seconds(), polling})
-	s.addEstimate(willSent, estimate{next().at.Sub(start).Seconds(), polling})
+	const noise = 0.05 // seconds: Await polls, and the last datagram precedes the freeze by up to the sleep above
+	s.addEstimate(disconnected, estimate{time.Since(start).Seconds(), noise})
+	s.addEstimate(willSent, estimate{next().at.Sub(start).Seconds(), noise})
 	return s
 }
 
