@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/pipe"
 	"github.com/foxmq/foxmq/test/lone"
 )
 
@@ -26,12 +27,37 @@ func (c *cutter) over(link client.Link) client.Link {
 	dial := link.Dial
 	link.Dial = func(ctx context.Context) (net.Conn, error) {
 		conn, err := dial(ctx)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.conn, c.made = conn, time.Now()
-		return conn, err
+		if err != nil {
+			return nil, err
+		}
+		a := answered{conn, sync.OnceFunc(func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.conn, c.made = conn, time.Now()
+		})}
+		if told, ok := conn.(ordering); ok {
+			return struct {
+				answered
+				ordering
+			}{a, told}, nil
+		}
+		return a, nil
 	}
 	return link
+}
+
+type ordering interface{ OnOrdered(pipe.Ordered) }
+
+// answered is a connection that reports the server's answers. Before the first one it must not be cut: its CONNECT could
+// arrive after that of the next connection, and take the session over.
+type answered struct {
+	net.Conn
+	report func()
+}
+
+func (a answered) Read(p []byte) (int, error) {
+	defer a.report()
+	return a.Conn.Read(p)
 }
 
 // cut ends the latest connection, and reports false if that has been done, or it has hardly begun.
@@ -63,9 +89,10 @@ func (c *cutter) harass(times int) (done func()) {
 // TestNothingIsLostOrDoubledWhenConnectionsAreCut: neither on the way to the server, but for what may be sent twice at QoS 1 or,
 // without a session that lasts, be uncertain at QoS 2, nor on the way from it in a session that lasts.
 func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
-	n := lone.Start(t)
 	for name, link := range map[string]func(*lone.Node, string) client.Link{"in process": inside, "TCP": overTCP, "lasting": overTCP} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := lone.Start(t) // of its own: the lasting session of one case would collect the messages of the next
 			var up, down cutter
 			lasting := link(n, "lasting")
 			lasting.Options.SessionExpiry = 3600
