@@ -11,14 +11,13 @@ import (
 	"github.com/foxmq/foxmq/internal/bench"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
 // TestSessions is make bench-sessions.
 func TestSessions(t *testing.T) {
 	needFigures(t)
-	targets := []target{foxmq("four", "four nodes", *program, cluster.Config{Nodes: 4}), foxmq("one", "one node", *program, cluster.Config{Nodes: 1})}
+	targets := []target{foxmq("four", "four nodes", *program, 4), foxmq("one", "one node", *program, 1)}
 	if mosquittoPath() != "" {
 		targets = append(targets, mosquitto)
 	}
