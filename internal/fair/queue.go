@@ -46,14 +46,27 @@ func (q *Queue[T]) Front() (value T, cost int64, ok bool) {
 
 // Pop removes the next request. There must be one.
 func (q *Queue[T]) Pop() T {
-	f := q.root.leaf()
-	for up := f; up.parent != nil; up = up.parent {
-		up.parent.now = max(up.parent.now, up.start)
-	}
+	f := q.advance()
 	r := f.requests.pop()
 	q.count--
 	f.served(uint64(r.cost))
 	return r.value
+}
+
+// Serve charges a part of the next request, which stays in the queue, and returns its client. There must be one.
+func (q *Queue[T]) Serve(cost int64) Key {
+	f := q.advance()
+	f.served(uint64(cost))
+	return f.key
+}
+
+// advance returns the client to serve next, and advances the time to its turn.
+func (q *Queue[T]) advance() *flow[T] {
+	f := q.root.leaf()
+	for up := f; up.parent != nil; up = up.parent {
+		up.parent.now = max(up.parent.now, up.start)
+	}
+	return f
 }
 
 // Ahead reports whether a request of this client would be next if it came now.

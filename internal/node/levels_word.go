@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // errNotReady is the answer to a peer that asks too early for this node's promise.
@@ -148,6 +149,9 @@ func (n *Node) rose(to uint64) {
 	}
 	if to >= ledger.Level {
 		n.pool.Salt()
+	}
+	if to >= replica.LevelWithPieces {
+		n.pool.Split()
 	}
 	_ = n.levels.secure(to) // checkpoints call secure again
 	n.levels.mu.Lock()

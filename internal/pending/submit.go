@@ -61,7 +61,8 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
-	p.add(from, transaction{command: command, token: token, cost: int32(cost), since: since})
+	split := len(command) > replica.PieceSize && p.splits.Load()
+	p.add(from, transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -109,8 +110,9 @@ func (p *Pool) put(from fair.Key, t transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
+	held := p.bulk.shut() && !p.waits()
 	p.waiting.Push(from, t, int64(t.cost))
-	idle := !p.news
+	idle := !p.news || held && p.waits() // it may pass a large one
 	p.news = true
 	return idle
 }

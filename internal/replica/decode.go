@@ -32,6 +32,7 @@ type decoder struct {
 	err    error
 	level  uint64    // of the machine
 	topics *interner // nil: topics are not interned
+	owned  bool      // a message may refer into the input
 }
 
 func (d *decoder) fail(what string) {
@@ -93,6 +94,8 @@ func (d *decoder) fields(kind byte) Command {
 		return &Unban{Target: d.banTarget()}
 	case kindSuspect:
 		return d.suspect()
+	case kindPiece:
+		return d.piece()
 	case kindRise:
 		return d.rise()
 	case kindDisconnect:
@@ -281,6 +284,10 @@ func (d *decoder) message(m *Message) {
 		properties = d.properties()
 	}
 	if d.err != nil {
+		return
+	}
+	if d.owned {
+		m.Properties, m.Payload, d.rest = properties, d.rest, nil
 		return
 	}
 	own := make([]byte, 0, len(properties)+len(d.rest))

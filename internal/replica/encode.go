@@ -25,6 +25,7 @@ const (
 	kindSetBridges
 	kindSteerBridge
 	kindImport
+	kindPiece
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

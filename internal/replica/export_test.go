@@ -20,6 +20,9 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		for _, member := range m.nodes[i].suspectedBy {
 			d.numbers(uint64(member))
 		}
+		for _, p := range m.nodes[i].partial.pieces {
+			d.buffer = p.Append(d.buffer)
+		}
 	}
 	d.flush()
 	for _, client := range slices.Sorted(maps.Keys(m.clients)) {

@@ -99,6 +99,8 @@ func (l *loader) record(kind byte) record {
 		return l.meta()
 	case recordTree:
 		return l.tree()
+	case recordPiece:
+		return l.piece()
 	case recordMember:
 		return l.member()
 	case recordBody:

@@ -70,6 +70,7 @@ type node struct {
 	connections map[uint64]*session
 	overtaken   map[uint64]*session // by the superseded connection (overtaken.go)
 	suspectedBy []int               // members that consider this one down, ascending
+	partial     partial             // see Piece
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
@@ -208,6 +209,8 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 		return m.polled(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
 		return m.polled(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
+	case *Piece:
+		return m.piece(c, res)
 	case *Rise:
 		return m.rise(c)
 	case *Publish:

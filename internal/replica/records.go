@@ -27,6 +27,7 @@ import (
 //	cursor        epoch, end of numbers  the retained messages that a subscription has yet to get (cursor.go)
 //	bridge        name                   its configuration, owner, place, losses and offsets
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
+//	piece         member, number         a part of the Publish that the member is sending (piece.go)
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -44,6 +45,7 @@ const (
 	recordBlock
 	recordCursor
 	recordBridge
+	recordPiece
 )
 
 // The flags of a session's record.

@@ -8,6 +8,9 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w.give(&m.tree)
 	for i := range m.nodes {
 		w.give(m.nodes[i])
+		for _, p := range m.nodes[i].partial.pieces {
+			w.give(p)
+		}
 	}
 	for _, e := range m.retained.topics.All() {
 		w.give(e)

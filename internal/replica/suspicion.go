@@ -49,6 +49,7 @@ func (m *Machine) bury(n *node, res *Result) {
 	for _, s := range n.overtaken {
 		m.forgetOvertaken(s)
 	}
+	m.dropPieces(n)
 	m.endAll(n, res)
 	m.freeBridges(n.member)
 }
