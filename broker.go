@@ -24,6 +24,7 @@ func (i *instance) brokerConfig() broker.Config {
 
 		StallDispatchLocal: o.StallDispatch == "local",
 		Redirect:           i.server.offloader.Redirect,
+		Admit:              i.admit,
 		System:             i.system,
 		Tracer:             i.tracer,
 	}

@@ -16,7 +16,7 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 	age, size, _ := config.ParseRetention(i.options.KeepStream) // resolve has checked it
 	return history.Open(history.Config{
 		Dir: filepath.Join(i.id.DataDir, store.HistoryDir), Age: age, Size: size, Except: i.options.KeepStreamExcept,
-		Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged,
+		Held: i.held, Bridged: (*replica.Machine).Bridged,
 		Now: now, Free: i.store.Free, Log: i.log.Named("history"),
 	})
 }

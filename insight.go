@@ -59,6 +59,7 @@ func (i *instance) status() status.Status {
 		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
+	s.Bridges = i.bridges.Status()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}

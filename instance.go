@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/clock"
@@ -57,6 +58,7 @@ type instance struct {
 	node         *node.Host
 	gossip       *peers
 	broker       *broker.Broker
+	bridges      *bridge.Bridges
 	listeners    *ports.Set    // for MQTT clients
 	admin        *admin.Server // nil: off
 	tokens       *tokens.Store // of admin
@@ -163,6 +165,7 @@ func (i *instance) assemble() error {
 	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
 		return err
 	}
+	i.bridges = i.newBridges()
 	i.server.limits.apply(i.options, i.broker)
 	i.defineQuestions()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
@@ -241,6 +244,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
+	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
@@ -254,6 +258,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error {
 		defer stopCore()
 		err := i.broker.Run(front, append(i.listeners.All(), inside.Listen())...)
+		i.bridges.Leave()
 		drain, cancel := context.WithTimeout(core, drainWithin)
 		defer cancel()
 		i.node.Drain(drain)

@@ -74,6 +74,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newAddressBook(),
 		newUser(),
 		newBan(),
+		newBridge(),
 		newDisconnect(),
 		newDrain(),
 		newToken(),

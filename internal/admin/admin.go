@@ -24,6 +24,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/offload"
@@ -62,6 +63,7 @@ type Config struct {
 	Status    func() any                              // value of /status, encoded as JSON
 	Metrics   prometheus.Collector                    // for /metrics, beside those of the process
 	Bans      Bans                                    // for /v1/bans
+	Bridges   *bridge.Bridges                         // for /v1/bridges
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
 	Members   func() MemberList                       // set with Cluster
 	Changes   Changes                                 // for changing them
@@ -195,6 +197,7 @@ func (s *Server) mount() {
 		{"Traces", s.traceRoutes()},
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
 		{"Bans", s.banRoutes()},
+		{"Bridges", s.bridgeRoutes()},
 		{"Cluster", slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},
 		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes())},
 		{"The API", s.apiRoutes()},

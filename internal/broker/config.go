@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
 )
@@ -28,6 +29,8 @@ type Config struct {
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
+	// Admit is asked about each publish after the hooks. If it is not to be ordered, the code is the answer. Nil orders all.
+	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
 	Redirect Redirect
 	// Tracer follows messages while a trace is on; nil: none ever is.

@@ -216,6 +216,11 @@ func (u *publisher) submit(p *mqtt.Publish, token replica.Token) error {
 	if err := c.askPublish(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)
 	}
+	if admit := c.broker.config.Admit; admit != nil {
+		if code, order := admit(&u.publish.Message); !order {
+			return u.turnAway(token, code)
+		}
+	}
 	in.submitted = true
 	u.publish.PacketID = 0
 	if c.lasting && p.QoS == 2 {

@@ -131,17 +131,27 @@ var packages = []struct {
 	// L4: what looks at all of it.
 	{"internal/inspect", []string{"internal/ask", "internal/broker", "internal/latency", "internal/mqtt", "internal/replica", "internal/session", "internal/topic"}},
 	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
+	{"internal/bridge/plan", []string{
+		"internal/bridge/kafka", "internal/bridge/redis", "internal/bridge/remote", "internal/bridge/side", "internal/bridge/webhook",
+		"internal/config", "internal/replica", "internal/tomlfile", "internal/topic",
+	}},
+	{"internal/bridge", []string{
+		"internal/ask", "internal/bridge/plan", "internal/bridge/side", "internal/fair", "internal/history", "internal/ledger", "internal/mqtt",
+		"internal/queues", "internal/replica", "internal/topic",
+	}},
 	{"internal/admin", []string{
+		"internal/bridge", "internal/bridge/plan", "internal/replica",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
 	}},
 	{"internal/status", []string{
+		"internal/bridge",
 		"internal/history",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 		"internal/membership",
 	}},
-	{"internal/pages", []string{"internal/admin", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
+	{"internal/pages", []string{"internal/admin", "internal/bridge", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
 		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs", "internal/membership",
@@ -157,6 +167,7 @@ var packages = []struct {
 	{"", []string{
 		"internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
+		"internal/bridge", "internal/bridge/plan", "internal/textfile",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
@@ -168,6 +179,7 @@ var packages = []struct {
 		"", "internal/addressbook", "internal/admin", "internal/assembly", "internal/atomicfile", "internal/backup", "internal/bench", "internal/build", "internal/client",
 		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
+		"internal/bridge", "internal/bridge/plan",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
 		"internal/users", "internal/trace", "internal/membership",
 	}},

@@ -15,9 +15,10 @@ const (
 	MaxBridgeName    = 64
 	MaxBridgeConfig  = 16 << 10 // bytes
 	MaxBridgeFilters = 64
-	MaxBridgeFilter  = 1024 // bytes
-	MaxBridgeSources = 4096 // with an offset, for each bridge
-	MaxBridgeSource  = 512  // bytes
+	MaxBridgeFilter  = 1024      // bytes
+	MaxBridgeSources = 4096      // with an offset, for each bridge
+	MaxBridgeSource  = 512       // bytes
+	MaxBridgeNote    = 128 << 10 // bytes
 
 	maxLosses = 8 // that a bridge remembers
 )
@@ -39,6 +40,7 @@ type Bridge struct {
 	Place  uint64 // the first index that it has not finished; 0 unless it Sends
 	Lost   uint64 // how many indexes it has skipped in all
 	Losses []Loss // the latest ones, oldest first
+	Note   string // from one owner to the next
 }
 
 // Loss is a range of indexes that a bridge has skipped.

@@ -33,6 +33,8 @@ const (
 	Resume
 	// Discard removes the retained messages below RefusedTopics.
 	Discard
+	// Remember is an Advance that also sets the bridge's note.
+	Remember
 	bridgeActions
 )
 
@@ -40,9 +42,10 @@ const (
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
-	Term   uint64 // for Advance and Yield
+	Term   uint64 // for Advance, Yield and Remember
 	Index  uint64
 	Cause  LossCause // for Skip
+	Note   string    // for Remember
 }
 
 // Import publishes a message for a bridge. The outcome is Stale unless the submitter owns the bridge in that term, and Repeated
@@ -105,12 +108,15 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 			return Stale
 		}
 		b.Term, b.Owner = m.index, res.Node
-	case Advance, Yield:
+	case Advance, Yield, Remember:
 		if !b.OwnedBy(res.Node) || c.Term != b.Term {
 			return Stale
 		}
-		if b.Place = max(b.Place, to); c.Action == Yield {
+		switch b.Place = max(b.Place, to); c.Action {
+		case Yield:
 			b.Term, b.Owner = 0, 0
+		case Remember:
+			b.Note = c.Note
 		}
 	case Skip:
 		if to <= b.Place {

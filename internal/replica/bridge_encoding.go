@@ -35,7 +35,7 @@ func (s *BridgeSpec) append(dst []byte) []byte {
 // Append implements Command.
 func (c *SteerBridge) Append(dst []byte) []byte {
 	dst = appendString(append(dst, kindSteerBridge), c.Name)
-	return appendNumbers(dst, uint64(c.Action), c.Term, c.Index, uint64(c.Cause))
+	return appendString(appendNumbers(dst, uint64(c.Action), c.Term, c.Index, uint64(c.Cause)), c.Note)
 }
 
 // Append implements Command.
@@ -57,7 +57,8 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 		return d.setBridges()
 	case kindSteerBridge:
 		return &SteerBridge{
-			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(bridgeActions))), Term: d.uvarint(), Index: d.uvarint(), Cause: d.lossCause(),
+			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(bridgeActions))), Term: d.uvarint(), Index: d.uvarint(),
+			Cause: d.lossCause(), Note: string(d.block(MaxBridgeNote)),
 		}
 	}
 	c := &Import{Name: d.bridgeName(), Term: d.uvarint()}
@@ -115,7 +116,7 @@ func (d *decoder) atMost(limit uint64) int {
 func (b *bridge) appendKey(dst []byte) []byte { return append(append(dst, recordBridge), b.Name...) }
 
 func (b *bridge) appendValue(dst []byte) []byte {
-	dst = append(b.append(dst), bit(b.Paused, 1))
+	dst = append(appendString(b.append(dst), b.Note), bit(b.Paused, 1))
 	dst = appendNumbers(dst, b.Term, uint64(b.Owner), b.Place, b.Lost, uint64(len(b.Losses)))
 	for _, l := range b.Losses {
 		dst = appendNumbers(dst, l.First, l.Last, uint64(l.Cause))
@@ -135,6 +136,7 @@ func (l *loader) bridge() record {
 	}
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
+	b.Note = string(d.block(MaxBridgeNote))
 	b.Paused, b.Term, b.Owner, b.Place, b.Lost = d.flags(2) != 0, d.uvarint(), l.node(), d.uvarint(), d.uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
 	l.check(b.Place <= m.index+1 && b.Sends == (b.Place != 0), "place of a bridge")

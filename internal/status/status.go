@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
@@ -34,6 +35,7 @@ type Status struct {
 	Broker  broker.Stats        `json:"broker"`
 	Users   users.Stats         `json:"users"`
 	Sources []sources.Status    `json:"sources"`
+	Bridges []bridge.Status     `json:"bridges"`
 	Guard   guard.Stats         `json:"guard"`
 	Doors   ports.Stats         `json:"doors"`
 	QUIC    *quiclistener.Stats `json:"quic,omitempty"` // nil: clients do not come over QUIC
