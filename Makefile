@@ -65,6 +65,10 @@ LIVES ?= 100
 restores: ## real nodes under load, all lost and restored from copies of different times, LIVES times
 	$(GO) test ./test/restore -run '^TestCopies$$' -count=1 -v -timeout 0 -seed $(SEED) -lives $(LIVES)
 
+.PHONY: bridges
+bridges: ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rate to Kafka
+	$(GO) test ./test/bridges -run 'TestFaults|TestLongOutage|TestKafkaRate' -count=1 -v -full -timeout 0
+
 .PHONY: backup-figures
 backup-figures: ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written, as a table
 	@$(GO) test ./test/restore -run '^TestFigures$$' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'

@@ -40,7 +40,7 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 
 // watchBacklog enforces the limit and logs losses. Every node does that, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
-	limit, lost, warned := r.plan.Limit.Bytes, r.state().Lost, false
+	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
 	for r.spec.Sends && sleep(ctx, tick) {
 		s := r.state()
 		bytes := r.bridges.backlog(s)

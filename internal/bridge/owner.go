@@ -40,7 +40,7 @@ type owner struct {
 }
 
 func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
-	retry := backoff{least: r.plan.RetryMin.Duration, most: r.plan.RetryMax.Duration}
+	retry := backoff{least: r.plan.RetryMin.Duration(), most: r.plan.RetryMax.Duration()}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
 		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry,

@@ -23,7 +23,7 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 		o.window.skip(side.Place{Index: s.Place})
 		batch := o.window.take(time.Now(), *o.plan.BatchSize)
 		if len(batch) == 0 {
-			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration))
+			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration()))
 		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
 			return err
 		}

@@ -58,7 +58,7 @@ func (r *runner) status() Status {
 		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
 	}
 	if s.Unfit = s.Problem != ""; r.plan != nil {
-		s.Limit = r.plan.Limit.Bytes
+		s.Limit = r.plan.Limit.Bytes()
 	}
 	if n := len(state.Losses); n > 0 {
 		s.LostFirst, s.LostLast = state.Losses[n-1].First, state.Losses[n-1].Last
@@ -153,7 +153,7 @@ func (b *Bridges) List(ctx context.Context) Overview {
 func (b *Bridges) combine(state *replica.Bridge, answers []ask.Answer[[]Status]) Bridge {
 	v := Bridge{Name: state.Name, Place: state.Place, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
 	if p, err := plan.Of(&state.BridgeSpec); err == nil {
-		v.Kind, v.Limit = p.Kind, p.Limit.Bytes
+		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
 	}
 	for _, l := range state.Losses {
 		v.Skipped = append(v.Skipped, lossOf(l))

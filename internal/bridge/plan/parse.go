@@ -25,6 +25,7 @@ const (
 // Defaults and bounds.
 const (
 	defaultBatch    = 1000
+	kafkaBatch      = 10_000 // a transaction takes several round trips
 	maxBatch        = 20_000
 	defaultRetryMin = 100 * time.Millisecond
 	defaultRetryMax = 10 * time.Second
@@ -100,10 +101,13 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 }
 
 func (p *Plan) checkKeys() error {
+	if p.Kafka != nil && p.BatchSize == nil {
+		p.BatchSize = new(kafkaBatch)
+	}
 	p.Key, p.AtLimit = cmp.Or(p.Key, ByTopic), cmp.Or(p.AtLimit, DropOldest)
 	p.BatchSize, p.Limit = cmp.Or(p.BatchSize, new(defaultBatch)), cmp.Or(p.Limit, Size{defaultLimit})
-	p.RetryMax = cmp.Or(p.RetryMax, Delay{max(defaultRetryMax, p.RetryMin.Duration)})
-	p.RetryMin = cmp.Or(p.RetryMin, Delay{min(defaultRetryMin, p.RetryMax.Duration)})
+	p.RetryMax = cmp.Or(p.RetryMax, Delay{max(defaultRetryMax, p.RetryMin.Duration())})
+	p.RetryMin = cmp.Or(p.RetryMin, Delay{min(defaultRetryMin, p.RetryMax.Duration())})
 	switch {
 	case !replica.ValidBridgeName(p.Name):
 		return fmt.Errorf("name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit", replica.MaxBridgeName)
@@ -113,7 +117,7 @@ func (p *Plan) checkKeys() error {
 		return fmt.Errorf("at-limit: want %q or %q", DropOldest, Refuse)
 	case *p.BatchSize < 1 || *p.BatchSize > maxBatch:
 		return fmt.Errorf("batch-size: want a number from 1 to %d", maxBatch)
-	case p.RetryMin.Duration > p.RetryMax.Duration:
+	case p.RetryMin.Duration() > p.RetryMax.Duration():
 		return errors.New("retry-min: want at most retry-max")
 	case slices.ContainsFunc(p.Events, func(e string) bool { return e != side.Connected && e != side.Disconnected }):
 		return fmt.Errorf("events: want %q or %q", side.Connected, side.Disconnected)

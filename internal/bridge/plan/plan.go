@@ -106,20 +106,26 @@ func (m *Mapping) QoSOf(own byte) byte {
 }
 
 // Delay is a time between two attempts, such as "500ms".
-type Delay struct{ time.Duration }
+type Delay struct{ duration time.Duration }
+
+// Duration returns the delay.
+func (d Delay) Duration() time.Duration { return d.duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Delay) UnmarshalText(text []byte) (err error) {
-	d.Duration, err = config.ParseTime(string(text), 10*time.Millisecond, time.Hour)
+	d.duration, err = config.ParseTime(string(text), 10*time.Millisecond, time.Hour)
 	return err
 }
 
 // Size is a limit on disk space, such as "1GiB".
-type Size struct{ Bytes int64 }
+type Size struct{ bytes int64 }
+
+// Bytes returns the size.
+func (s Size) Bytes() int64 { return s.bytes }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Size) UnmarshalText(text []byte) (err error) {
-	if s.Bytes, err = config.ParseSize(string(text)); err != nil || s.Bytes < minLimit {
+	if s.bytes, err = config.ParseSize(string(text)); err != nil || s.bytes < minLimit {
 		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
 	}
 	return nil
