@@ -16,7 +16,7 @@ type Reader struct {
 	publish Publish // returned by Next and reused
 }
 
-// firstPiece is how many bytes are allocated for a packet before any of it has arrived.
+// firstPiece is how many bytes are allocated at most for a packet before any of it has arrived.
 const firstPiece = 64 << 10
 
 // NewReader returns a Reader for packets of version v and at most limit bytes, including the header. On a server v is
@@ -127,7 +127,11 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 // body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could reserve
 // all of it.
 func (r *Reader) body(size int) ([]byte, error) {
-	body := make([]byte, min(size, firstPiece))
+	steps := 0 // each quadruples the memory, and the last one ends at size: so a third of it is copied at most
+	for size>>(2*steps) > firstPiece {
+		steps++
+	}
+	body := make([]byte, size>>(2*steps))
 	for read := 0; ; {
 		n, err := io.ReadFull(r.src, body[read:])
 		if err != nil {
@@ -136,7 +140,8 @@ func (r *Reader) body(size int) ([]byte, error) {
 		if read += n; read == size {
 			return body, nil
 		}
-		grown := make([]byte, min(size, 4*len(body)))
+		steps--
+		grown := make([]byte, size>>(2*steps))
 		copy(grown, body)
 		body = grown
 	}

@@ -28,7 +28,7 @@ func TestPayloads(t *testing.T) {
 			g := startGood(t, c)
 			g.awaitMessages(t, 20)
 			received := stream(t, c, load.size, load.inFlight)
-			time.Sleep(attackTime) // the heaps grow to their size
+			time.Sleep(2 * attackTime) // the heaps grow to their size
 
 			g.reset()
 			sent, cpu := total(c, "peer_sent_bytes_total"), total(c, "process_cpu_seconds_total")

@@ -9,7 +9,7 @@ const (
 	// heavyPayload is from how many bytes of payload on an event is heavy: about QUIC's initial congestion window.
 	heavyPayload = 16 << 10
 	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
-	heavyGap = 50e6
+	heavyGap = 150e6
 	// maxTransit bounds, in ns, how much later an event is forwarded or requested for this reason.
 	maxTransit = 200e6
 )
@@ -29,10 +29,10 @@ func (d *Driver) noteTransit(a arrival) {
 	}
 }
 
-// askAt returns when to request w, in the driver's own time. The first request waits while heavy events keep coming from their
+// askAt returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their
 // creators. That also holds if w is light, since the answer would include its ancestors.
 func (d *Driver) askAt(w *want) int64 {
-	if w.last >= 0 {
+	if w.last >= 0 && w.asked == 0 { // see askOn
 		return w.due
 	}
 	return max(w.due, min(d.wants.heavyTill, w.due+maxTransit))
