@@ -85,3 +85,14 @@ func TestTheBoundBoundsMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageChangesOneRecordOfASleepingSession(t *testing.T) {
+	s, changed := sleepers(replica.DefaultLimits, 10), records{}
+	s.machine.Raise(6)
+	s.machine.Flush(func(_, _ []byte) {})
+	s.publish(1, 50, "t:x:1")
+	s.machine.Flush(func(key, value []byte) { changed[string(key)] = value })
+	if got := fmt.Sprint(changed.count("body"), changed.count("block"), changed.count("session")); got != "50 10 0" {
+		t.Errorf("bodies, blocks and sessions that have changed: %s", got)
+	}
+}

@@ -47,7 +47,7 @@ var DefaultLimits = Limits{
 	QueueBytes:           32 << 20,
 	Queued:               1 << 24,
 	QueuedBytes:          1 << 30,
-	Replay:               2048,
+	Replay:               1024,
 	Bans:                 10_000,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,

@@ -59,6 +59,9 @@ func (l *loader) flags() pending {
 // queued below levelWithBlocks may stay.
 func (l *loader) wait(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
+	if number == q.next && !b.session.connected && m.level >= levelWithBlocks {
+		m.reserve(b.session, 1)
+	}
 	i, _ := b.search(number)
 	ok := l.check(p.body != nil && p.body.recorded, "no such body") &&
 		l.check(i == len(b.list) && number < q.next, "number of a delivery") &&

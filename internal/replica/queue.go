@@ -12,6 +12,9 @@ import (
 type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries below this number may have been sent; those from it on have not
+	// The session's record leaves the last so many numbers out of next. They were all queued while the session slept and are
+	// unfinished, so Load finds them. Thus a message changes one record of a sleeping session, not two.
+	implied uint64
 
 	blocks   []*block            // by ascending numbers
 	emptied  int                 // number of those that are empty, until tidy removes them
@@ -42,10 +45,14 @@ func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 // reserve takes so many delivery numbers of a session, and returns the first.
 func (m *Machine) reserve(s *session, count uint64) uint64 {
 	q := &s.queue
-	if q.next += count; s.connected {
+	q.next += count
+	switch {
+	case s.connected:
 		q.offered = q.next
+	case m.level >= levelWithBlocks:
+		q.implied += count
 	}
-	if s.place == 0 { // touch checks this too; avoids a call for each delivery
+	if q.implied == 0 && s.place == 0 { // touch checks the place too; avoids a call for each delivery
 		m.changes.touch(s)
 	}
 	return q.next - count
@@ -72,6 +79,10 @@ func (m *Machine) complete(q *queue, number uint64) {
 
 func (m *Machine) completeAt(b *block, i int) {
 	q := &b.session.queue
+	if b.number(i) >= q.next-q.implied {
+		q.implied = 0
+		m.changes.touch(b.session)
+	}
 	m.account(q, &b.list[i], -1)
 	m.disuse(&b.list[i])
 	b.remove(i, &m.changes)

@@ -10,7 +10,7 @@ func (q *queue) offer() uint64 {
 		b.watched = 0
 	}
 	first := q.offered
-	q.offered, q.expiring = q.next, nil
+	q.offered, q.implied, q.expiring = q.next, 0, nil
 	return first
 }
 

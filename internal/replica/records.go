@@ -147,7 +147,7 @@ func (s *session) appendValue(dst []byte) []byte {
 		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook)|
 		bit(s.user != "", sessionUser))
 	dst = appendNumbers(dst, s.epoch, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
-		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next, s.queue.offered)
+		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
 	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
 		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)

@@ -3,6 +3,7 @@ package replica
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // A new subscription may match a million retained messages. From levelWithCursors on, a transaction sends only one batch
@@ -67,6 +68,9 @@ func (m *Machine) startReplay(h *holding, left *batch, res *Result) {
 func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	res.effect(Continued, s)
 	left := m.newBatch()
+	if len(s.cursors) > 0 {
+		res.Effects = slices.Grow(res.Effects, left.messages+1)
+	}
 	var done *cursor
 	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
 		c := s.cursors[0]

@@ -39,7 +39,7 @@ func TestWhereBatchesEnd(t *testing.T) {
 		filter         string
 		want           []int
 	}{
-		"messages":       {2500, 1, "#", []int{2048, 452}},
+		"messages":       {2500, 1, "#", []int{1024, 1024, 452}},
 		"bytes":          {5, 600_000, "#", []int{2, 2, 1}},
 		"steps":          {8192, 1, "+/none", []int{0, 0}},
 		"one step fewer": {8191, 1, "+/none", []int{0}},

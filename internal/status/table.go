@@ -52,7 +52,7 @@ var metrics = []metric{
 	{"Node.Machine.Subscriptions", "machine_subscriptions", "Subscriptions of lasting sessions, and shared ones."},
 	{"Node.Machine.Groups", "machine_groups", "Shared subscriptions, each counting once however many share it."},
 	{"Node.Machine.Queued", "machine_queued_deliveries", "Unfinished deliveries at QoS 1 and 2."},
-	{"Node.Machine.QueuedBytes", "machine_queued_bytes", "Messages of unfinished deliveries, each counting once."},
+	{"Node.Machine.QueuedBytes", "machine_queued_bytes", "Size of unfinished deliveries and their messages; each message counts once."},
 	{"Node.Machine.Bans", "machine_bans", "Bans that hold."},
 	{"Node.Machine.Entries", "machine_entries", "What operators keep in the cluster's state, such as its users."},
 	{"Node.Machine.EntryBytes", "machine_entry_bytes", "Names and values of these."},
