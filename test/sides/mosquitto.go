@@ -34,7 +34,7 @@ log_type subscribe
 
 // Mosquitto runs one until the test ends.
 func Mosquitto(t testing.TB) *MosquittoServer {
-	dir, addr := t.TempDir(), kit.FreeAddr(t, "tcp")
+	dir, addr := t.TempDir(), freeAddr(t)
 	_, port, _ := net.SplitHostPort(addr)
 	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
 	must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))

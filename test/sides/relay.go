@@ -34,7 +34,7 @@ type Relay struct {
 }
 
 func newRelay(t testing.TB, direct string) *Relay {
-	r := &Relay{Addr: kit.FreeAddr(t, "tcp"), Direct: direct, t: t}
+	r := &Relay{Addr: freeAddr(t), Direct: direct, t: t}
 	r.Start()
 	t.Cleanup(r.Stop)
 	return r
@@ -48,8 +48,11 @@ func (r *Relay) Stop() {
 
 // Start undoes Stop.
 func (r *Relay) Start() {
-	listener, err := net.Listen("tcp", r.Addr)
-	must(r.t, err)
+	var listener net.Listener
+	kit.Await(r.t, r.Addr+" to be free", func() bool { // see forking
+		listener, _ = net.Listen("tcp", r.Addr)
+		return listener != nil
+	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = func() { listener.Close(); stop() }
 	r.group.Go(func() {

@@ -64,12 +64,25 @@ func Need(t testing.TB, program string) {
 	}
 }
 
+// forking keeps the start of a program apart from the search for a port. Until its exec, a child process holds on to the
+// sockets of its parent, and so to the port that was just found free.
+var forking sync.Mutex
+
+func freeAddr(t testing.TB) string {
+	forking.Lock()
+	defer forking.Unlock()
+	return kit.FreeAddr(t, "tcp")
+}
+
 // run runs a server until the test ends, however that ends, and waits until it listens.
 func run(t testing.TB, addr string, command ...string) {
 	t.Helper()
 	Need(t, command[0])
 	cmd := exec.Command("setpriv", append([]string{"--pdeathsig=KILL"}, command...)...)
-	must(t, cmd.Start())
+	forking.Lock()
+	err := cmd.Start()
+	forking.Unlock()
+	must(t, err)
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	kit.Await(t, command[0]+" to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)

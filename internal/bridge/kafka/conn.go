@@ -19,7 +19,8 @@ import (
 type conn struct {
 	settings  *Settings
 	bridge    side.Bridge
-	options   []kgo.Opt // common to the producer and the consumer
+	options   []kgo.Opt       // common to the producer and the consumer
+	leased    context.Context // ends with the lease
 	client    *kgo.Client
 	id        string // the transactional id; empty without transactions
 	committed side.Place
@@ -29,9 +30,21 @@ type conn struct {
 // backoff is the pause before a request is repeated because Kafka is still ending the previous transaction.
 const backoff = 5 * time.Millisecond
 
-func dial(ctx context.Context, s *Settings, b side.Bridge, options []kgo.Opt) (_ side.Conn, err error) {
-	c := &conn{settings: s, bridge: b, options: slices.Clip(options)}
-	options = append(options,
+// watch returns a lease whose expiry ends all exchanges. The client would repeat a prevented write until the timeout.
+func (c *conn) watch(lease side.Lease) side.Lease {
+	leased, expire := context.WithCancel(context.Background())
+	c.leased = leased
+	return func() bool {
+		if !lease() {
+			expire()
+		}
+		return leased.Err() == nil
+	}
+}
+
+func (c *conn) open(ctx context.Context) (_ side.Conn, err error) {
+	s, b := c.settings, c.bridge
+	options := append(slices.Clone(c.options),
 		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
 		// A batch is buffered whole before it leaves, so that a failure also stops all later records of its partition.
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32),
@@ -78,7 +91,11 @@ func (c *conn) takeOver(ctx context.Context) error {
 func (c *conn) within(ctx context.Context, exchange func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Patience())
 	defer cancel()
+	defer context.AfterFunc(c.leased, cancel)()
 	err := exchange(ctx)
+	if err != nil && c.leased.Err() != nil {
+		return side.ErrLease
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer from Kafka within %v: %w", c.settings.Patience(), err)
 	}

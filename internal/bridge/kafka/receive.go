@@ -106,6 +106,7 @@ func (c *consumer) start(source string) kgo.Offset {
 func (c *consumer) read(ctx context.Context) error {
 	interval, cancel := context.WithTimeout(ctx, lookInterval)
 	defer cancel()
+	defer context.AfterFunc(c.leased, cancel)()
 	for interval.Err() == nil {
 		fetches := c.reader.PollRecords(interval, side.BatchSize)
 		for _, failed := range fetches.Errors() {

@@ -70,16 +70,17 @@ func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
 		return nil, err
 	}
 	return func(ctx context.Context, lease side.Lease) (side.Conn, error) {
-		options := []kgo.Opt{
-			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(lease, encryption)), kgo.ClientID(b.ID()),
+		c := &conn{settings: s, bridge: b}
+		c.options = []kgo.Opt{
+			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
 			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(),
 			// Kafka 4 adds a second protocol of transactions. storePlace speaks the first, which all brokers know.
 			kgo.MaxVersions(kversion.V3_7_0()),
 		}
 		if s.Username != "" {
-			options = append(options, kgo.SASL(s.mechanism(password)))
+			c.options = append(c.options, kgo.SASL(s.mechanism(password)))
 		}
-		return dial(ctx, s, b, options)
+		return c.open(ctx)
 	}, nil
 }
 

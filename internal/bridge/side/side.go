@@ -64,7 +64,7 @@ type Lease func() bool
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
 
 // Conn is a connection to the other side. One Send and one Receive may run at the same time. After either has returned an
-// error, the only use of a Conn is to close it.
+// error or lost its context, the only use of a Conn is to close it.
 type Conn interface {
 	// Committed returns the place that the other side had stored when the connection was made, or zero.
 	Committed() Place

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,7 +25,7 @@ import (
 const (
 	maxAnswerBytes = 64 << 10
 	maxRetryAfter  = time.Minute
-	// sendSlice is how long a Send goes on with a key. Then it returns, so that the bridge can store its progress and a slow
+	// sendSlice is how long a Send starts requests. Then it returns, so that the bridge can store its progress and a slow
 	// key does not hold up the others.
 	sendSlice = time.Second
 )
@@ -70,11 +71,11 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 	for _, group := range side.ByKey(records) {
 		requests.Go(func() (err error) {
 			for _, i := range group {
-				if failed.Err() != nil {
+				if failed.Err() != nil || i > 0 && time.Since(began) > sendSlice {
 					return ctx.Err()
 				}
 				outcomes[i], err = c.post(ctx, records[i].Place.String(), c.object(&records[i]))
-				if outcomes[i] != nil || time.Since(began) > sendSlice {
+				if outcomes[i] != nil {
 					break
 				}
 			}
@@ -110,7 +111,7 @@ func (c *conn) sendBatch(ctx context.Context, records []side.Record, outcomes []
 
 func (c *conn) object(r *side.Record) []byte { return r.JSON(c.bridge, r.Target) }
 
-// post makes one request. If no answer comes, the outcome is also returned as the error.
+// post makes one request. If the server cannot be reached at all, the outcome is also returned as the error.
 func (c *conn) post(ctx context.Context, key string, body []byte) (outcome, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.settings.URL, bytes.NewReader(body))
 	if err != nil {
@@ -128,7 +129,10 @@ func (c *conn) post(ctx context.Context, key string, body []byte) (outcome, err 
 		if failed, ok := errors.AsType[*url.Error](err); ok {
 			err = failed.Err // the address may have a token in it
 		}
-		return err, err
+		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" || errors.Is(err, side.ErrLease) {
+			return err, err
+		}
+		return err, ctx.Err()
 	}
 	defer response.Body.Close()
 	return c.outcome(response), nil
