@@ -28,6 +28,7 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // before measuring; default 1 s
+	Settle    bool          // at an unlimited rate, the warm-up also lasts until a whole window has been delivered
 	Duration  time.Duration // of measuring; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil

@@ -76,7 +76,7 @@ func (r *run) measure(ctx context.Context) (Result, error) {
 			r.start()
 			r.drain(ctx)
 		})
-	} else if r.start(); r.watch(ctx, r.config.Warmup, never) {
+	} else if r.start(); r.warmUp(ctx) {
 		result = r.window(func() { r.wait(ctx) })
 	}
 	stop()
@@ -151,6 +151,13 @@ func (r *run) start() {
 	for _, p := range r.publishers {
 		r.group.Go(p.publish)
 	}
+}
+
+// warmUp returns false if the run fails meanwhile. A slow broker reads the first window before it delivers at its steady rate.
+func (r *run) warmUp(ctx context.Context) bool {
+	w := &r.workload
+	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }
+	return r.watch(ctx, r.config.Warmup, never) && r.watch(ctx, math.MaxInt64, settled)
 }
 
 // window measures until wait returns.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bench"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -46,7 +47,8 @@ func beside(t *testing.T, w bench.Workload, b broker, f func()) bench.Result {
 
 // measure makes one run. All brokers get MQTT 3.1.1, because NATS has no other version.
 func measure(t *testing.T, w bench.Workload, b broker, c bench.Config) bench.Result {
-	c.Version, c.Warmup, c.Duration = mqtt.V311, cmp.Or(c.Warmup, *warmup), cmp.Or(c.Duration, *duration)
+	c.Version, c.Settle, c.Patience = mqtt.V311, true, 15*time.Second
+	c.Warmup, c.Duration = cmp.Or(c.Warmup, *warmup), cmp.Or(c.Duration, *duration)
 	r, err := bench.Measure(t.Context(), w, b.Broker, c)
 	check(t, err)
 	return r

@@ -78,7 +78,7 @@ func farFlood(t *testing.T, b broker) sample {
 // silence freezes a node just after the last traffic. That is the worst case, since the next probe is furthest away.
 func silence(t *testing.T, b broker) (s sample) {
 	next := listen(t, b.Addrs[0], "will", 1)
-	dial(t, b.Addrs[3], client.Options{Will: &mqtt.Will{Topic: "will"}})
+	kit.Dial(t, b.Addrs[3], client.Options{Will: &mqtt.Will{Topic: "will"}})
 	time.Sleep(100 * time.Millisecond)
 	b.cluster.Pause(3)
 	start := time.Now()
@@ -96,7 +96,7 @@ func silence(t *testing.T, b broker) (s sample) {
 
 // afterPauses sends single messages through an idle cluster. The pauses vary, so that they do not keep step with a timer.
 func afterPauses(t *testing.T, b broker) (s sample) {
-	next, publisher := listen(t, b.Addrs[2], "single", 1), dial(t, b.Addrs[0], client.Options{})
+	next, publisher := listen(t, b.Addrs[2], "single", 1), kit.Dial(t, b.Addrs[0], client.Options{})
 	var took []float64
 	for range 3 * *rounds {
 		time.Sleep(*duration/2 + rand.N(*duration/4))
@@ -108,13 +108,6 @@ func afterPauses(t *testing.T, b broker) (s sample) {
 	return s
 }
 
-func dial(t *testing.T, addr string, o client.Options) *client.Client {
-	c, err := client.Dial(kit.Context(t), addr, o)
-	check(t, err)
-	t.Cleanup(c.Close)
-	return c
-}
-
 type arrival struct {
 	payload string
 	at      time.Time
@@ -123,7 +116,7 @@ type arrival struct {
 // listen subscribes, buffers up to so many messages, and returns a function that waits for the next one.
 func listen(t *testing.T, addr, topic string, buffer int) (next func() arrival) {
 	arrivals := make(chan arrival, buffer)
-	c := dial(t, addr, client.Options{OnMessage: func(p *mqtt.Publish) {
+	c := kit.Dial(t, addr, client.Options{OnMessage: func(p *mqtt.Publish) {
 		select {
 		case arrivals <- arrival{string(p.Payload), time.Now()}:
 		case <-t.Context().Done():

@@ -51,9 +51,9 @@ func foxmq(name, title, path string, nodes int) target {
 		}
 		for _, node := range b.cluster.Nodes {
 			node.WaitReady()
-			node.Await("all peers", func() bool {
+			node.Await("all peers and the highest machine level", func() bool {
 				status, err := node.Status()
-				return err == nil && status.Node.Connected == nodes-1
+				return err == nil && status.Node.Connected == nodes-1 && status.Node.Level.Level == status.Node.Level.Speaks
 			})
 		}
 		return b
