@@ -112,7 +112,7 @@ func waiting(t *testing.T, b broker) (s sample) {
 	b.cluster.Restart(0)
 	b.cluster.WaitReady(0)
 	s.add(restart, time.Since(start).Seconds())
-	kit.Await(t, "all deliveries to be there", func() bool { return b.cluster.Metrics(0)["foxmq_machine_queued_deliveries"] == deliveries })
+	kit.Await(t, "all deliveries to be there", func() bool { return b.cluster.Metrics(0)["machine_queued_deliveries"] == deliveries })
 	return s
 }
 
