@@ -131,6 +131,10 @@ bench-peers: build ## one and four nodes beside Mosquitto, Mochi and three NATS 
 bench-release: build ## four nodes beside those of the last release: 40 ms apart, who comes first, silence; about 3 minutes
 	@$(SPEED) -run '^TestRelease$$'
 
+.PHONY: bench-sessions
+bench-sessions: build ## lasting sessions with a million retained messages, asleep, and with 10 million deliveries; about 2 minutes
+	@$(SPEED) -run '^TestSessions$$'
+
 .PHONY: profile
 profile: ## where a message's time goes, stage by stage, in about a minute; the profiles go to bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq
