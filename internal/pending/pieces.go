@@ -1,6 +1,9 @@
 package pending
 
 import (
+	"runtime"
+	"slices"
+
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -9,6 +12,20 @@ import (
 // Split makes long publishes that are submitted from now on travel in pieces, between which other clients have their turns. The
 // machine must be at replica.LevelWithPieces or above.
 func (p *Pool) Split() { p.splits.Store(true) }
+
+// encodeLarge encodes a publish of at most size bytes. It copies the payload, which comes last, in steps: a copy cannot be
+// preempted, and one of several MiB into new memory would hold up the garbage collector, and with it every goroutine.
+func encodeLarge(p replica.Publish, size int) []byte {
+	payload := p.Message.Payload
+	p.Message.Payload = nil
+	command := p.Append(make([]byte, 0, size))
+	for step := range slices.Chunk(payload, replica.PieceSize) {
+		if command = append(command, step...); len(step) == replica.PieceSize {
+			runtime.Gosched()
+		}
+	}
+	return command
+}
 
 // splitting is the transaction whose pieces are being put into events. It stays at the front of its client's queue until the
 // last piece, so that the client's later transactions follow it.

@@ -56,7 +56,7 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
-	command := cmd.Append(make([]byte, 0, size))
+	command := encodeLarge(*cmd.(*replica.Publish), size)
 	if len(command) > replica.MaxCommand {
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
