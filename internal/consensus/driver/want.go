@@ -54,7 +54,7 @@ func (d *Driver) want(id event.ID, peer int, tip bool) {
 		return
 	}
 	d.peers[peer].wants++
-	due := d.time + min(d.peers[peer].delay, maxAskDelay)
+	due := d.time + min(d.lateness(peer), maxAskDelay)
 	w := &want{id: id, from: peer, tip: tip, next: peer, last: -1, due: due}
 	d.wants.byID[id] = w
 	d.wants.list = append(d.wants.list, w)
