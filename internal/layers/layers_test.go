@@ -41,7 +41,8 @@ var packages = []struct {
 	{"internal/merkle", nil},
 	{"internal/ledger", []string{"internal/merkle"}},
 	{"internal/signatures", []string{"internal/event"}},
-	{"internal/udp", nil},
+	{"internal/nowait", nil},
+	{"internal/udp", []string{"internal/nowait"}},
 	{"internal/clock", []string{"internal/atomicfile"}},
 	{"internal/addressbook", []string{"internal/atomicfile", "internal/event", "internal/textfile", "internal/tomlfile"}},
 	{"internal/passwords", nil},
@@ -125,7 +126,7 @@ var packages = []struct {
 		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
+		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users",
 	}},
 	// L4: what looks at all of it.

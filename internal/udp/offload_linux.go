@@ -2,14 +2,18 @@ package udp
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
+	"os"
+	"syscall"
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/foxmq/foxmq/internal/nowait"
 )
 
 const (
-	batch      = 8        // reads in one system call, as in quic-go
 	maxRead    = 64 << 10 // bytes that the kernel joins at most
 	maxControl = 256      // bytes of control messages
 )
@@ -28,9 +32,10 @@ func Offload(conn net.PacketConn) net.PacketConn {
 	if raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) }) != nil || err != nil {
 		return conn
 	}
-	o := &offloaded{UDPConn: socket, batches: ipv4.NewPacketConn(socket)}
+	o := &offloaded{UDPConn: socket, raw: raw}
+	o.receive = o.tryReceive
 	for i := range o.reads {
-		o.reads[i] = ipv4.Message{Buffers: [][]byte{make([]byte, maxRead)}, OOB: make([]byte, maxControl)}
+		o.reads[i] = nowait.Datagram{Data: make([]byte, maxRead), Control: make([]byte, maxControl)}
 	}
 	return o
 }
@@ -38,31 +43,57 @@ func Offload(conn net.PacketConn) net.PacketConn {
 // offloaded is a socket that splits what the kernel has joined. One goroutine reads it.
 type offloaded struct {
 	*net.UDPConn
-	batches *ipv4.PacketConn
-	reads   [batch]ipv4.Message
-	left    []ipv4.Message // of reads, those that were not returned in full
-	offset  int            // of the next datagram in left[0]
+	raw     syscall.RawConn
+	receive func(fd uintptr) bool // tryReceive
+	err     error                 // of its last call
+	reads   [nowait.Batch]nowait.Datagram
+	sender  *net.UDPAddr      // of left[0]
+	left    []nowait.Datagram // of reads, those that were not returned in full
+	offset  int               // of the next datagram in left[0]
 }
 
 // ReadBatch is [ipv4.PacketConn.ReadBatch] for messages of one buffer each.
-func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error) {
+func (o *offloaded) ReadBatch(into []ipv4.Message, _ int) (n int, err error) {
 	if len(o.left) == 0 {
-		count, err := o.batches.ReadBatch(o.reads[:], flags)
-		if err != nil {
+		if err := o.raw.Read(o.receive); err != nil {
 			return 0, err
 		}
-		o.left = o.reads[:count]
+		if o.err != nil {
+			return 0, &net.OpError{Op: "read", Net: "udp", Source: o.LocalAddr(), Err: os.NewSyscallError("recvmmsg", o.err)}
+		}
 	}
 	for ; n < len(into) && len(o.left) > 0; n++ {
 		from, to := &o.left[0], &into[n]
-		size, control := segmentSize(from.OOB[:from.NN], to.OOB)
-		end := min(o.offset+size, from.N)
-		to.Addr, to.N, to.NN = from.Addr, copy(to.Buffers[0], from.Buffers[0][o.offset:end]), control
-		if o.offset = end; end == from.N {
+		if o.offset == 0 {
+			o.sender = net.UDPAddrFromAddrPort(from.Addr)
+		}
+		size, control := segmentSize(from.Control, to.OOB)
+		end := min(o.offset+size, len(from.Data))
+		to.Addr, to.N, to.NN = o.sender, copy(to.Buffers[0], from.Data[o.offset:end]), control
+		if o.offset = end; end == len(from.Data) {
 			o.left, o.offset = o.left[1:], 0
 		}
 	}
 	return n, nil
+}
+
+// tryReceive reads what has come, and returns false if that is nothing.
+func (o *offloaded) tryReceive(fd uintptr) bool {
+	n, err := nowait.Receive(fd, &o.reads)
+	o.left, o.err = o.reads[:max(n, 0)], err
+	return !errors.Is(err, unix.EAGAIN)
+}
+
+// WriteMsgUDP is [net.UDPConn.WriteMsgUDP], which it only calls if it has to wait or report an error.
+func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
+	sent := false
+	send := func(fd uintptr) {
+		sent = nowait.Send(fd, nowait.Datagram{Data: data, Control: control, Addr: to.AddrPort()})
+	}
+	if o.raw.Control(send) != nil || !sent {
+		return o.UDPConn.WriteMsgUDP(data, control, to)
+	}
+	return len(data), len(control), nil
 }
 
 // segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the other control
