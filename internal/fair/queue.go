@@ -1,6 +1,9 @@
 package fair
 
-import "net/netip"
+import (
+	"net/netip"
+	"sync"
+)
 
 // maxIdle is how many clients without requests are remembered.
 const maxIdle = 4096
@@ -15,6 +18,7 @@ type Queue[T any] struct {
 	clients   map[Key]*flow[T]
 	recent    *flow[T] // the client looked up last, or nil
 	count     int
+	spare     sync.Pool // see fifo
 }
 
 // NewQueue returns an empty queue. The credit is how much a client that returns after a pause is served before it has
@@ -123,7 +127,7 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 			q.addresses[key.Address] = address
 		}
 		f = address.below(key)
-		q.clients[key] = f
+		q.clients[key], f.requests.spare = f, &q.spare
 	}
 	q.recent = f
 	return f

@@ -52,6 +52,7 @@ type Pool struct {
 // transaction is a command in the pool.
 type transaction struct {
 	command []byte
+	buffer  *[]byte // that command lies in, if it is to be reused
 	token   replica.Token
 	connect bool
 	split   bool          // it travels in pieces
@@ -200,6 +201,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		}
 		t := *p.flying.First()
 		p.flying.Pop()
+		t.release()
 		r.Own, r.Token = true, t.token
 		p.bulk.observe(now - t.flown)
 		if t.large() {

@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +39,9 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	// A copy of its own: in memory that it shared with others, it would keep all of that while they come and go.
-	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: int32(cost), since: since})
+	t := transaction{token: token, connect: connect, cost: int32(cost), since: since}
+	t.hold(*buf)
+	p.add(from, t)
 	return nil
 }
 
