@@ -72,7 +72,7 @@ func (in *inbox) Last(source string) (side.Offset, bool) {
 
 // command returns what publishes a message, or sets it aside if no client could have published it.
 func (in *inbox) command(m *side.Incoming) (cmd *replica.Import, err error) {
-	cmd = &replica.Import{Name: in.spec.Name, Term: in.term, IfAbsent: m.Stored, Message: replica.Message(m.Message)}
+	cmd = &replica.Import{Name: in.spec.Name, Term: in.term, IfAbsent: m.Stored, Message: inward(&m.Message)}
 	to := &cmd.Message
 	if m.From >= 0 {
 		rule := &in.plan.In[m.From]

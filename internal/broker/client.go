@@ -97,7 +97,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.deadlines.conn = conn
 	c.source = source{
 		conn: conn, deadlines: &c.deadlines, client: c,
-		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize),
+		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize).Lending(),
 		turn:   b.turns.Turn(fair.Key{Address: fair.Host(c.address), Client: c.number}),
 	}
 	c.socket = socketOf(conn)

@@ -107,6 +107,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	switch e.Kind {
 	case replica.Deliver:
 		if d.broker.config.Tracer.On() {
+			e.Message = e.Message.Keep() // deliveries are traced by its address
 			d.traceOrdered(r, e)
 		}
 		d.deliver(e.Message, e.ClientID, placeOf(r), d.now)
@@ -202,6 +203,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 	if len(d.hits) == 0 {
 		return
 	}
+	m = m.Keep()
 	var expires int64
 	if m.HasExpiry {
 		expires = now + int64(m.Expiry)*second

@@ -299,6 +299,7 @@ func (u *publisher) postpone(token replica.Token) {
 	c.input.postponed = true
 	cmd := u.publish
 	m := &cmd.Message
+	u.detach(m)
 	c.backlog.add(postponed{
 		cmd:      &cmd,
 		token:    token,
@@ -306,6 +307,13 @@ func (u *publisher) postpone(token replica.Token) {
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
 	c.awaitBacklog(c.terms.MaxPacketSize)
+}
+
+// detach copies a message that may lie in the reader's buffer, in whole or, after a hook, in part.
+func (u *publisher) detach(m *replica.Message) {
+	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= readBufferSize {
+		m.Detach()
+	}
 }
 
 // forgetMessage drops the reference to the last message.

@@ -49,6 +49,7 @@ func (u *publisher) handOver(f *followed) error {
 		return nil
 	}
 	m := u.publish.Message
+	u.detach(&m)
 	m.QoS = 0
 	m.Properties = slices.Concat(m.Properties, unorderedProperty)
 	c.source.pause()

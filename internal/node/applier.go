@@ -55,11 +55,12 @@ type applier struct {
 	node     *Node
 	consumer Consumer
 	machine  *replica.Machine
-	at       standpoint       // of the machine
-	results  []replica.Result // the batch so far, with the Effects' memory kept beyond its length
-	bytes    int              // of the transactions in the batch
-	done     int              // weight of the events that were applied since the last batch
-	effects  []byte           // of the event so far, in canonical form
+	at       standpoint                    // of the machine
+	results  []replica.Result              // the batch so far, with the Effects' memory kept beyond its length
+	loans    [batchResults]replica.Publish // space for its messages
+	bytes    int                           // of the transactions in the batch
+	done     int                           // weight of the events that were applied since the last batch
+	effects  []byte                        // of the event so far, in canonical form
 
 	standings []standing // memory for the members' as of the batch
 
@@ -83,6 +84,7 @@ func newApplier(n *Node, c Consumer, jobs chan<- job) *applier {
 func (a *applier) adopt(m *replica.Machine) {
 	a.machine = m
 	m.Trust(a.node.signed)
+	m.Lend(a.loans[:])
 	m.Seat(a.node.list)
 }
 
@@ -216,5 +218,7 @@ func (a *applier) release() {
 		}
 		a.results[i] = replica.Result{Effects: effects}
 	}
+	clear(a.loans[:len(a.results)])
+	a.machine.Lend(a.loans[:])
 	a.results, a.bytes = a.results[:0], 0
 }

@@ -27,6 +27,7 @@ type Message struct {
 	HasExpiry bool
 	QoS       byte
 	Retain    bool
+	lent      bool // see Machine.Lend
 }
 
 // Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it

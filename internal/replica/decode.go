@@ -286,18 +286,9 @@ func (d *decoder) message(m *Message) {
 	if d.err != nil {
 		return
 	}
-	if d.owned {
-		m.Properties, m.Payload, d.rest = properties, d.rest, nil
-		return
+	if m.Properties, m.Payload, d.rest = properties, d.rest, nil; !d.owned {
+		m.Detach()
 	}
-	own := make([]byte, 0, len(properties)+len(d.rest))
-	own = append(own, properties...)
-	own = append(own, d.rest...)
-	if len(properties) > 0 {
-		m.Properties = own[:len(properties):len(properties)]
-	}
-	m.Payload = own[len(properties):]
-	d.rest = nil
 }
 
 func (d *decoder) topic() string {

@@ -39,7 +39,8 @@ type Machine struct {
 
 	matching matching
 	topics   interner
-	counts   Counts // some fields are only computed by Counts
+	loans    []Publish // see Lend
+	counts   Counts    // some fields are only computed by Counts
 
 	changes changes
 	hash    lthash.Hash       // of the records
@@ -128,7 +129,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 	res.Header = d.header()
 	if d.err == nil && m.inTurn(res) {
-		cmd := d.command()
+		cmd := m.decode(&d)
 		res.Outcome = Invalid
 		if d.err == nil {
 			res.Outcome = m.execute(cmd, res)

@@ -11,13 +11,16 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && s.holds(p.PacketID) {
 		return Repeated
 	}
-	if p.Message.Retain && !m.retain(s, &p.Message) {
-		return Full
+	msg := &p.Message
+	if msg.Retain {
+		if msg = msg.Keep(); !m.retain(s, msg) {
+			return Full
+		}
 	}
 	if once {
 		m.hold(s, p.PacketID)
 	}
-	m.deliver(s, &p.Message, res)
+	m.deliver(s, msg, res)
 	return Applied
 }
 
@@ -94,6 +97,8 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 	if len(g.sessions) == 0 && len(g.groups) == 0 {
 		return
 	}
+	msg = msg.Keep()
+	res.Effects[len(res.Effects)-1].Message = msg // of the Deliver
 	b := m.newBody(msg, m.time, m.place())
 	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.epoch, b.epoch) })
 	for _, s := range g.sessions {
