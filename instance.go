@@ -143,7 +143,7 @@ func (i *instance) assemble() error {
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
 		Disk: i.disk(), Past: i.past(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
 		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
-		Clock: now, History: i.history,
+		Syncs: i.options.Durability == "sync", Clock: now, History: i.history,
 	}, i.gossip)
 	if err != nil {
 		return err
