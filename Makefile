@@ -86,8 +86,8 @@ upgrade-soak: ## a cluster of the last release and this program, harmed for MINU
 	$(GO) test ./test/upgrade -run '^TestUpgrade$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES)
 
 .PHONY: abuse
-abuse: ## what a good client feels of attacks, and the memory of idle connections, as tables
-	@$(GO) test ./test/abuse -run 'TestFigures|TestIdleMemory' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
+abuse: ## what a good client feels of attacks and large messages, and the memory of idle connections, as tables
+	@$(GO) test ./test/abuse -run 'TestFigures|TestPayloads|TestIdleMemory' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
 
 .PHONY: sim-latency
 sim-latency: ## how long ordering takes in simulated clusters of all sizes, as a table
