@@ -70,7 +70,9 @@ func TestWebhookStatuses(t *testing.T) {
 			must(t, err)
 			fails(t, outcomes[0], fmt.Sprint("HTTP ", status))
 			equal(t, side.Refused(outcomes[0]), final)
-			equal(t, outcomes[1], side.ErrUnsent)
+			if !final {
+				equal(t, outcomes[1], side.ErrUnsent)
+			}
 			equal(t, send(t, conn, record(2)), nil)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,11 +15,20 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/side"
 )
 
+// siftTime is how long a transaction's search goes on once it has a refusal to report, which a broken connection would lose.
+const siftTime = 2 * time.Second
+
+// entry is a record on its way to Kafka.
+type entry struct {
+	kgo.Record
+	outcome *error
+}
+
 func (c *conn) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
-	outcomes, batch := side.Unsent(len(records)), make([]kgo.Record, len(records))
+	outcomes, batch := side.Unsent(len(records)), make([]entry, len(records))
 	for i := range records {
-		batch[i] = c.encode(&records[i])
-		if err := c.check(&batch[i]); err != nil {
+		batch[i] = entry{c.encode(&records[i]), &outcomes[i]}
+		if err := c.check(&batch[i].Record); err != nil {
 			outcomes[i] = &side.Refusal{Reason: err.Error()}
 		}
 	}
@@ -26,7 +36,7 @@ func (c *conn) Send(ctx context.Context, records []side.Record, through side.Pla
 		return outcomes, nil
 	}
 	if c.id == "" {
-		return outcomes, c.sendPlain(ctx, batch, outcomes)
+		return outcomes, c.sift(ctx, batch, func() bool { return false })
 	}
 	return outcomes, c.sendTransaction(ctx, batch, outcomes, through)
 }
@@ -60,7 +70,7 @@ func (c *conn) check(k *kgo.Record) error {
 }
 
 // rejected reports whether Kafka objects to the content of a batch. It does not say which record is to blame, or whether
-// they are only too large together, so they then have to be tried one by one.
+// they are only too large together.
 func rejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
 	return slices.Contains([]*kerr.Error{
@@ -68,49 +78,35 @@ func rejected(err error) bool {
 	}, code)
 }
 
-// sendPlain writes without a transaction.
-func (c *conn) sendPlain(ctx context.Context, batch []kgo.Record, outcomes []error) error {
-	results, err := c.produce(ctx, batch)
-	if !rejected(err) {
-		copy(outcomes, results)
-		return err
-	}
-	for i := range results {
-		if results[i] == nil {
-			outcomes[i] = nil
-		}
-	}
-	for i := range batch {
-		if outcomes[i] == nil {
-			continue
-		}
-		if _, err := c.produce(ctx, batch[i:i+1]); rejected(err) {
-			outcomes[i] = &side.Refusal{Reason: err.Error()}
-			return nil
-		} else if err != nil {
-			return err
-		}
-		outcomes[i] = nil
-	}
-	return nil
-}
-
-// sendTransaction commits the batch with its place, or finds the records that prevent it.
-func (c *conn) sendTransaction(ctx context.Context, batch []kgo.Record, outcomes []error, through side.Place) error {
+// sendTransaction commits the batch with its place, or finds records that prevent it. After an error, the next connection
+// aborts the transaction.
+func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through side.Place) error {
 	if err := c.client.BeginTransaction(); err != nil {
 		return err
 	}
-	_, err := c.produce(ctx, batch)
-	if rejected(err) {
-		err = c.produceEach(ctx, batch, outcomes)
+	began := time.Now()
+	enough := func() bool { return time.Since(began) > siftTime && slices.ContainsFunc(outcomes, side.Refused) }
+	for rest, step := batch, len(batch); len(rest) > 0; {
+		part := rest[:min(step, len(rest))]
+		suspects, err := c.produce(ctx, part)
+		if err != nil {
+			return err
+		}
+		if rest = rest[len(part):]; suspects == nil {
+			continue
+		}
+		if err := c.siftHalves(ctx, suspects, enough); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(outcomes, side.Refused) {
+			return c.abort(ctx)
+		}
+		if err := c.restart(ctx); err != nil {
+			return err
+		}
+		rest, step = batch, max(step/4, 1) // they were only too large together
 	}
-	if err != nil {
-		return err // the next connection aborts the transaction
-	}
-	if slices.ContainsFunc(outcomes, side.Refused) {
-		return c.abort(ctx)
-	}
-	err = c.within(ctx, func(ctx context.Context) error {
+	err := c.within(ctx, func(ctx context.Context) error {
 		if err := retry(ctx, func() error { return c.storePlace(ctx, batch[0].Topic, through) }); err != nil {
 			return fmt.Errorf("store the place in group %s: %w", c.id, err)
 		}
@@ -122,39 +118,68 @@ func (c *conn) sendTransaction(ctx context.Context, batch []kgo.Record, outcomes
 	return err
 }
 
-// produceEach writes a rejected batch record by record, and marks those that are refused. If none is, the open transaction
-// has the whole batch.
-func (c *conn) produceEach(ctx context.Context, batch []kgo.Record, outcomes []error) error {
-	for i := range batch {
-		if i == 0 || side.Refused(outcomes[i-1]) { // a transaction cannot go on after a failure
-			if err := c.abort(ctx); err != nil {
-				return err
-			}
-			if err := c.client.BeginTransaction(); err != nil {
-				return err
-			}
-		}
-		if _, err := c.produce(ctx, batch[i:i+1]); rejected(err) {
-			outcomes[i] = &side.Refusal{Reason: err.Error()}
-		} else if err != nil {
-			return err
-		}
+// sift writes entries, and those that are rejected again by halves, until each is written or refused.
+func (c *conn) sift(ctx context.Context, batch []entry, enough func() bool) error {
+	if len(batch) == 0 || side.Refused(*batch[0].outcome) || enough() {
+		return nil
 	}
-	return nil
+	suspects, err := c.produce(ctx, batch)
+	if err != nil {
+		return err
+	}
+	return c.siftHalves(ctx, suspects, enough)
+}
+
+func (c *conn) siftHalves(ctx context.Context, suspects []entry, enough func() bool) error {
+	half := len(suspects) / 2
+	if err := c.sift(ctx, suspects[:half], enough); err != nil {
+		return err
+	}
+	return c.sift(ctx, suspects[half:], enough)
+}
+
+// restart replaces the open transaction with an empty one.
+func (c *conn) restart(ctx context.Context) error {
+	if err := c.abort(ctx); err != nil {
+		return err
+	}
+	return c.client.BeginTransaction()
 }
 
 func (c *conn) abort(ctx context.Context) error {
 	return c.within(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
 }
 
-// produce writes records, and returns their results and the first failure. After a timeout there are no results.
-func (c *conn) produce(ctx context.Context, batch []kgo.Record) ([]error, error) {
-	batch = slices.Clone(batch) // the client writes to them
+// produce writes entries and returns those that were rejected; one that is rejected alone is refused. A transaction cannot go
+// on after a rejection, so it is restarted.
+func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ error) {
+	results, err := c.flush(ctx, batch)
+	for i, result := range results {
+		switch {
+		case rejected(result):
+			if suspects = append(suspects, batch[i]); len(batch) == 1 {
+				*batch[i].outcome = &side.Refusal{Reason: result.Error()}
+			}
+		case result != nil:
+			err = cmp.Or(err, result)
+		case c.id == "":
+			*batch[i].outcome = nil
+		}
+	}
+	if err == nil && suspects != nil && c.id != "" {
+		err = c.restart(ctx)
+	}
+	return suspects, err
+}
+
+// flush returns Kafka's answer to each entry, or none after an error.
+func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
+	batch = slices.Clone(batch) // the client writes to the records
 	results := make([]error, len(batch))
 	var answered sync.WaitGroup
 	answered.Add(len(batch))
 	for i := range batch {
-		c.client.Produce(ctx, &batch[i], func(k *kgo.Record, err error) {
+		c.client.Produce(ctx, &batch[i].Record, func(k *kgo.Record, err error) {
 			if err != nil {
 				results[i] = fmt.Errorf("topic %s: %w", k.Topic, err)
 			}
@@ -165,5 +190,5 @@ func (c *conn) produce(ctx context.Context, batch []kgo.Record) ([]error, error)
 		return nil, err
 	}
 	answered.Wait()
-	return results, cmp.Or(results...)
+	return results, nil
 }

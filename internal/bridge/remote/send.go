@@ -14,10 +14,10 @@ import (
 	"github.com/foxmq/foxmq/internal/topic"
 )
 
-// Send publishes in waves. A wave has up to a window of records of each key, and a key drops out when one of them fails.
+// Send publishes in waves. A wave has up to a window of records of each key, and a key drops out when one has to be repeated.
 func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
 	outcomes, window := side.Unsent(len(records)), c.settings.window()
-	failed := func(i int) bool { return outcomes[i] != nil }
+	failed := func(i int) bool { return !side.Settled(outcomes[i]) }
 	for groups := side.ByKey(records); len(groups) > 0; {
 		var wave []int
 		for _, group := range groups {

@@ -108,6 +108,9 @@ func Refused(outcome error) bool {
 	return ok
 }
 
+// Settled reports whether the next record of a key may follow one with this outcome.
+func Settled(outcome error) bool { return outcome == nil || Refused(outcome) }
+
 // Unsent returns the outcomes of n records before any is sent.
 func Unsent(n int) []error {
 	outcomes := make([]error, n)

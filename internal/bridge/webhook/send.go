@@ -75,7 +75,7 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 					return ctx.Err()
 				}
 				outcomes[i], err = c.post(ctx, records[i].Place.String(), c.object(&records[i]))
-				if outcomes[i] != nil {
+				if !side.Settled(outcomes[i]) {
 					break
 				}
 			}
@@ -103,7 +103,7 @@ func (c *conn) sendBatch(ctx context.Context, records []side.Record, outcomes []
 		return err
 	}
 	half := len(records) / 2
-	if err := c.sendBatch(ctx, records[:half], outcomes[:half]); err != nil || outcomes[half-1] != nil {
+	if err := c.sendBatch(ctx, records[:half], outcomes[:half]); err != nil || !side.Settled(outcomes[half-1]) {
 		return err
 	}
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
