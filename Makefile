@@ -140,6 +140,10 @@ profile: ## where a message's time goes, stage by stage, in about a minute; the 
 	CGO_ENABLED=0 $(GO) build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq
 	@$(SPEED) -run '^TestProfile$$' -foxmq '$(CURDIR)/bin/foxmq-profile'
 
+.PHONY: bench-history
+bench-history: ## 20 readers in 10 million messages while nodes are killed, and what they cost live subscribers
+	$(GO) test ./test/history -run 'TwentyReaders|LiveLatency' -full -count=1 -v -timeout 2h
+
 .PHONY: bench-failover
 bench-failover: build ## how long order pauses when one of four nodes is killed
 	FOXMQ_FAILOVER=24 $(GO) test ./test/e2e -run TestKill -count=1 -v -timeout 1h | grep -E 'paused|^(---|ok|FAIL)'

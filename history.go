@@ -2,9 +2,13 @@ package foxmq
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"sync"
 
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -30,4 +34,27 @@ func (i *instance) runNode(ctx context.Context) error {
 	running.Go(func() { i.history.Run(later) })
 	running.Go(func() { i.filler.Run(later) })
 	return i.node.Run(ctx, i.broker)
+}
+
+// keptStream shows the history to the admin listener.
+type keptStream struct{ *instance }
+
+// Kept implements admin.History.
+func (k keptStream) Kept() admin.Kept {
+	return admin.Kept{Keep: k.options.KeepStream, Bytes: k.history.Stats().Bytes, Ranges: k.history.Ranges()}
+}
+
+// Erase implements admin.History.
+func (k keptStream) Erase(ctx context.Context, p history.Place) error {
+	if !k.history.MayExist(p) {
+		return admin.ErrNoMessage
+	}
+	switch outcome, err := k.broker.Put(ctx, history.Erasure(p)); {
+	case errors.Is(err, broker.ErrLevel):
+		return fmt.Errorf("%w: %w", admin.ErrLevel, err)
+	case err == nil && outcome != replica.Applied:
+		return errors.New("the limit on entries of the cluster is reached")
+	default:
+		return err
+	}
 }

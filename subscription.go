@@ -65,6 +65,7 @@ type subscribeOptions struct {
 	mqtt.Subscription
 	durable string
 	manual  bool
+	from    string
 }
 
 // Durable gives the subscription a name under which the cluster keeps it: messages above QoS 0 wait for it while nobody has it
@@ -154,8 +155,10 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.QoSNotSupported)}
 	case o.NoLocal && (o.durable != "" || group != ""):
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is for subscriptions that are neither durable nor shared")
+	case o.NoLocal && o.from != "":
+		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
 	}
-	feed := client.Feed{ID: idOf(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true}
+	feed := client.Feed{ID: idOf(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true, From: o.from}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -212,7 +215,7 @@ func (s *Subscription) Close() { s.cancel() }
 func (s *Subscription) Done() <-chan struct{} { return s.done }
 
 // Err returns nil while the subscription lasts. Then it says why it has ended: ErrClosed after Close, ErrStopped after the end of the
-// server, or a *ReasonError.
+// server, a *GapError, or a *ReasonError.
 func (s *Subscription) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -76,6 +76,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newBan(),
 		newBridge(),
 		newDisconnect(),
+		newHistory(),
 		newDrain(),
 		newToken(),
 		newFound(),

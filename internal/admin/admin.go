@@ -71,6 +71,7 @@ type Config struct {
 	Offloader *offload.Offloader                      // for /v1/drain
 	Files     func() users.Files                      // for /v1/permissions
 	Clients   Clients                                 // for disconnecting them
+	History   History                                 // the stream that the node keeps
 	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users     Users                                   // for /v1/users
 	May       May                                     // for /v1/may
@@ -194,6 +195,7 @@ func (s *Server) mount() {
 		{"Clients", s.clientRoutes()},
 		{"Retained messages", s.retainedRoutes()},
 		{"Messages", slices.Concat(s.publishRoutes(), s.watchRoutes())},
+		{"History", s.historyRoutes()},
 		{"Traces", s.traceRoutes()},
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
 		{"Bans", s.banRoutes()},

@@ -40,6 +40,7 @@ type client struct {
 	// What CONNECT said: set by the reader before the client is known to any other goroutine, then constant.
 	version    mqtt.Version
 	bridge     bool   // it is another broker and speaks MQTT 3
+	terse      bool   // it wants no reason strings and user properties in acknowledgements
 	keepAlive  uint16 // seconds, as granted
 	id         string
 	from       fair.Key // stream key of its commands
@@ -64,6 +65,7 @@ type client struct {
 
 	announced atomic.Bool // the CONNECT has been submitted, or will be
 	over      atomic.Bool // the stream has ended the connection
+	gapless   atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
 	screened  atomic.Bool // its subscriptions may be wider than what it may read
 
 	socket  syscall.RawConn // under conn; nil: there is none that can be looked at

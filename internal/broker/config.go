@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
@@ -33,6 +34,8 @@ type Config struct {
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
 	Redirect Redirect
+	// History is the stream that subscribers may read back; nil: there is none.
+	History *history.Store
 	// Tracer follows messages while a trace is on; nil: none ever is.
 	Tracer *trace.Tracer
 	Alone  func() bool // there is no other node to which clients could be connected; nil: there may be

@@ -82,7 +82,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if !ok {
 		return nil, errNoConnect
 	}
-	c.version, c.maxPacket = p.Version, int(p.MaximumPacketSize)
+	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
 	return p, nil
 }
 

@@ -44,6 +44,8 @@ type routes struct {
 	name          replica.Conn            // zero until the CONNECT is applied
 	stored        *replica.Session        // what a lasting session brings with it; until admitted
 	subscriptions map[string]subscription // by filter
+	reading       replica.Reading         // those of a local session that read the history, which are not among them
+	historian     bool                    // one runs
 	hit           hit
 	woken         bool // it is in dispatcher.woken
 }
@@ -110,7 +112,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 			e.Message = e.Message.Keep() // deliveries are traced by its address
 			d.traceOrdered(r, e)
 		}
-		d.deliver(e.Message, e.ClientID, placeOf(r), d.now)
+		d.deliver(e.Message, e.ClientID, placeOf(r, e), d.now)
 	case replica.Send:
 		d.sendTo(e, d.now)
 	case replica.Superseded:
@@ -165,6 +167,9 @@ func (d *dispatcher) admit(c *client) {
 		d.broker.counters.superseded.Add(1)
 	}
 	d.byID[c.id] = c
+	if stored != nil && stored.Reads {
+		c.startHistorian()
+	}
 }
 
 // admitUnordered connects a client before its CONNECT is ordered.

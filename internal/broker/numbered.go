@@ -62,7 +62,7 @@ func (d *dispatcher) addressed(delivery *replica.Delivery, now int64) session.En
 	}
 	var properties []byte
 	if delivery.Order {
-		properties = place{delivery.Place.Index, delivery.Time + delivery.Place.Gaps}.properties(m)
+		properties = placeOfDelivery(delivery).properties(m)
 	}
 	e := entry(outgoing{message: m, rare: extras(delivery.IDs, properties)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain

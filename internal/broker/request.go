@@ -18,6 +18,8 @@ type request struct {
 	unmakes   bool              // it is an UNSUBSCRIBE
 	order     bool              // foxmq-order: messages come with their place
 	shared    []string          // its shared filters, of a SUBSCRIBE
+	from      *replica.Start    // foxmq-from; nil: there is none
+	told      explanation
 	system    []systemRequest
 	replays   []*replay // of the chunks so far
 	asks      []asked   // the replicated subscriptions; for the apply goroutine once the first chunk is submitted
@@ -51,7 +53,7 @@ func (q *request) answer() {
 	if q.unmakes {
 		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
 	} else {
-		q.client.outbox.sendControl(&mqtt.Suback{PacketID: q.packetID, Codes: q.codes})
+		q.client.outbox.sendControl(q.suback())
 	}
 }
 
@@ -130,5 +132,8 @@ func (d *dispatcher) ownDone(q *request, last bool) {
 		q.client.outbox.push(r.mark())
 	}
 	q.replays = nil
+	if last && len(q.client.routes.reading) > 0 {
+		q.client.startHistorian()
+	}
 	q.client.outbox.wake()
 }

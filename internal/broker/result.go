@@ -98,6 +98,9 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		q.answer()
 		d.tellAtOnce(q)
 		q.recheck()
+		if q.from != nil {
+			q.client.startHistorian()
+		}
 	}
 	if d.skipped {
 		q.client.outbox.push(d.lazy.mark())

@@ -99,7 +99,7 @@ func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) 
 	if m.HasExpiry {
 		expires = now + int64(m.Expiry)*second - d.clock.age(kept.Time, now)
 	}
-	e := entry(outgoing{message: m, rare: s.extras(m, place{kept.Index, kept.Time + kept.Gaps})}, min(s.qos, m.QoS), expires)
+	e := entry(outgoing{message: m, rare: s.extras(m, place{kept.Index, kept.Time + kept.Gaps, kept.Number})}, min(s.qos, m.QoS), expires)
 	e.Retain = true
 	return e
 }

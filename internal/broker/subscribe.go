@@ -36,7 +36,11 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		if err != nil {
 			return err
 		}
-		if q.codes[i] = code; code < 0x80 && q.sort(i, s.Filter) {
+		q.codes[i] = code
+	}
+	q.wantHistory(p)
+	for i, code := range q.codes {
+		if s := &p.Subscriptions[i]; code < 0x80 && q.sort(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
 			q.ask(s, p.SubscriptionID)
 		}
@@ -55,7 +59,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
 		own:    func(places []int, m *replica.Machine) { c.broker.subscribe(q, p, places, m.Index()) },
 		rest: func(places []int) replica.Command {
-			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID}
+			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
 			for _, i := range places {
 				cmd.Subscriptions = append(cmd.Subscriptions, wanted(&p.Subscriptions[i], q.order))
 			}
@@ -119,6 +123,9 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, places []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
 	for _, i := range places {
+		if d.subscribeBehind(q, p, i) {
+			continue
+		}
 		s := &p.Subscriptions[i]
 		fresh, ok := d.add(c, s.Filter, q.subscription(s, p.SubscriptionID))
 		if !ok {
@@ -183,6 +190,8 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, places []int) 
 	for _, i := range places {
 		if _, known := q.client.routes.subscriptions[p.Filters[i]]; known {
 			d.drop(q.client, p.Filters[i])
+		} else if r := &q.client.routes; r.reading.Find(p.Filters[i]) >= 0 {
+			r.reading = r.reading.Without(p.Filters[i])
 		} else {
 			q.codes[i] = mqtt.NoSubscriptionExisted
 		}

@@ -69,10 +69,17 @@ var errHeld = fmt.Errorf("%w before the message was released", ErrClosed)
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
+	Reason string // the server's own words, if the code does not tell
+	First  uint64 // messages that were to be read back are not kept, up to this index; else 0
 }
 
 // Error implements error.
-func (e *RefusedError) Error() string { return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code) }
+func (e *RefusedError) Error() string {
+	if e.Reason != "" {
+		return fmt.Sprintf("%s: refused: %.300q", e.Packet, e.Reason)
+	}
+	return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code)
+}
 
 // ForeignError says that what answers is no MQTT server, or speaks MQTT below another protocol such as TLS.
 type ForeignError struct {
@@ -85,8 +92,9 @@ func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQ
 // Place is where a message stands in the stream of all messages. It is zero where that is not known: only a server in the
 // same process tells it.
 type Place struct {
-	Index uint64
-	Time  time.Time
+	Index  uint64
+	Time   time.Time
+	Number uint32 // within the index
 }
 
 // Client is one connection. The fields without a word on their guard never change after Dial.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -48,6 +49,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})
 		return nil
 	case *mqtt.Suback:
+		p.UserProperties = slices.Clone(p.UserProperties) // they are in the read buffer
 		return c.answered(p.PacketID, p)
 	case *mqtt.Unsuback:
 		return c.answered(p.PacketID, p)
@@ -57,7 +59,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		}
 		return nil
 	case *mqtt.Disconnect:
-		return &RefusedError{Packet: mqtt.TypeDisconnect, Code: p.Code}
+		return refusal(mqtt.TypeDisconnect, p.Code, p.ReasonString, p.UserProperties)
 	}
 	return fmt.Errorf("unexpected %s", p.Type())
 }

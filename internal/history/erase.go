@@ -17,12 +17,6 @@ const (
 	erasureKey   = erasureSpace + "%d.%d"
 )
 
-// Place names a message.
-type Place struct {
-	Index  uint64
-	Number uint32 // within the index
-}
-
 // Erasure returns the command that erases the payload and properties of a message on all nodes.
 func Erasure(p Place) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}

@@ -51,7 +51,7 @@ func NewFiller(s *Store, members *ask.Members, do func(func(*replica.Machine)) e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fetches = true
-	return &Filler{store: s, members: members, do: do, question: ask.Define(members, "history", s.serve), source: -1}
+	return &Filler{store: s, members: members, do: do, question: ask.Define(members, "segment", s.serve), source: -1}
 }
 
 func (s *Store) serve(_ context.Context, w *wish) (piece, error) {

@@ -126,6 +126,7 @@ var packages = []struct {
 		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
+		"internal/history", "internal/ledger",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users",
 	}},
@@ -142,6 +143,7 @@ var packages = []struct {
 	}},
 	{"internal/admin", []string{
 		"internal/bridge", "internal/bridge/plan", "internal/replica",
+		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
 	}},
@@ -177,6 +179,7 @@ var packages = []struct {
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
+		"internal/history",
 		"", "internal/addressbook", "internal/admin", "internal/assembly", "internal/atomicfile", "internal/backup", "internal/bench", "internal/build", "internal/client",
 		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",

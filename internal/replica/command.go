@@ -101,6 +101,7 @@ type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all of them; 0: none
 	Subscriptions []Subscription // at least one
+	From          *Start         // where new ones begin in the history, without retained messages; nil: they are live
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.

@@ -78,6 +78,10 @@ func (d *decoder) fields(kind byte) Command {
 		return &Release{Connection: d.connection(), PacketID: d.packetID()}
 	case kindSubscribe:
 		return d.subscribe()
+	case kindSubscribeFrom:
+		return d.subscribeFrom()
+	case kindRecall:
+		return d.recall()
 	case kindUnsubscribe:
 		return d.unsubscribe()
 	case kindAck:

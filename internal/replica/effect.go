@@ -56,6 +56,7 @@ const (
 // followed by the Sends of the same message.
 type Effect struct {
 	Kind     Kind
+	Number   uint32            // for Deliver: how many precede it in the Result
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
@@ -85,6 +86,7 @@ type Delivery struct {
 type Session struct {
 	Epoch   uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present bool   // session present flag: the session existed before
+	Reads   bool   // it has subscriptions that read the history
 	Next    uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that was never given to a connection.
 	Offered uint64

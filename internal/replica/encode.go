@@ -26,6 +26,8 @@ const (
 	kindSteerBridge
 	kindImport
 	kindPiece
+	kindSubscribeFrom
+	kindRecall
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -118,7 +120,7 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = appendHead(dst, kindSubscribe, s.Connection)
+	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
 		dst = s.Subscriptions[i].append(dst)

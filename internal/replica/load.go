@@ -111,6 +111,8 @@ func (l *loader) record(kind byte) record {
 		return l.session()
 	case recordSubscription:
 		return l.subscription()
+	case recordBookmark:
+		return l.bookmark()
 	case recordPage:
 		return l.page()
 	case recordQueued:
@@ -195,7 +197,7 @@ func (l *loader) body() record {
 
 func (l *loader) retained() record {
 	d, s := &l.decoder, &l.machine.retained
-	r := Retained{Gaps: l.gaps(), Index: l.past(), Time: l.time()}
+	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.past(), Time: l.time()}
 	id := l.bodyID()
 	r.ClientID = l.client()
 	r.Message = l.message()

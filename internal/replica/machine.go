@@ -37,6 +37,8 @@ type Machine struct {
 	replayed    map[version]*body // the bodies of the retained messages that are queued for new subscriptions
 	unconverted []*block          // see convert
 
+	parking  parking
+	messages uint32 // delivered so far at this index
 	matching matching
 	topics   interner
 	loans    []Publish // see Lend
@@ -110,6 +112,7 @@ func (m *Machine) Stored(client string) bool {
 // and now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
+	m.messages = 0
 	before := m.time
 	m.advance(now)
 	if len(m.unconverted) > 0 {
@@ -177,6 +180,8 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.release(s, c.PacketID)
 	case *Subscribe:
 		return m.subscribe(s, c, res)
+	case *Recall:
+		return m.recall(s, c, res)
 	case *Unsubscribe:
 		return m.unsubscribe(s, c, res)
 	case *Ack:

@@ -27,7 +27,7 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
 // that would exceed a limit.
 func (m *Machine) retain(s *session, msg *Message) bool {
-	if m.retained.put(Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, ClientID: s.client}) {
+	if m.retained.put(Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}) {
 		return true
 	}
 	m.counts.RetainedRefused++
@@ -79,10 +79,14 @@ func (g *matching) session(s *session, sub subscription) {
 // deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
-	res.Effects = append(res.Effects, Effect{Kind: Deliver, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
+	res.Effects = append(res.Effects, Effect{Kind: Deliver, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
 		m.deliverByName(from, msg, res)
 	}
+	if m.parking.filters.Len() > 0 {
+		m.park(from, msg)
+	}
+	m.messages++
 }
 
 // deliverByName sends the message to lasting sessions and groups. A session gets it once for all its matching

@@ -131,6 +131,7 @@ func (e *retainedEntry) appendValue(dst []byte) []byte {
 	if e.body != nil {
 		id = e.body.id
 	}
+	dst = appendNumber(dst, e.Number)
 	if e.Gaps > 0 { // no record begins with 0 otherwise
 		dst = appendNumbers(dst, 0, uint64(e.Gaps))
 	}

@@ -50,6 +50,9 @@ func (w *walk) give(r record) {
 // session passes all records of a session to f.
 func (w *walk) session(s *session) {
 	w.give(s)
+	if s.bookmark != nil {
+		w.give(s.bookmark)
+	}
 	for _, h := range s.subscriptions {
 		w.give(h)
 	}

@@ -9,8 +9,9 @@ import (
 type Retained struct {
 	Message *Message
 	Index   uint64
-	Time    int64 // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64 // as Result.Gaps, from levelWithPlace on; 0 below
+	Time    int64  // start of the expiry interval, on the clock of Result.Time
+	Gaps    int64  // as Result.Gaps, from levelWithPlace on; 0 below
+	Number  uint32 // as Place.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
 }

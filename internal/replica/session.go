@@ -21,6 +21,7 @@ type session struct {
 
 	subscriptions map[string]*holding // by filter, shared ones included
 	queue         queue
+	bookmark      *bookmark      // nil unless subscriptions read the history
 	cursors       []*cursor      // by ascending numbers
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
@@ -139,6 +140,7 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Offered:    s.queue.offer(),
 		Unfinished: s.queue.unfinished(),
 		Unreleased: s.waiting(),
+		Reads:      s.bookmark != nil,
 		Paused:     s.pauses(),
 	}
 }
@@ -185,6 +187,7 @@ func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
+	m.stopParking(s.bookmark)
 	m.counts.Connections--
 	res.effect(kind, s)
 }

@@ -44,6 +44,10 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 	res.Effects[len(res.Effects)-1].Codes = codes
 	first, left := len(res.Effects), m.newBatch()
 	for i := range c.Subscriptions {
+		if c.From != nil {
+			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
+			continue
+		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
 		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, waiting < m.limits.Queue, &left, res)
@@ -102,7 +106,7 @@ func (m *Machine) set(s *session, filter string, sub subscription) {
 	}
 	h.subscription = sub
 	m.changes.touch(h)
-	if h.joined == 0 {
+	if h.joined == 0 && !m.staysBehind(h) {
 		m.plain.Subscribe(filter, s, sub)
 	}
 }
@@ -126,6 +130,7 @@ func (m *Machine) drop(s *session, filter string) {
 	m.subscriptionBytes -= subscriptionCost(filter)
 	h := s.subscriptions[filter]
 	m.dropCursor(h)
+	m.stopReading(h)
 	m.changes.drop(h)
 	delete(s.subscriptions, filter)
 	if h.joined > 0 {

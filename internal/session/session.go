@@ -161,6 +161,9 @@ func (s *Session[M]) Prepend(entries []Entry[M]) {
 	}
 }
 
+// Empty reports whether nothing is queued.
+func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
+
 // Bytes returns how much of QueueBytes is used.
 func (s *Session[M]) Bytes() int { return s.bytes }
 
