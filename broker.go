@@ -27,6 +27,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Admit:              i.admit,
 		System:             i.system,
 		Tracer:             i.tracer,
+		Receipts:           i.issuer(),
 		History:            i.history,
 	}
 	config.Copy(&c, o)

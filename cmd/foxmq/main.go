@@ -89,6 +89,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newSub(),
 		newRequest(),
 		newReply(),
+		newReceipt(),
 		newHealth(),
 		newStatus(),
 		newMembers(),

@@ -41,6 +41,7 @@ type client struct {
 	version    mqtt.Version
 	bridge     bool   // it is another broker and speaks MQTT 3
 	terse      bool   // it wants no reason strings and user properties in acknowledgements
+	ownPlaces  bool   // it wants the places of its messages in acknowledgements
 	keepAlive  uint16 // seconds, as granted
 	id         string
 	from       fair.Key // stream key of its commands

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/receipt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
 )
@@ -46,6 +47,8 @@ type Config struct {
 	Entries func(*replica.Entry) (usersChanged bool)
 	// NamesUsers reports whether the machine level allows user names in the stream; nil means no.
 	NamesUsers func() bool
+	// Receipts answers requests for receipts; nil refuses them.
+	Receipts *receipt.Issuer
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 

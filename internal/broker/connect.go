@@ -83,6 +83,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 		return nil, errNoConnect
 	}
 	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
+	c.ownPlaces = wantsOwnPlaces(p)
 	return p, nil
 }
 

@@ -42,7 +42,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r.Token)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, mqtt.Success)
+		c.outbox.acknowledgeWith(r.Token, mqtt.Success, c.ownPlace(r))
 		d.wakeLater(c)
 	}
 }

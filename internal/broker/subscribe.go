@@ -23,6 +23,9 @@ type subscription struct {
 // subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.turn.Spend(filterWork * len(p.Subscriptions))
+	if wantsReceipt(p) {
+		return c.sendReceipt(p)
+	}
 	if c.bridge {
 		forBridge(p.Subscriptions)
 	}

@@ -42,6 +42,8 @@ type Options struct {
 	ReceiveMaximum uint16
 	// ManualAck leaves it to Ack to acknowledge messages, which otherwise happens when OnMessage returns.
 	ManualAck bool
+	// Places asks a server in another process for the places of publishes at QoS 1 and 2.
+	Places bool
 	// Inflight bounds the publishes at QoS 1 and 2 that wait for their acknowledgement; 0: 100. The server's
 	// Receive Maximum holds too.
 	Inflight int
@@ -89,8 +91,8 @@ type ForeignError struct {
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Place is where a message stands in the stream of all messages. It is zero where that is not known: only a server in the
-// same process tells it.
+// Place is where a message stands in the stream of all messages. It is zero where that is not known: a server in another
+// process tells it only with Options.Places.
 type Place struct {
 	Index  uint64
 	Time   time.Time
@@ -123,6 +125,7 @@ type pending struct {
 	qos  byte // of a PUBLISH
 	held bool // the server has received the message at QoS 2, and answered so
 	done func(mqtt.Packet, error)
+	told mqtt.UserProperties // of PUBACK or PUBREC, with Options.Places
 }
 
 // fails tells who waits that no answer comes.
@@ -215,6 +218,9 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	}
 	if o.Prepare != nil {
 		o.Prepare(p)
+	}
+	if o.Places {
+		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
 	}
 	if _, err := c.conn.Write(p.Append(nil, c.version)); err != nil {
 		return err

@@ -23,7 +23,7 @@ func (p Place) String() string {
 // refusal returns the error for a reason code. The text is kept where the code says nothing.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
-	if code == mqtt.ImplementationSpecificError {
+	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError {
 		e.Reason = text
 		e.First, _ = strconv.ParseUint(property(properties, "foxmq-first"), 10, 64) // 0 if it is none
 	}

@@ -104,6 +104,7 @@ var packages = []struct {
 		"internal/blocks", "internal/consensus", "internal/consensus/driver", "internal/event", "internal/level", "internal/replica",
 		"internal/replica/lthash", "internal/signatures", "internal/store",
 	}},
+	{"internal/receipt", []string{"internal/addressbook", "internal/event", "internal/hint", "internal/ledger", "internal/membership", "internal/merkle"}},
 	{"internal/backup", []string{
 		"internal/addressbook", "internal/blocks", "internal/checkpoint", "internal/chunked", "internal/consensus/driver", "internal/epoch",
 		"internal/event", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
@@ -119,7 +120,7 @@ var packages = []struct {
 		"internal/ledger",
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
-		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues",
+		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues", "internal/receipt",
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
@@ -128,7 +129,7 @@ var packages = []struct {
 	{"internal/broker", []string{
 		"internal/history", "internal/ledger",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
-		"internal/trace", "internal/users",
+		"internal/trace", "internal/users", "internal/receipt",
 	}},
 	// L4: what looks at all of it.
 	{"internal/inspect", []string{"internal/ask", "internal/broker", "internal/latency", "internal/mqtt", "internal/replica", "internal/session", "internal/topic"}},
@@ -175,7 +176,7 @@ var packages = []struct {
 		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
-		"internal/trace", "internal/membership",
+		"internal/trace", "internal/membership", "internal/receipt",
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
@@ -185,7 +186,7 @@ var packages = []struct {
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
 		"internal/bridge", "internal/bridge/plan",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
-		"internal/users", "internal/trace", "internal/membership",
+		"internal/users", "internal/trace", "internal/membership", "internal/receipt",
 	}},
 }
 

@@ -89,13 +89,24 @@ var ErrMalformed = errors.New("malformed entry of the stream")
 
 // Decode reads an entry from the start of b and returns the remaining bytes. It accepts only what Append writes. It reuses the
 // memory of e.Items; properties and payloads refer to b.
-func (e *Entry) Decode(b []byte) ([]byte, error) {
+func (e *Entry) Decode(b []byte) ([]byte, error) { return e.decode(b, math.MaxUint32) }
+
+// DecodeMessage is Decode for an entry whose only item must be a message that is not erased.
+func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
+	rest, err := e.decode(b, 1)
+	if err != nil || len(e.Items) == 0 || e.Items[0].Kind != Message || e.Items[0].Erased {
+		return nil, ErrMalformed
+	}
+	return rest, nil
+}
+
+func (e *Entry) decode(b []byte, maxItems uint64) ([]byte, error) {
 	d := decoder{rest: b}
 	var time [8]byte
 	d.fill(time[:])
 	d.fill(e.Event[:])
 	e.Time, e.Gaps, e.Items = int64(binary.BigEndian.Uint64(time[:])), int64(d.number(math.MaxUint64)), e.Items[:0]
-	for count := d.number(math.MaxUint32); count > 0 && d.err == nil; count-- {
+	for count := d.number(maxItems); count > 0 && d.err == nil; count-- {
 		e.Items = append(e.Items, d.item())
 	}
 	return d.rest, d.err

@@ -50,6 +50,7 @@ func (a *applier) take(s *stage) {
 	a.collect()
 	p := a.position(n.epoch, s.snapshot)
 	earlier := n.ballots.own()
+	n.keepPosition(p)
 	n.vote(p.Round, p.Digest())
 	if s.segment == 0 {
 		return
