@@ -185,6 +185,7 @@ func (m *Machine) park(from *session, msg *Message) {
 	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })
 	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.epoch, b.session.epoch) })
 	for _, b := range slices.Compact(matched) {
+		msg = msg.Keep()
 		if m.changes.touch(b); !m.parking.add(b, Past{m.place(), m.time, from.client, msg}) {
 			m.stopParking(b)
 		}

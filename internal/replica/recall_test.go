@@ -38,12 +38,15 @@ func (r *recalling) apply(node int, cmd replica.Command) replica.Outcome {
 
 func (r *recalling) applyAs(node int, h replica.Header, cmd replica.Command) replica.Outcome {
 	var res replica.Result
+	space := make([]replica.Publish, 1)
+	defer clear(space)
+	r.m.Lend(space)
 	r.m.Apply(int64(r.m.Index()+1), node, cmd.Append(h.Append(nil)), &res)
 	for _, e := range res.Effects {
 		switch e.Kind {
 		case replica.Deliver:
 			at := replica.Place{Index: res.Index, Number: e.Number}
-			r.history = append(r.history, replica.Past{Place: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message})
+			r.history = append(r.history, replica.Past{Place: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message.Keep()})
 		case replica.Send:
 			r.got, r.unacked = append(r.got, e.Delivery.Place), append(r.unacked, e.Delivery.Number)
 		case replica.Connected:
