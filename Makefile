@@ -67,7 +67,7 @@ restores: ## real nodes under load, all lost and restored from copies of differe
 
 .PHONY: bridges
 bridges: ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rate to Kafka
-	$(GO) test ./test/bridges -run 'TestFaults|TestLongOutage|TestKafkaRate' -count=1 -v -full -timeout 0
+	$(GO) test ./test/bridges -count=1 -v -full -timeout 0
 
 .PHONY: backup-figures
 backup-figures: ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written, as a table

@@ -34,16 +34,19 @@ type owner struct {
 	lease   time.Duration
 	renewed atomic.Pointer[time.Time] // when the last command that kept the term was submitted
 	window  *window
-	redial  backoff // belongs to connect and send
 	problem trouble // why messages do not pass
 	aside   aside
+
+	// These belong to the goroutine that connects and sends.
+	redial    backoff
+	batchSize int
 }
 
 func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	retry := backoff{least: r.plan.RetryMin.Duration(), most: r.plan.RetryMax.Duration()}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
-		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry,
+		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
 	}
 	o.renewed.Store(&claimed)
 	return o

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/history"
 )
 
 // settledAfter is how long an idle connection has to last until the bridge counts as working.
@@ -21,7 +22,7 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 			return errPaused
 		}
 		o.window.skip(side.Place{Index: s.Place})
-		batch := o.window.take(time.Now(), *o.plan.BatchSize)
+		batch := o.window.take(time.Now(), o.batchSize)
 		if len(batch) == 0 {
 			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration()))
 		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
@@ -49,11 +50,16 @@ func (o *owner) resume(committed side.Place) {
 func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Record) error {
 	outcomes := make([]error, len(batch))
 	defer func() { o.window.settle(time.Now(), outcomes) }()
-	records, positions := o.unexpired(batch)
+	records, positions := o.sendable(batch)
 	if len(records) == 0 {
 		return nil
 	}
 	answers, err := conn.Send(ctx, records, records[len(records)-1].Place)
+	if err != nil { // a slow side may never finish a large batch in time
+		o.batchSize = max(1, len(batch)/2)
+	} else {
+		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
+	}
 	var refused []int
 	var failure error
 	for i, at := range positions {
@@ -75,12 +81,15 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 	return err
 }
 
-// unexpired returns the records to send, with the expiry interval that is left, and their positions in the batch. Brokers and
+// sendable returns the records to send, with the expiry interval that is left, and their positions in the batch. Brokers and
 // workers get no expired messages [MQTT-3.3.2-5]. The other sides keep a record of what was published, and get all.
-func (o *owner) unexpired(batch []*side.Record) (records []side.Record, positions []int) {
+func (o *owner) sendable(batch []*side.Record) (records []side.Record, positions []int) {
 	records, positions = make([]side.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
+		if o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // since it was read
+			continue
+		}
 		if r.HasExpiry {
 			waited := uint32(max(0, time.Since(r.Time)/time.Second))
 			if waited > 0 && waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies) {

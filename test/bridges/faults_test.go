@@ -156,6 +156,7 @@ func (r *trial) freezeOwner() {
 	r.Slow(0)
 	r.phase()
 	r.settle()
+	r.await("tested", "the new owner to finish", idle)
 	<-wake
 	before, old := len(r.Read()), r.sent
 	r.Resume(owner)
@@ -191,7 +192,7 @@ func (r *trial) settle() {
 	r.t.Helper()
 	var out, in verdict
 	if !kit.Comes(sized(2*kit.Patience, 10*kit.Patience), func() bool {
-		time.Sleep(sized(0, time.Second))
+		time.Sleep(sized(50*time.Millisecond, 2*time.Second))
 		out, in = judge(r.t, r.Read(), "out/", keys), judge(r.t, r.witness.Read(), "in", 1)
 		return out.distinct == r.sent && (r.put == nil || in.distinct == r.sent)
 	}) {

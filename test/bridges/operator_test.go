@@ -164,3 +164,25 @@ func TestStreamIsGone(t *testing.T) {
 	arrives(t, hook, "a", "after")
 	s.run("(gone)", "list")
 }
+
+// The owner is replaced by a node with an empty disk, which is then the only one with the secret.
+func TestNewcomerFetchesTheBacklog(t *testing.T) {
+	if !*full {
+		t.Skip("make bridges")
+	}
+	s, hook := start(t, 4), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "")
+	owner := s.avoidOwner("hook")
+	s.publish(0, 100, func(int) (string, string) { return "out/a", bulk })
+	book := s.Propose(s.Present(), "replace", strconv.Itoa(owner))
+	s.AwaitRemoved(owner)
+	s.await("hook", "another owner", func(b *bridge.Bridge) bool { return b.LagMessages == 100 && *b.Owner != owner })
+	s.apply(hookConfig, hook.Addr, `webhook.secret.variable = "BRIDGE_KEY"`)
+	s.await("hook", "no owner", func(b *bridge.Bridge) bool { return b.Owner == nil })
+	hook.Start()
+	t.Setenv("BRIDGE_KEY", "secret")
+	s.Wipe(owner)
+	s.Join(book, owner)
+	kit.Await(t, "the backlog", func() bool { return len(hook.Read()) >= 100 })
+}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,6 +18,13 @@ const (
 
 // parse parses a bridge whose keys begin in line 3.
 func parse(keys string) ([]*Plan, error) { return Parse("f", []byte("[[bridge]]\nname = 'b'\n"+keys)) }
+
+func TestExampleFile(t *testing.T) {
+	text, _ := os.ReadFile("../../../foxmq.d.example/" + File)
+	if plans, err := Parse(File, text); len(plans) != 1 {
+		t.Error(plans, err)
+	}
+}
 
 func TestMistakes(t *testing.T) {
 	for keys, want := range map[string]string{
