@@ -75,7 +75,7 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 			failure = answers[i]
 		}
 	}
-	if failure = cmp.Or(o.setAside(ctx, batch, outcomes, refused), failure); failure != nil {
+	if failure = cmp.Or(o.setAside(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
 		o.report(failure)
 	}
 	return err
