@@ -17,6 +17,7 @@ func (i *instance) brokerConfig() broker.Config {
 		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
 		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= ledger.Level },
 
+		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
 		AllowAnonymous: i.allowAnonymous,
 		IgnoreNames:    i.ignoresNames,

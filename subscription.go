@@ -17,6 +17,7 @@ import (
 
 // Handler takes the messages of a subscription, one at a time and in their order. If it returns an error or panics, which is
 // logged, the same message comes again after a pause, and the others wait. Its context ends when the subscription does.
+// A message from a queue ("$queue/name/filter") goes back there after the pause, and becomes a dead letter if it keeps failing.
 type Handler func(ctx context.Context, m *Delivery) error
 
 // Delivery is a message for a Handler, which may keep and change it: it is a copy.
@@ -276,6 +277,10 @@ func (s *Subscription) deliver(r *client.Received) {
 		}
 		timer.Stop()
 		if s.ctx.Err() != nil || !r.Stands() {
+			return
+		}
+		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // the latter is so below machine level 6
+			r.Refuse()
 			return
 		}
 	}

@@ -78,6 +78,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newDisconnect(),
 		newHistory(),
 		newDrain(),
+		newQueue(),
 		newToken(),
 		newFound(),
 		newBackup(),

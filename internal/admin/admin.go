@@ -64,6 +64,7 @@ type Config struct {
 	Metrics   prometheus.Collector                    // for /metrics, beside those of the process
 	Bans      Bans                                    // for /v1/bans
 	Bridges   *bridge.Bridges                         // for /v1/bridges
+	Queues    Queues                                  // for /v1/queues
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
 	Members   func() MemberList                       // set with Cluster
 	Changes   Changes                                 // for changing them
@@ -197,6 +198,7 @@ func (s *Server) mount() {
 		{"Messages", slices.Concat(s.publishRoutes(), s.watchRoutes())},
 		{"History", s.historyRoutes()},
 		{"Traces", s.traceRoutes()},
+		{"Queues", s.queueRoutes()},
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
 		{"Bans", s.banRoutes()},
 		{"Bridges", s.bridgeRoutes()},

@@ -74,6 +74,9 @@ func ignoreUnknown(err error) error {
 func (c *client) onPuback(p *mqtt.Puback) error {
 	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		if p.Code.Failed() {
+			return s.Refuse(p.PacketID)
+		}
 		return s.PubAck(p.PacketID)
 	}))
 }

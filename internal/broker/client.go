@@ -67,6 +67,7 @@ type client struct {
 	announced atomic.Bool // the CONNECT has been submitted, or will be
 	over      atomic.Bool // the stream has ended the connection
 	gapless   atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
+	works     atomic.Bool // it has got jobs from a work queue
 	screened  atomic.Bool // its subscriptions may be wider than what it may read
 
 	socket  syscall.RawConn // under conn; nil: there is none that can be looked at

@@ -49,6 +49,8 @@ type Config struct {
 	NamesUsers func() bool
 	// Receipts answers requests for receipts; nil refuses them.
 	Receipts *receipt.Issuer
+	// Level returns the machine level; nil means the first.
+	Level func() uint64
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 

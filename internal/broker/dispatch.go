@@ -81,6 +81,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		} else {
 			d.effects(r, r.Effects)
 		}
+		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
+			d.sendJobs(r.Effects[n:])
+		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
 			// The writers get a processor before their queues get more. This is courtesy, not waiting: a client
@@ -115,6 +118,10 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 		d.deliver(e.Message, e.ClientID, placeOf(r, e), d.now)
 	case replica.Send:
 		d.sendTo(e, d.now)
+	case replica.Direct, replica.Undeliverable:
+		if d.broker.config.Tracer.On() {
+			d.traceOrdered(r, e)
+		}
 	case replica.Superseded:
 		d.lost(e, mqtt.SessionTakenOver)
 	case replica.Ended:

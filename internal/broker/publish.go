@@ -86,7 +86,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	}
 	counters := &c.broker.counters
 	switch {
-	case !c.broker.takesTopic(p.Topic):
+	case !c.takesName(p.Topic):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain):
@@ -164,6 +164,9 @@ func (b *Broker) takesTopic(s string) bool {
 func (c *client) mayPublish(name string, qos byte, retain bool) bool {
 	if c.program == nil && strings.HasPrefix(name, programIDs) { // where programs settle who is served
 		return false
+	}
+	if c.broker.isDirect(name) {
+		return c.may.MayAddress(c.user, c.id, name, qos, retain)
 	}
 	return (!isSystem(name) || name == c.stateTopic()) && c.may.MayPublish(c.user, c.id, name, qos, retain)
 }

@@ -23,6 +23,11 @@ type request struct {
 	system    []systemRequest
 	replays   []*replay // of the chunks so far
 	asks      []asked   // the replicated subscriptions; for the apply goroutine once the first chunk is submitted
+
+	queues   bool                // the machine level has work queues
+	caughtUp bool                // it has waited for the stream to look one up
+	terms    *replica.QueueTerms // see readTerms
+	badTerms error
 }
 
 // systemRequest is a replicated subscription to $SYS topics, which are to be sent their current values.
@@ -60,7 +65,7 @@ func (q *request) answer() {
 // sort records a filter that was not refused, and reports whether its subscription is replicated: those of lasting
 // sessions and shared ones are (docs/semantics.md, "Sessions").
 func (q *request) sort(place int, filter string) (ordered bool) {
-	shared := isShared(filter)
+	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.unmakes {
 		q.shared = append(q.shared, filter)
 	}

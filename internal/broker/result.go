@@ -42,18 +42,14 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r.Token)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledgeWith(r.Token, mqtt.Success, c.ownPlace(r))
+		c.outbox.acknowledgeWith(r.Token, acceptance(r), c.ownPlace(r))
 		d.wakeLater(c)
 	}
 }
 
 func (f *followed) applied(d *dispatcher, r *replica.Result) {
 	f.ordered = true
-	own := len(r.Effects) // where those of the publish begin: at the last Deliver
-	for found := r.Outcome != replica.Applied; own > 0 && !found; {
-		own--
-		found = r.Effects[own].Kind == replica.Deliver
-	}
+	own := ownEffect(r)
 	d.effects(r, r.Effects[:own]) // such as wills that are due; these were not delivered before
 	d.repeats, d.followed = f.serial, f
 	d.effects(r, r.Effects[own:])
@@ -125,7 +121,7 @@ func (g *goodbye) applied(d *dispatcher, r *replica.Result) {
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
-		o.ban = r.Effects[len(r.Effects)-1].Ban
+		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
 	}
 	close(o.ordered)
 }

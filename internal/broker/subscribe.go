@@ -30,9 +30,10 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		forBridge(p.Subscriptions)
 	}
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
+	q.queues = c.broker.hasQueues()
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
-		code, err := c.judge(s)
+		code, err := q.judge(p, s)
 		if err == nil && code < 0x80 {
 			code, err = c.narrow(s)
 		}
@@ -65,6 +66,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
 			for _, i := range places {
 				cmd.Subscriptions = append(cmd.Subscriptions, wanted(&p.Subscriptions[i], q.order))
+				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
+					cmd.Queues = q.readTerms(p)
+				}
 			}
 			return cmd
 		},
@@ -163,7 +167,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.turn.Spend(filterWork * len(p.Filters))
-	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), unmakes: true}
+	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), unmakes: true, queues: c.broker.hasQueues()}
 	for i, filter := range p.Filters {
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid

@@ -329,7 +329,12 @@ func (r *Received) Stands() bool {
 }
 
 // Ack acknowledges the message. Until then, a session that lasts has it sent again on the next connection.
-func (r *Received) Ack() {
+func (r *Received) Ack() { r.answer(mqtt.Success) }
+
+// Refuse is Ack with a reason code of failure, for a message at QoS 1. If it came from a queue, it goes back there.
+func (r *Received) Refuse() { r.answer(mqtt.UnspecifiedError) }
+
+func (r *Received) answer(code mqtt.ReasonCode) {
 	s := r.subscriber
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -342,7 +347,9 @@ func (r *Received) Ack() {
 		s.acked[s.acks%len(s.acked)] = r.PacketID
 		s.acks++
 	}
-	if r.conn != nil {
+	if r.conn != nil && code.Failed() {
+		r.conn.answer(&mqtt.Puback{PacketID: r.PacketID, Code: code})
+	} else if r.conn != nil {
 		r.conn.Ack(r.PacketID, r.QoS)
 	}
 }

@@ -72,8 +72,9 @@ type End struct {
 	PublishWill bool   // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
 	HasExpiry   bool   // DISCONNECT had a new session expiry interval
 	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
-	HasUnsent   bool   // Unsent is valid; only for a lasting session
+	HasUnsent   bool   // Unsent is valid; only for a lasting session, or with Failed
 	Unsent      uint64 // the connection has sent no delivery with this or a higher number
+	Failed      bool   // the client caused the end, which counts against its jobs below Unsent (see blame)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -101,6 +102,7 @@ type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all of them; 0: none
 	Subscriptions []Subscription // at least one
+	Queues        *QueueTerms    // filters that begin with $queue/ join work queues; nil: they are ordinary ones. Never with From
 	From          *Start         // where new ones begin in the history, without retained messages; nil: they are live
 }
 
@@ -121,7 +123,7 @@ type Unsubscribe struct {
 }
 
 // Ack reports the progress of numbered Deliveries, which are those of lasting sessions and of shared subscriptions.
-// Both lists are in ascending order. Numbers that are not in flight are ignored.
+// The lists are in ascending order. Numbers that are not in flight are ignored.
 type Ack struct {
 	Connection uint64
 	// Received lists deliveries at QoS 2 for which PUBREC was received. PUBREL is sent when the Ack is applied.
@@ -130,6 +132,8 @@ type Ack struct {
 	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
 	// of 0x80 or above, or not sent because they expired or are too large for the client.
 	Done []uint64
+	// Refused lists those of Done that the client has refused or cannot be sent. Jobs among them go back to their work queues.
+	Refused []uint64
 }
 
 // Ban blocks clients in the whole cluster. It is an operator's command and has no connection. It replaces an older ban

@@ -108,6 +108,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.put()
 	case kindSetBridges, kindSteerBridge, kindImport:
 		return d.bridgeCommand(kind)
+	case kindJoin, kindSetQueue, kindRemoveQueue:
+		return d.workCommand(kind)
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -153,6 +155,9 @@ func (d *decoder) end() *End {
 	}
 	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
 		e.Unsent = d.uvarint()
+	}
+	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < LevelWithQueues || !e.HasUnsent) {
+		d.fail("unknown flags")
 	}
 	return e
 }
@@ -208,7 +213,7 @@ func (d *decoder) filter() (filter string, shared bool) {
 }
 
 func (d *decoder) ack() *Ack {
-	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending()}
+	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
 	if len(a.Received)+len(a.Done) == 0 {
 		d.fail("nothing acknowledged")
 	}

@@ -40,7 +40,7 @@ func (d *digest) effect(e *Effect) {
 	switch e.Kind {
 	case Deliver:
 		d.message(e.Message)
-	case Send:
+	case Send, Assign:
 		d.delivery(e.Delivery, false)
 	case Connected:
 		d.session(e.Session)

@@ -46,6 +46,13 @@ const (
 	Paused
 	// Continued: the Sends that follow are those of a Replay. They belong where the Subscribe was Paused.
 	Continued
+	// Direct: Conn has published Message to one client (direct.go). A Send follows if that is connected.
+	Direct
+	// Undeliverable: the same, but there is no such client. The publisher is told 0x10.
+	Undeliverable
+	// Assign: send Delivery, a job of a work queue, on Conn. It has a Number also at QoS 0, and is done then once it is sent.
+	// Assigns follow all other effects.
+	Assign
 )
 
 // Effect is one consequence of a transaction. Effects are the same on every node, and in this order: first those of
@@ -61,7 +68,7 @@ type Effect struct {
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
 	Message  *Message          // for Deliver
-	Delivery *Delivery         // for Send
+	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
 	Ban      *BanEntry         // for Banned and Unbanned, which have no Conn

@@ -28,6 +28,9 @@ const (
 	kindPiece
 	kindSubscribeFrom
 	kindRecall
+	kindJoin // a Subscribe with QueueTerms
+	kindSetQueue
+	kindRemoveQueue
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -51,6 +54,7 @@ const (
 	endPublishWill = 1 << iota
 	endHasExpiry
 	endHasUnsent
+	endFailed
 	endEnd
 )
 
@@ -101,7 +105,7 @@ func (c *Connect) Append(dst []byte) []byte {
 // Append implements Command.
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
-	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent)
+	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
 	dst = append(dst, flags)
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
@@ -120,6 +124,7 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
+	dst = s.Queues.append(dst)
 	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
@@ -147,7 +152,11 @@ func (u *Unsubscribe) Append(dst []byte) []byte {
 // Append implements Command.
 func (a *Ack) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindAck, a.Connection)
-	return appendAscending(appendAscending(dst, a.Received), a.Done)
+	dst = appendAscending(appendAscending(dst, a.Received), a.Done)
+	if len(a.Refused) > 0 {
+		dst = appendAscending(dst, a.Refused)
+	}
+	return dst
 }
 
 // appendAscending appends a strictly ascending list: its length, and for each number the difference from the lowest

@@ -28,6 +28,8 @@ type Limits struct {
 
 	Replay int // retained messages that one transaction sends, from levelWithCursors on
 
+	WorkQueues int // their jobs count towards Queued and QueuedBytes
+
 	Bans int
 
 	Entries    int
@@ -48,6 +50,7 @@ var DefaultLimits = Limits{
 	Queued:               1 << 24,
 	QueuedBytes:          1 << 30,
 	Replay:               1024,
+	WorkQueues:           10_000,
 	Bans:                 10_000,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
@@ -109,6 +112,17 @@ type Counts struct {
 	BansRefused          uint64 `json:"bans_refused"`          // bans refused because of Limits
 	EntriesRefused       uint64 `json:"entries_refused"`       // changes of entries refused because of Limits
 
+	WorkQueues   int    `json:"work_queues"`
+	WorkMessages int    `json:"work_messages"` // jobs, without dead letters
+	WorkDead     int    `json:"work_dead"`     // dead letters
+	WorkDone     uint64 `json:"work_done"`     // jobs that were acknowledged
+	WorkFailures uint64 `json:"work_failures"` // attempts that failed
+	WorkDropped  uint64 `json:"work_dropped"`  // messages for which a work queue had no room
+
+	Direct          uint64 `json:"direct"`           // direct messages that were accepted
+	DirectUnknown   uint64 `json:"direct_unknown"`   // those to a client that does not exist
+	DirectDiscarded uint64 `json:"direct_discarded"` // those whose session another user resumed
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -139,7 +153,7 @@ func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
-	c.Groups = len(m.groups)
+	c.Groups, c.WorkQueues = len(m.groups), len(m.work.byName)
 	c.Bans = len(m.bans.byTarget)
 	c.Entries, c.EntryBytes = len(m.entries.byKey), m.entries.bytes
 	return c

@@ -123,6 +123,12 @@ func (l *loader) record(kind byte) record {
 		return l.cursor()
 	case recordGroup:
 		return l.group()
+	case recordWorkQueue:
+		return l.workQueue()
+	case recordWorker:
+		return l.worker()
+	case recordJob:
+		return l.job()
 	case recordBan:
 		return l.ban()
 	case recordBridge:

@@ -24,6 +24,7 @@ type Machine struct {
 	bridges  bridges
 	entries  entries
 	tree     tree
+	work     work
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 
@@ -122,6 +123,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.retained.expire(m.time)
 	m.expireBans(res)
 	m.expire(res)
+	if len(m.work.expiring)+len(m.work.idle) > 0 {
+		m.expireWork()
+	}
 	if m.switching() {
 		m.enter(res)
 	}
@@ -137,6 +141,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		if d.err == nil {
 			res.Outcome = m.execute(cmd, res)
 		}
+	}
+	if len(m.work.due) > 0 {
+		m.assignJobs(res)
 	}
 	m.count(res.Outcome)
 	if res.inTree {
@@ -209,6 +216,10 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 		return m.put(c, res)
 	case bridgeCommand:
 		return c.apply(m, res)
+	case *SetQueue:
+		return c.apply(m)
+	case *RemoveQueue:
+		return c.apply(m)
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:

@@ -11,6 +11,9 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && s.holds(p.PacketID) {
 		return Repeated
 	}
+	if m.isDirect(&p.Message) {
+		return m.publishDirect(s, p, once, res)
+	}
 	msg := &p.Message
 	if msg.Retain {
 		if msg = msg.Keep(); !m.retain(s, msg) {
@@ -79,9 +82,13 @@ func (g *matching) session(s *session, sub subscription) {
 // deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
+	at := len(res.Effects)
 	res.Effects = append(res.Effects, Effect{Kind: Deliver, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
 		m.deliverByName(from, msg, res)
+	}
+	if m.work.filters.Len() > 0 {
+		m.deliverToQueues(&res.Effects[at])
 	}
 	if m.parking.filters.Len() > 0 {
 		m.park(from, msg)

@@ -191,6 +191,9 @@ func (q *queue) fromGroups() (list []numbered) {
 }
 
 func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
+	if s.duties != nil {
+		m.settleJobs(s, a)
+	}
 	q := &s.queue
 	for _, number := range a.Received {
 		if b, i := q.find(number); b != nil && b.list[i].qos == 2 {

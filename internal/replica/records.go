@@ -28,6 +28,9 @@ import (
 //	bridge        name                   its configuration, owner, place, losses and offsets
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //	piece         member, number         a part of the Publish that the member is sending (piece.go)
+//	work queue    name                   its filter and settings (work_records.go)
+//	worker        epoch, name            a session's membership in one
+//	job           name, serial           a message in one, with the ID of its body, its failures and who has it
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -65,6 +68,7 @@ const (
 	queuedReceived
 	queuedReplayed
 	queuedOrder
+	queuedDirect
 	queuedEnd
 )
 
@@ -182,7 +186,8 @@ func (p *page) appendValue(dst []byte) []byte {
 }
 
 func (p *pending) flags() byte {
-	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) | bit(p.order, queuedOrder)
+	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) |
+		bit(p.order, queuedOrder) | bit(p.direct, queuedDirect)
 }
 
 func (p *pending) appendIDs(dst []byte) []byte {

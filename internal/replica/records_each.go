@@ -18,6 +18,9 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, s := range m.clients {
 		w.session(s)
 	}
+	for _, q := range m.work.byName {
+		w.workQueue(q)
+	}
 	for _, g := range m.groups {
 		w.give(g)
 	}
@@ -74,9 +77,14 @@ func (w *walk) block(b *block) {
 		w.give(s)
 	}
 	for _, p := range b.list {
-		if _, had := w.bodies[p.body]; !had {
-			w.bodies[p.body] = struct{}{}
-			w.give(p.body)
-		}
+		w.body(p.body)
+	}
+}
+
+// body passes the record of a message to f, once.
+func (w *walk) body(b *body) {
+	if _, had := w.bodies[b]; !had {
+		w.bodies[b] = struct{}{}
+		w.give(b)
 	}
 }

@@ -23,6 +23,7 @@ type session struct {
 	queue         queue
 	bookmark      *bookmark      // nil unless subscriptions read the history
 	cursors       []*cursor      // by ascending numbers
+	duties        *duties        // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	willAt timer // only without a connection
@@ -52,6 +53,9 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		if old.connected && old.user == c.User { // late messages are published under the session's user
 			overtaken = old.conn
 		}
+		if old.conn.Node == res.Node { // a client that comes to another node may have lost its node
+			m.blame(old, old.queue.next)
+		}
 		m.succeed(old, present, res)
 	}
 	s := old
@@ -66,9 +70,13 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
+	if present && s.user != c.User {
+		m.discardDirect(s)
+	}
 	m.setUser(s, c.User)
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
+	m.reviewDuties(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
 	m.counts.Connections++
@@ -146,6 +154,9 @@ func (m *Machine) resume(s *session, present bool) *Session {
 }
 
 func (m *Machine) end(s *session, e *End, res *Result) Outcome {
+	if e.Failed {
+		m.blame(s, e.Unsent)
+	}
 	m.leave(s, Ended, res)
 	if e.HasExpiry && s.lasting {
 		s.expiry = e.Expiry
@@ -189,6 +200,7 @@ func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	s.connected = false
 	m.stopParking(s.bookmark)
 	m.counts.Connections--
+	m.reviewDuties(s)
 	res.effect(kind, s)
 }
 
@@ -232,6 +244,9 @@ func (m *Machine) finish(s *session, res *Result) {
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
 		m.drop(s, filter)
 	}
+	for _, w := range s.workers() {
+		m.removeWorker(w)
+	}
 	s.expiry = 0
 	m.handOn(s, res)
 	m.empty(&s.queue)
@@ -256,6 +271,10 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	}
 	m.setWill(s, nil)
 	m.changes.touch(s)
+	if m.isDirect(will) {
+		m.sendDirect(s, will, res)
+		return
+	}
 	if will.Retain {
 		m.retain(s, will)
 	}
@@ -282,7 +301,7 @@ func (m *Machine) expire(res *Result) {
 
 // Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a
 // client may be waiting for: a will is published, a delivery of a shared subscription moves to another session, or a
-// ban expires. Node is the member that had the connection or submitted the ban. From level 2 on, a transaction may also
+// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level 2 on, a transaction may also
 // be needed to keep idle time from counting as a gap (gap.go). Ok is false if there is no such time.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.noticed) > 0 {
@@ -291,6 +310,9 @@ func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
 		at, node, ok = b.Until, b.Node, true
+	}
+	if idle := m.work.idle; len(idle) > 0 && (!ok || idle[0].ends() < at) {
+		at, node, ok = idle[0].ends(), 0, true
 	}
 	if next, waits := m.stir(); waits && (!ok || next < at) {
 		at, node, ok = next, 0, true

@@ -36,7 +36,7 @@ func subscriptionCost(filter string) int {
 }
 
 func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
-	if !s.lasting && !allShared(c.Subscriptions) {
+	if !s.lasting && !c.allShared() {
 		return Invalid
 	}
 	codes := make([]mqtt.ReasonCode, len(c.Subscriptions))
@@ -46,6 +46,10 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 	for i := range c.Subscriptions {
 		if c.From != nil {
 			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
+			continue
+		}
+		if c.joins(c.Subscriptions[i].Filter) {
+			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
 			continue
 		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
@@ -80,9 +84,9 @@ func shared(filter string) bool {
 	return group != ""
 }
 
-func allShared(subscriptions []Subscription) bool {
-	for i := range subscriptions {
-		if !shared(subscriptions[i].Filter) {
+func (c *Subscribe) allShared() bool {
+	for _, s := range c.Subscriptions {
+		if !shared(s.Filter) && !c.joins(s.Filter) {
 			return false
 		}
 	}
@@ -143,7 +147,9 @@ func (m *Machine) drop(s *session, filter string) {
 func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
-		if _, known := s.subscriptions[filter]; known {
+		if w := m.workerOf(s, filter); w != nil {
+			m.removeWorker(w)
+		} else if _, known := s.subscriptions[filter]; known {
 			m.drop(s, filter)
 		} else {
 			codes[i] = mqtt.NoSubscriptionExisted
@@ -160,7 +166,7 @@ func (m *Machine) Subscribed(client, filter string) bool {
 	return s != nil && s.subscriptions[filter] != nil
 }
 
-// Shares returns the filters of the client's shared subscriptions, sorted.
+// Shares returns the filters of the client's shared subscriptions and work queues, sorted.
 func (m *Machine) Shares(client string) (filters []string) {
 	s := m.clients[client]
 	if s == nil {
@@ -170,6 +176,9 @@ func (m *Machine) Shares(client string) (filters []string) {
 		if h.joined > 0 {
 			filters = append(filters, filter)
 		}
+	}
+	for _, w := range s.workers() {
+		filters = append(filters, w.view().Filter)
 	}
 	slices.Sort(filters)
 	return filters

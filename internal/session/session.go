@@ -48,6 +48,7 @@ type Session[M any] struct {
 	unsent uint64 // lasting: no delivery from this number on has been sent
 	report Report
 	urgent bool // it includes messages that were never sent
+	works  bool // see Work
 	in     inbound
 }
 
@@ -198,6 +199,9 @@ func (s *Session[M]) Pop(now int64) (Sending[M], bool) {
 	case head.Numbered:
 		s.out.skip(head.Number)
 		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.lasting
+	}
+	if s.works && head.Numbered {
+		s.popped(head)
 	}
 	s.dropHead()
 	return sending, true
