@@ -61,7 +61,10 @@ func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoi
 // join makes the subscriptions of a local session live if little is left to read. It runs on the apply goroutine, so no message comes
 // between the last one from the history and the first live one.
 func (h *historian) join() {
-	if h.reader == nil || len(h.batch) > 0 || h.failed != nil || !h.reader.Near() {
+	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
+		return
+	}
+	if h.reader.Batch = joinBytes; !h.reader.Near() {
 		return
 	}
 	if h.scan(); h.failed != nil {

@@ -11,10 +11,16 @@ import (
 const (
 	// maxReaders is how many clients may read a node's history at a time.
 	maxReaders = 1024
-	// While the stream moves, all of them together scan for one part in scanShare of the processors' time.
-	scanShare = 16
+	// While the stream moves, all of them together scan for one part in scanShare of the processors' time. Sending costs
+	// several times as much.
+	scanShare = 64
+	// turnBytes is how much is scanned in a turn, and joinBytes how much at most when a reader becomes live.
+	turnBytes = 24 << 10
+	joinBytes = 128 << 10
 	// longestRest bounds the rest after a scan, which may only have been long because the process was suspended.
-	longestRest = 100 * time.Millisecond
+	longestRest = 20 * time.Millisecond
+	// idleAfter is how long the stream has to stand still until readers do not rest.
+	idleAfter = 100 * time.Millisecond
 )
 
 // readers limits what the readers of the history use together.
@@ -37,7 +43,7 @@ func (r *readers) turn(ctx context.Context, index uint64, scan func()) {
 	if index != r.index {
 		r.index, r.moved = index, began
 	}
-	if scan(); began.Sub(r.moved) < longestRest {
+	if scan(); began.Sub(r.moved) < idleAfter {
 		r.free = began.Add(min(time.Since(began)*scanShare/time.Duration(runtime.GOMAXPROCS(0)), longestRest))
 	}
 }

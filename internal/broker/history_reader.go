@@ -174,6 +174,7 @@ func (h *historian) read() {
 			}
 			h.failed = gap
 		case err == nil:
+			h.reader.Batch = turnBytes
 			c.broker.readers.turn(c.ctx, h.store.Last(), h.scan)
 		case ctx.Err() == nil:
 			h.fail(err)

@@ -7,11 +7,10 @@ import (
 	"github.com/foxmq/foxmq/internal/ledger"
 )
 
-// batchBytes is how much a Reader reads at once, and up to one entry more.
-const batchBytes = 128 << 10
-
 // Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
 type Reader struct {
+	Batch int // how many bytes Scan reads, and up to one entry more
+
 	store *Store
 	next  uint64
 	at    *scanner // before next; nil: not known
@@ -19,7 +18,9 @@ type Reader struct {
 }
 
 // Read returns a Reader that begins with an index.
-func (s *Store) Read(from uint64) *Reader { return &Reader{store: s, next: max(from, 1)} }
+func (s *Store) Read(from uint64) *Reader {
+	return &Reader{Batch: 128 << 10, store: s, next: max(from, 1)}
+}
 
 // Index returns the index that is read next.
 func (r *Reader) Index() uint64 { return r.next }
@@ -73,7 +74,7 @@ func (r *Reader) enter(g *segment) {
 // Scan calls f with the next entries after Wait has succeeded. An entry is valid during the call. Its payloads may be kept, but they
 // keep the whole segment in memory.
 func (r *Reader) Scan(f func(index uint64, e *ledger.Entry)) error {
-	for end := r.at.offset + batchBytes; r.at.offset < end && r.at.next(&r.entry); r.next++ {
+	for end := r.at.offset + r.Batch; r.at.offset < end && r.at.next(&r.entry); r.next++ {
 		r.store.redact(r.next, &r.entry)
 		f(r.next, &r.entry)
 	}
@@ -91,7 +92,7 @@ func (r *Reader) Near() bool {
 	g := *s.open
 	s.mu.Unlock()
 	r.enter(&g)
-	return len(g.data)-r.at.offset <= batchBytes
+	return len(g.data)-r.at.offset <= r.Batch
 }
 
 // Entry returns the entry of an index. The error is ErrNotYet or a *GapError if this node does not have it.
