@@ -13,7 +13,7 @@ const (
 	maxReaders = 1024
 	// While the stream moves, all of them together scan for one part in scanShare of the processors' time. Sending costs
 	// several times as much.
-	scanShare = 64
+	scanShare = 100
 	// turnBytes is how much is scanned in a turn, and joinBytes how much at most when a reader becomes live.
 	turnBytes = 24 << 10
 	joinBytes = 128 << 10
