@@ -82,8 +82,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if !ok {
 		return nil, errNoConnect
 	}
-	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
-	c.ownPlaces = wantsOwnPlaces(p)
+	c.version, c.maxPacket = p.Version, int(p.MaximumPacketSize)
 	return p, nil
 }
 
@@ -122,7 +121,7 @@ func (h *handshake) checkWill(w *mqtt.Will) error {
 	c := h.client
 	switch {
 	case w == nil:
-	case !c.takesName(w.Topic):
+	case !c.broker.takesTopic(w.Topic):
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(w.Topic, w.QoS, w.Retain):

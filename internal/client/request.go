@@ -32,14 +32,10 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	if err != nil {
 		return err
 	}
-	ack := answer.(*mqtt.Suback)
-	for _, code := range ack.Codes {
+	for _, code := range answer.(*mqtt.Suback).Codes {
 		if code.Failed() {
-			return refusal(mqtt.TypeSubscribe, code, ack.ReasonString, ack.UserProperties)
+			return &RefusedError{Packet: mqtt.TypeSubscribe, Code: code}
 		}
-	}
-	if property(p.UserProperties, "foxmq-from") != property(ack.UserProperties, "foxmq-from") {
-		return ErrNoHistory
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,8 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	t := transaction{token: token, connect: connect, cost: int32(cost), since: since}
-	t.hold(*buf)
-	p.add(from, t)
+	// A copy of its own: in memory that it shared with others, it would keep all of that while they come and go.
+	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -56,13 +56,12 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
-	command := encodeLarge(*cmd.(*replica.Publish), size)
+	command := cmd.Append(make([]byte, 0, size))
 	if len(command) > replica.MaxCommand {
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
-	split := len(command) > replica.PieceSize && p.splits.Load()
-	p.add(from, transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
+	p.add(from, transaction{command: command, token: token, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -110,9 +109,8 @@ func (p *Pool) put(from fair.Key, t transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
-	held := p.bulk.shut() && !p.waits()
 	p.waiting.Push(from, t, int64(t.cost))
-	idle := !p.news || held && p.waits() // it may pass a large one
+	idle := !p.news
 	p.news = true
 	return idle
 }

@@ -21,16 +21,6 @@ const (
 	kindPut
 	kindApprove
 	kindConfirm
-	kindReplay
-	kindSetBridges
-	kindSteerBridge
-	kindImport
-	kindPiece
-	kindSubscribeFrom
-	kindRecall
-	kindJoin // a Subscribe with QueueTerms
-	kindSetQueue
-	kindRemoveQueue
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -45,7 +35,6 @@ const (
 const (
 	connectClean = 1 << iota
 	connectWill
-	connectUser
 	connectEnd
 )
 
@@ -54,7 +43,6 @@ const (
 	endPublishWill = 1 << iota
 	endHasExpiry
 	endHasUnsent
-	endFailed
 	endEnd
 )
 
@@ -92,8 +80,8 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser))
-	dst = appendUser(appendString(dst, c.ClientID), c.User)
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill))
+	dst = appendString(dst, c.ClientID)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {
 		return dst
@@ -105,7 +93,7 @@ func (c *Connect) Append(dst []byte) []byte {
 // Append implements Command.
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
-	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
+	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent)
 	dst = append(dst, flags)
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
@@ -124,8 +112,7 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = s.Queues.append(dst)
-	dst = s.appendHead(dst)
+	dst = appendHead(dst, kindSubscribe, s.Connection)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
 		dst = s.Subscriptions[i].append(dst)
@@ -152,11 +139,7 @@ func (u *Unsubscribe) Append(dst []byte) []byte {
 // Append implements Command.
 func (a *Ack) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindAck, a.Connection)
-	dst = appendAscending(appendAscending(dst, a.Received), a.Done)
-	if len(a.Refused) > 0 {
-		dst = appendAscending(dst, a.Refused)
-	}
-	return dst
+	return appendAscending(appendAscending(dst, a.Received), a.Done)
 }
 
 // appendAscending appends a strictly ascending list: its length, and for each number the difference from the lowest

@@ -52,10 +52,6 @@ func (m *Machine) rise(r *Rise) Outcome {
 	if m.level < levelWithPlace && r.Level >= levelWithPlace {
 		m.placeRetained()
 	}
-	if m.level < LevelWithQueues && r.Level >= LevelWithQueues {
-		m.reserveTopics()
-	}
 	m.level = r.Level
-	m.findUnconverted()
 	return Applied
 }

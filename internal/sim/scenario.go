@@ -29,7 +29,6 @@ type Scenario struct {
 	Copies
 	Changes
 	Liars
-	Turns
 }
 
 // kind generates scenarios for one class of faults.
@@ -40,9 +39,7 @@ type kind struct {
 }
 
 // kinds returns all kinds. Each is defined in the file of its faults.
-func kinds() []kind {
-	return append(faultKinds(), kind{"members", 0, changing}, kind{"turns", 0, takingTurns})
-}
+func kinds() []kind { return append(faultKinds(), kind{"members", 0, changing}) }
 
 // faultKinds returns those in which the members stay the same.
 func faultKinds() []kind {
