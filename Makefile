@@ -65,6 +65,10 @@ LIVES ?= 100
 restores: ## real nodes under load, all lost and restored from copies of different times, LIVES times
 	$(GO) test ./test/restore -run '^TestCopies$$' -count=1 -v -timeout 0 -seed $(SEED) -lives $(LIVES)
 
+.PHONY: bridges
+bridges: ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rate to Kafka
+	$(GO) test ./test/bridges -count=1 -v -full -timeout 0
+
 .PHONY: backup-figures
 backup-figures: ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written, as a table
 	@$(GO) test ./test/restore -run '^TestFigures$$' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
@@ -82,8 +86,8 @@ upgrade-soak: ## a cluster of the last release and this program, harmed for MINU
 	$(GO) test ./test/upgrade -run '^TestUpgrade$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES)
 
 .PHONY: abuse
-abuse: ## what a good client feels of attacks, and the memory of idle connections, as tables
-	@$(GO) test ./test/abuse -run 'TestFigures|TestIdleMemory' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
+abuse: ## what a good client feels of attacks and large messages, and the memory of idle connections, as tables
+	@$(GO) test ./test/abuse -run 'TestFigures|TestPayloads|TestIdleMemory' -count=1 -v -figures -timeout 0 | grep -E '^ *(\||---|FAIL)|_test.go'
 
 .PHONY: sim-latency
 sim-latency: ## how long ordering takes in simulated clusters of all sizes, as a table
@@ -114,6 +118,31 @@ fmt: ## format the whole tree
 .PHONY: bench
 bench: build ## throughput and latency beside Mosquitto, in one run
 	bin/foxmq bench
+
+# ARGS selects a part, such as ARGS='-rows light -rounds 1'. Only a whole run writes its tables into docs/performance.md.
+SPEED = $(GO) test -C test/speed -timeout 0 -figures -foxmq '$(CURDIR)/bin/foxmq' $(ARGS)
+
+.PHONY: bench-peers
+bench-peers: build ## one and four nodes beside Mosquitto, Mochi and three NATS servers, in about 6 minutes
+	CGO_ENABLED=0 $(GO) build -C test/speed/peers -trimpath -o '$(CURDIR)/bin/' ./mochi tool
+	@$(SPEED) -run '^TestPeers$$'
+
+.PHONY: bench-release
+bench-release: build ## four nodes beside those of the last release: 40 ms apart, who comes first, silence; about 3 minutes
+	@$(SPEED) -run '^TestRelease$$'
+
+.PHONY: bench-sessions
+bench-sessions: build ## lasting sessions with a million retained messages, asleep, and with 10 million deliveries; about 2 minutes
+	@$(SPEED) -run '^TestSessions$$'
+
+.PHONY: profile
+profile: ## where a message's time goes, stage by stage, in about a minute; the profiles go to bin/
+	CGO_ENABLED=0 $(GO) build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq
+	@$(SPEED) -run '^TestProfile$$' -foxmq '$(CURDIR)/bin/foxmq-profile'
+
+.PHONY: bench-history
+bench-history: ## 20 readers in 10 million messages while nodes are killed, and what they cost live subscribers
+	$(GO) test ./test/history -run 'TwentyReaders|LiveLatency' -full -count=1 -v -timeout 2h
 
 .PHONY: bench-failover
 bench-failover: build ## how long order pauses when one of four nodes is killed

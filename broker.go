@@ -6,6 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/ledger"
 )
 
 // brokerConfig is what the settings make of the broker. It works on the node.
@@ -14,8 +15,9 @@ func (i *instance) brokerConfig() broker.Config {
 	c := broker.Config{
 		Stream: i.node, State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
 		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
-		Alone: func() bool { return !i.gossip.any() },
+		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= ledger.Level },
 
+		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
 		AllowAnonymous: i.allowAnonymous,
 		IgnoreNames:    i.ignoresNames,
@@ -23,8 +25,11 @@ func (i *instance) brokerConfig() broker.Config {
 
 		StallDispatchLocal: o.StallDispatch == "local",
 		Redirect:           i.server.offloader.Redirect,
+		Admit:              i.admit,
 		System:             i.system,
 		Tracer:             i.tracer,
+		Receipts:           i.issuer(),
+		History:            i.history,
 	}
 	config.Copy(&c, o)
 	return c

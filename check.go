@@ -48,7 +48,7 @@ func (i *instance) checkDir(ctx context.Context) error {
 	}
 	_, usersErr := i.openUsers()
 	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
-	return errors.Join(err, usersErr, tokensErr)
+	return errors.Join(err, usersErr, tokensErr, i.checkBridges())
 }
 
 // warnBook warns of addresses by which the nodes will not find each other.

@@ -42,6 +42,10 @@ func (e *ReasonError) Error() string {
 func explain(err error) error {
 	var refused *client.RefusedError
 	switch {
+	case errors.As(err, &refused) && refused.First > 0:
+		return &GapError{First: refused.First}
+	case errors.As(err, &refused) && refused.Reason != "":
+		return fmt.Errorf("%w: %.300q", &ReasonError{Code: byte(refused.Code)}, refused.Reason)
 	case errors.As(err, &refused):
 		return &ReasonError{Code: byte(refused.Code)}
 	case errors.Is(err, client.ErrUncertain):

@@ -56,9 +56,10 @@ func (i *instance) status() status.Status {
 	s := status.Status{
 		Version: build.Version(), Member: i.id.Self, Alone: i.alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
 		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
-		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(),
+		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
+	s.Bridges = i.bridges.Status()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}

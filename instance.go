@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/clock"
@@ -18,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/identity"
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/inuse"
@@ -51,9 +53,12 @@ type instance struct {
 	sources      *sources.Sources
 	guard        *guard.Guard
 	store        *store.Store
+	history      *history.Store
+	filler       *history.Filler
 	node         *node.Host
 	gossip       *peers
 	broker       *broker.Broker
+	bridges      *bridge.Bridges
 	listeners    *ports.Set    // for MQTT clients
 	admin        *admin.Server // nil: off
 	tokens       *tokens.Store // of admin
@@ -131,17 +136,20 @@ func (i *instance) assemble() error {
 	id := i.id
 	expected, proposed := id.Expected()
 	i.gossip = &peers{id: id, log: i.log, some: make(chan struct{}), lists: make(chan []*membership.List, 1)}
+	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")})
+	i.history = i.openHistory(now.Time)
 	var err error
 	i.node, err = node.NewHost(node.Config{
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
 		Disk: i.disk(), Past: i.past(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
 		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
-		Clock: clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")}),
+		Syncs: i.options.Durability == "sync", Clock: now, History: i.history,
 	}, i.gossip)
 	if err != nil {
 		return err
 	}
 	i.members = i.newMembers()
+	i.filler = history.NewFiller(i.history, i.members, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.pooled)
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {
@@ -157,6 +165,7 @@ func (i *instance) assemble() error {
 	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
 		return err
 	}
+	i.bridges = i.newBridges()
 	i.server.limits.apply(i.options, i.broker)
 	i.defineQuestions()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
@@ -228,13 +237,14 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 		}
 	})()
 
-	group.Go(func() error { return i.node.Run(core, i.broker) })
+	group.Go(func() error { return i.runNode(core) })
 	group.Go(func() error { return i.store.Run(core) })
 	group.Go(func() error { return i.users.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
+	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
@@ -248,6 +258,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error {
 		defer stopCore()
 		err := i.broker.Run(front, append(i.listeners.All(), inside.Listen())...)
+		i.bridges.Leave()
 		drain, cancel := context.WithTimeout(core, drainWithin)
 		defer cancel()
 		i.node.Drain(drain)

@@ -42,6 +42,8 @@ type Property struct{ Name, Value string }
 type Place struct {
 	Index uint64
 	Time  time.Time // when the cluster has ordered it; it strictly increases with Index
+	// Number orders the messages of one Index, from 0. There are several when wills are published.
+	Number uint32
 }
 
 // packet checks the message: the server would close the connection for what MQTT cannot express.

@@ -135,6 +135,13 @@ type Options struct {
 	// clients get them at once besides, unordered, at QoS 0.
 	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"becomes of messages without a quorum: hold, or local, which hands them to this node's clients unordered"`
 
+	// How much of the ordered stream this node keeps for subscribers to read back, and for receipts: a time, a size, or both, of which
+	// the smaller holds. Default: nothing.
+	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much of the ordered stream is kept to be read back, such as 24h, 10GiB or 24h,10GiB"`
+
+	// Topics whose payloads are left out of it. Give all nodes the same filters.
+	KeepStreamExcept []string `flag:"keep-stream-except" is:"filters" like:"camera/#,private/#" help:"topics that are left out of it, between commas"`
+
 	// How often a node says how it is doing, to clients that subscribe to the topics below $SYS. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" default:"10s" from:"0" to:"1h" help:"time between two messages of each $SYS topic; 0: none"`
 

@@ -17,6 +17,7 @@ import (
 
 // Handler takes the messages of a subscription, one at a time and in their order. If it returns an error or panics, which is
 // logged, the same message comes again after a pause, and the others wait. Its context ends when the subscription does.
+// A message from a queue ("$queue/name/filter") goes back there after the pause, and becomes a dead letter if it keeps failing.
 type Handler func(ctx context.Context, m *Delivery) error
 
 // Delivery is a message for a Handler, which may keep and change it: it is a copy.
@@ -65,6 +66,7 @@ type subscribeOptions struct {
 	mqtt.Subscription
 	durable string
 	manual  bool
+	from    string
 }
 
 // Durable gives the subscription a name under which the cluster keeps it: messages above QoS 0 wait for it while nobody has it
@@ -154,8 +156,10 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.QoSNotSupported)}
 	case o.NoLocal && (o.durable != "" || group != ""):
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is for subscriptions that are neither durable nor shared")
+	case o.NoLocal && o.from != "":
+		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
 	}
-	feed := client.Feed{ID: idOf(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true}
+	feed := client.Feed{ID: idOf(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true, From: o.from}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -212,7 +216,7 @@ func (s *Subscription) Close() { s.cancel() }
 func (s *Subscription) Done() <-chan struct{} { return s.done }
 
 // Err returns nil while the subscription lasts. Then it says why it has ended: ErrClosed after Close, ErrStopped after the end of the
-// server, or a *ReasonError.
+// server, a *GapError, or a *ReasonError.
 func (s *Subscription) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,6 +277,10 @@ func (s *Subscription) deliver(r *client.Received) {
 		}
 		timer.Stop()
 		if s.ctx.Err() != nil || !r.Stands() {
+			return
+		}
+		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // the latter is so below machine level 6
+			r.Refuse()
 			return
 		}
 	}

@@ -47,6 +47,7 @@ type publicationSettings struct {
 	Repeat      int           `flag:"repeat" default:"1" from:"1" to:"1000000000" help:"publish the message so many times"`
 	RepeatDelay time.Duration `flag:"repeat-delay" from:"0" to:"3650d" help:"time between those"`
 	Rate        bool          `flag:"rate" help:"print how much is published"`
+	Order       bool          `flag:"order" help:"print each message's place and time in the order of all messages; needs QoS 1 or 2"`
 }
 
 func newPub() *cobra.Command {
@@ -64,6 +65,9 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	link, err := link(cmd, &p.connection, p.QoS == 2)
 	if err != nil {
 		return err
+	}
+	if link.Options.Places = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
+		return usagef("--order needs MQTT 5 and -q 1 or 2, because the place comes with the acknowledgement")
 	}
 	messages, err := p.messages(cmd, args)
 	if err != nil {
@@ -96,7 +100,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 // publish publishes all messages and waits until the server has them.
 func (p *publication) publish(ctx context.Context, cmd *cobra.Command, to *client.Publisher, messages iter.Seq2[[]byte, error], r *rates) error {
 	sent, refused := make(chan *client.Sent, 4096), make(chan error, 1)
-	go func() { refused <- await(cmd, sent) }()
+	go func() { refused <- p.await(cmd, sent) }()
 	err := p.send(ctx, to, messages, sent, r)
 	close(sent)
 	return cmp.Or(err, <-refused)
@@ -124,14 +128,21 @@ func (p *publication) send(
 }
 
 // await waits for the ends of messages, and returns why the first one failed that did.
-func await(cmd *cobra.Command, sent <-chan *client.Sent) (first error) {
+func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first error) {
 	all, failed := 0, 0
 	for s := range sent {
 		<-s.Done()
 		all++
-		if _, err := s.Result(); err != nil {
+		at, err := s.Result()
+		if err != nil {
 			failed++
 			first = cmp.Or(first, err)
+		}
+		switch {
+		case p.Order && at.Index == 0:
+			fmt.Fprintln(cmd.OutOrStdout(), "- -")
+		case p.Order:
+			fmt.Fprintln(cmd.OutOrStdout(), at, at.Time.UTC().Format(placeTime))
 		}
 	}
 	if failed > 0 && all > 1 {

@@ -18,10 +18,11 @@ import (
 const subLong = `Print the messages of topics, of one server or of several that take over from each other.
 
 The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the message's place and time in
-the order of all messages, which are the same on every node.
+the order of all messages, which are the same on every node. With --from it begins in the past, if the node has --keep-stream.
 
     foxmq sub 'swarm/#' -v
     foxmq sub '#' --order --server node0:1883,node1:1883
+    foxmq sub 'bid/#' --order --from 15m
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
@@ -33,6 +34,7 @@ type subscription struct {
 	without    []string
 	leave      []string
 	rate       bool
+	from       string
 
 	subscriptionSettings
 }
@@ -61,18 +63,24 @@ func newSub() *cobra.Command {
 	config.Bind(flags, &s.subscriptionSettings)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's place and time in the order of all messages")
+	flags.StringVar(&s.from, "from", "", "begin at this `place`: an index, a time, a time ago such as 15m, or 0 for the oldest that is kept")
 	flags.BoolVar(&s.rate, "rate", false, "print how much comes instead of the messages")
 	return withConnection(cmd, &s.connection, s.run)
 }
 
 func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	link, err := link(cmd, &s.connection, s.QoS > 0 && s.connection.Several())
+	link, err := link(cmd, &s.connection, s.QoS > 0 && s.connection.Several() && s.from == "")
 	if err != nil {
 		return err
 	}
 	feed, err := s.feed(args)
 	if err != nil {
 		return err
+	}
+	if cmd.Flags().Changed("from") {
+		if feed.From, err = parseFrom(s.from, time.Now()); err != nil {
+			return err
+		}
 	}
 	if err := s.printer.Ready(terminal(cmd.OutOrStdout())); err != nil {
 		return &usageError{err}
@@ -108,6 +116,9 @@ func (s *subscription) feed(args []string) (client.Feed, error) {
 	}
 	for _, filter := range all {
 		one := mqtt.Subscription{Filter: filter, QoS: byte(s.QoS), RetainAsPublished: s.AsPublished}
+		if topic.IsQueue(filter) { // at QoS 0, what is prefetched but not printed would be lost
+			one.QoS = max(one.QoS, 1)
+		}
 		if s.NoRetained {
 			one.RetainHandling = 2
 		}

@@ -24,6 +24,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/offload"
@@ -62,6 +63,8 @@ type Config struct {
 	Status    func() any                              // value of /status, encoded as JSON
 	Metrics   prometheus.Collector                    // for /metrics, beside those of the process
 	Bans      Bans                                    // for /v1/bans
+	Bridges   *bridge.Bridges                         // for /v1/bridges
+	Queues    Queues                                  // for /v1/queues
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
 	Members   func() MemberList                       // set with Cluster
 	Changes   Changes                                 // for changing them
@@ -69,6 +72,7 @@ type Config struct {
 	Offloader *offload.Offloader                      // for /v1/drain
 	Files     func() users.Files                      // for /v1/permissions
 	Clients   Clients                                 // for disconnecting them
+	History   History                                 // the stream that the node keeps
 	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users     Users                                   // for /v1/users
 	May       May                                     // for /v1/may
@@ -192,9 +196,12 @@ func (s *Server) mount() {
 		{"Clients", s.clientRoutes()},
 		{"Retained messages", s.retainedRoutes()},
 		{"Messages", slices.Concat(s.publishRoutes(), s.watchRoutes())},
+		{"History", s.historyRoutes()},
 		{"Traces", s.traceRoutes()},
+		{"Queues", s.queueRoutes()},
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
 		{"Bans", s.banRoutes()},
+		{"Bridges", s.bridgeRoutes()},
 		{"Cluster", slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},
 		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes())},
 		{"The API", s.apiRoutes()},

@@ -29,9 +29,9 @@ type watchQuery struct {
 	inspect.Payloads
 }
 
-// Check refuses shared subscriptions, which would take messages from their members.
+// Check refuses shared subscriptions and queues, which would take messages from their members.
 func (q *watchQuery) Check() error {
-	if group, _, ok := topic.Parse(q.Filter); !ok || group != "" {
+	if group, _, ok := topic.Parse(q.Filter); !ok || group != "" || topic.IsQueue(q.Filter) {
 		return inspect.ErrFilter
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
 // Broker is a running broker or cluster.
@@ -26,9 +28,12 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // before measuring; default 1 s
+	Settle    bool          // at an unlimited rate, the warm-up also lasts until a whole window has been delivered
 	Duration  time.Duration // of measuring; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
+	Version   mqtt.Version  // of MQTT; default 5
+	During    func()        // if not nil, a run measures for as long as this takes, instead of Duration
 }
 
 func (c Config) withDefaults() Config {
@@ -68,11 +73,16 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return report, nil
 }
 
+// Measure makes one run against a broker that is running. It ignores the targets, workloads and rounds of c.
+func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error) {
+	return newRun(w, b, c.withDefaults()).measure(ctx)
+}
+
 // runOnce starts a target, measures one run and stops the target.
 func runOnce(ctx context.Context, w Workload, t Target, c *Config) (Result, error) {
 	var result Result
 	err := with(ctx, t, func(b Broker) (err error) {
-		result, err = newRun(w, b, c).measure(ctx)
+		result, err = Measure(ctx, w, b, *c)
 		return err
 	})
 	return result, err

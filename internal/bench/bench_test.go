@@ -51,6 +51,15 @@ func TestEveryWorkloadIsDelivered(t *testing.T) {
 	}
 }
 
+func TestABurstIsCountedExactly(t *testing.T) {
+	w := Workload{Publishers: 3, Subscribers: 3, Size: 64, Window: 300, Burst: 100, Echo: true}
+	c := quick(w, startStub(t, nil), startStub(t, nil)) // two brokers that share nothing: only an echo arrives
+	c.Patience = time.Minute
+	if r := measure(t, c); r.Delivered != 300 || r.Note != "" {
+		t.Errorf("result %+v", r)
+	}
+}
+
 func TestLossIsRemarked(t *testing.T) {
 	once := func(nth int) bool { return nth == 100 }
 	for _, w := range []Workload{Workloads[0], Workloads[2]} {

@@ -50,11 +50,11 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Id
 	if err != nil {
 		return nil, err
 	}
-	start, cpu := time.Now(), cpuTime(b.PIDs)
+	start, cpu := time.Now(), CPUTime(b.PIDs...)
 	if err := sleep(ctx, d); err != nil {
 		return nil, err
 	}
-	idle := &Idleness{Target: name, Nodes: len(b.Addrs), Elapsed: time.Since(start), CPU: cpuTime(b.PIDs) - cpu}
+	idle := &Idleness{Target: name, Nodes: len(b.Addrs), Elapsed: time.Since(start), CPU: CPUTime(b.PIDs...) - cpu}
 	after, err := created(ctx, b.Admins)
 	if err != nil {
 		return nil, err

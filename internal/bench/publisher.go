@@ -1,14 +1,16 @@
 package bench
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// publisher publishes until the run stops it.
+// publisher publishes until the run stops it or its burst is complete.
 type publisher struct {
 	run    *run
 	index  int
@@ -21,15 +23,16 @@ type publisher struct {
 func (p *publisher) publish() {
 	defer p.run.active.Add(-1)
 	w := p.run.workload
-	payload := make([]byte, w.Size)
+	packet := &mqtt.Publish{Topic: p.topic, Payload: make([]byte, w.Size), QoS: w.QoS}
+	acknowledged := p.acknowledged // allocated once
 	start := time.Now()
-	for seq := uint64(0); p.gate.enter(seq, p.run.stop); seq++ {
+	for seq := uint64(0); (w.Burst == 0 || seq < uint64(w.Burst)) && p.gate.enter(seq, p.run.stop); seq++ {
 		if w.Rate > 0 {
 			p.keepPace(start, seq)
 		}
-		header{publisher: p.index, seq: seq, sent: p.run.now()}.put(payload)
+		header{publisher: p.index, seq: seq, sent: p.run.now()}.put(packet.Payload)
 		p.sent.Store(seq + 1)
-		if p.client.PublishAsync(p.topic, payload, w.QoS, p.acknowledged) != nil {
+		if p.client.Submit(context.Background(), packet, acknowledged) != nil {
 			return // the client reports the error to the run
 		}
 	}
@@ -43,7 +46,7 @@ func (p *publisher) keepPace(start time.Time, seq uint64) {
 }
 
 // acknowledged is called for each publish at QoS 1 and 2. The end of a connection is handled elsewhere.
-func (p *publisher) acknowledged(err error) {
+func (p *publisher) acknowledged(_ client.Place, err error) {
 	if err != nil && !errors.Is(err, client.ErrClosed) {
 		p.run.fail("publish: " + err.Error())
 	}

@@ -86,12 +86,12 @@ func (r *Report) Write(w io.Writer, markdown bool) error {
 func (r *Report) cells(row *row) []string {
 	middle := func(f func(*Result) float64) float64 { return median(row.each(f)) }
 	duration := func(f func(*Result) time.Duration) string {
-		return shortTime(time.Duration(middle(func(r *Result) float64 { return float64(f(r)) })))
+		return ShortTime(time.Duration(middle(func(r *Result) float64 { return float64(f(r)) })))
 	}
 	return []string{
 		row.workload.Title,
 		row.target,
-		thousands(int(middle((*Result).Rate))),
+		Thousands(int(middle((*Result).Rate))),
 		r.ratio(row),
 		duration(func(r *Result) time.Duration { return r.P50 }),
 		duration(func(r *Result) time.Duration { return r.P99 }),
@@ -151,8 +151,8 @@ func orDash(v float64, digits int) string {
 	return strconv.FormatFloat(v, 'f', digits, 64)
 }
 
-// thousands formats n with a comma every three digits.
-func thousands(n int) string {
+// Thousands formats n with a comma every three digits.
+func Thousands(n int) string {
 	s := strconv.Itoa(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]
@@ -160,14 +160,16 @@ func thousands(n int) string {
 	return s
 }
 
-// shortTime formats a latency with three digits.
-func shortTime(d time.Duration) string {
+// ShortTime formats a latency with three digits.
+func ShortTime(d time.Duration) string {
 	switch {
 	case d == 0:
 		return "-"
 	case d < time.Millisecond:
 		return fmt.Sprintf("%d µs", d.Microseconds())
-	case d < time.Second:
+	case d >= 100*time.Second:
+		return Thousands(int(d.Round(time.Second).Seconds())) + " s"
+	case d.Round(time.Millisecond) < time.Second:
 		return strconv.FormatFloat(d.Seconds()*1e3, 'g', 3, 64) + " ms"
 	}
 	return strconv.FormatFloat(d.Seconds(), 'g', 3, 64) + " s"

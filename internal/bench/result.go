@@ -11,6 +11,8 @@ type Result struct {
 	Elapsed        time.Duration
 	P50, P99, P999 time.Duration // time from publish to delivery, of Delivered
 	CPU            time.Duration // of the broker's processes within Elapsed; 0 if unknown
+	LoadCPU        time.Duration // of this process, which generates the load, within Elapsed; 0 if unknown
+	Memory         uint64        // peak resident bytes of the broker's processes; 0 if unknown
 	Note           string        // problems; "": every message arrived, once and in order
 }
 
@@ -26,11 +28,16 @@ func (r *Result) Rate() float64 {
 func (r *run) collect(result *Result) {
 	var latency histogram
 	var lost, repeated uint64
+	var last int64
 	for _, s := range r.subscribers {
 		result.Delivered += s.counted
 		lost += s.lost
 		repeated += s.repeated
+		last = max(last, s.last)
 		latency.merge(&s.latency)
+	}
+	if r.workload.Burst > 0 { // without the wait for lost messages
+		result.Elapsed = time.Duration(max(0, last-r.began))
 	}
 	result.P50, result.P99, result.P999 = latency.permille(500), latency.permille(990), latency.permille(999)
 	result.Note = r.note(lost, repeated)
@@ -62,7 +69,7 @@ func (r *Result) Cost() float64 {
 
 // line formats the result for a progress line.
 func (r *Result) line() string {
-	s := fmt.Sprintf("%s msg/s, p50 %s, p99 %s", thousands(int(r.Rate())), shortTime(r.P50), shortTime(r.P99))
+	s := fmt.Sprintf("%s msg/s, p50 %s, p99 %s", Thousands(int(r.Rate())), ShortTime(r.P50), ShortTime(r.P99))
 	if r.Note != "" {
 		s += ", " + r.Note
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"math"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,10 +28,9 @@ const (
 type run struct {
 	workload    Workload
 	broker      Broker
-	warmup      time.Duration
-	duration    time.Duration
-	patience    time.Duration // maximum time without progress
-	epoch       time.Time     // start of the run's clock
+	config      Config
+	epoch       time.Time // start of the run's clock
+	began       int64     // start of the measurement, by that clock
 	publishers  []*publisher
 	subscribers []*subscriber
 	measuring   atomic.Bool
@@ -43,10 +43,9 @@ type run struct {
 	failure string // set before failed is closed
 }
 
-func newRun(w Workload, b Broker, c *Config) *run {
+func newRun(w Workload, b Broker, c Config) *run {
 	return &run{
-		workload: w, broker: b,
-		warmup: c.Warmup, duration: c.Duration, patience: c.Patience,
+		workload: w, broker: b, config: c,
 		epoch: time.Now(),
 		stop:  make(chan struct{}), failed: make(chan struct{}),
 	}
@@ -66,18 +65,21 @@ func (r *run) fail(note string) {
 // measure runs the workload. An error means that there is no result: the clients could not connect, or ctx has ended.
 func (r *run) measure(ctx context.Context) (Result, error) {
 	defer r.close()
+	stop := sync.OnceFunc(func() { close(r.stop) })
+	defer stop() // Config.During may end the goroutine
 	if err := r.connect(ctx); err != nil {
 		return Result{}, err
 	}
-	r.active.Store(int32(len(r.publishers)))
-	for _, p := range r.publishers {
-		r.group.Go(p.publish)
-	}
 	var result Result
-	if r.watch(ctx, r.warmup, never) {
-		r.window(ctx, &result)
+	if r.workload.Burst > 0 {
+		result = r.window(func() {
+			r.start()
+			r.drain(ctx)
+		})
+	} else if r.start(); r.warmUp(ctx) {
+		result = r.window(func() { r.wait(ctx) })
 	}
-	close(r.stop)
+	stop()
 	r.drain(ctx)
 	r.close()
 	if err := ctx.Err(); err != nil {
@@ -101,7 +103,11 @@ func (r *run) connect(ctx context.Context) error {
 		r.subscribers = append(r.subscribers, &subscriber{run: r, next: make([]uint64, w.Publishers)})
 	}
 	err := each(ctx, r.subscribers, func(ctx context.Context, i int, s *subscriber) (err error) {
-		s.client, err = r.dial(ctx, subscriberAt(r.broker.Addrs, i), s.take)
+		addr := subscriberAt(r.broker.Addrs, i)
+		if w.Echo {
+			addr = r.broker.Addrs[i%len(r.broker.Addrs)]
+		}
+		s.client, err = r.dial(ctx, addr, s.take)
 		if err != nil {
 			return err
 		}
@@ -111,6 +117,10 @@ func (r *run) connect(ctx context.Context) error {
 		return fmt.Errorf("subscribe: %w", err)
 	}
 	return each(ctx, r.publishers, func(ctx context.Context, i int, p *publisher) (err error) {
+		if w.Echo {
+			p.client = r.subscribers[i].client
+			return nil
+		}
 		p.client, err = r.dial(ctx, publisherAt(r.broker.Addrs, i), nil)
 		return err
 	})
@@ -128,21 +138,50 @@ func each[T any](ctx context.Context, clients []T, f func(context.Context, int, 
 
 func (r *run) dial(ctx context.Context, addr string, take func(*mqtt.Publish)) (*client.Client, error) {
 	return client.Dial(ctx, addr, client.Options{
+		Version:   r.config.Version,
 		Inflight:  r.workload.Inflight,
 		OnMessage: take,
 		OnClose:   func(err error) { r.fail("connection lost: " + err.Error()) },
 	})
 }
 
-// window measures for the configured duration.
-func (r *run) window(ctx context.Context, result *Result) {
-	cpu := cpuTime(r.broker.PIDs)
-	start := time.Now()
+// start starts the publishers.
+func (r *run) start() {
+	r.active.Store(int32(len(r.publishers)))
+	for _, p := range r.publishers {
+		r.group.Go(p.publish)
+	}
+}
+
+// warmUp returns false if the run fails meanwhile. A slow broker reads the first window before it delivers at its steady rate.
+func (r *run) warmUp(ctx context.Context) bool {
+	w := &r.workload
+	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }
+	return r.watch(ctx, r.config.Warmup, never) && r.watch(ctx, math.MaxInt64, settled)
+}
+
+// window measures until wait returns.
+func (r *run) window(wait func()) Result {
+	cpu, own := CPUTime(r.broker.PIDs...), CPUTime(os.Getpid())
+	r.began = r.now()
 	r.measuring.Store(true)
-	r.watch(ctx, r.duration, never)
+	wait()
 	r.measuring.Store(false)
-	result.Elapsed = time.Since(start)
-	result.CPU = max(0, cpuTime(r.broker.PIDs)-cpu)
+	return Result{
+		Elapsed: time.Duration(r.now() - r.began),
+		CPU:     max(0, CPUTime(r.broker.PIDs...)-cpu),
+		LoadCPU: CPUTime(os.Getpid()) - own,
+		Memory:  peakMemory(r.broker.PIDs...),
+	}
+}
+
+// wait returns when the run has measured for long enough.
+func (r *run) wait(ctx context.Context) {
+	if r.config.During != nil {
+		r.config.During()
+		return
+	}
+	r.watch(ctx, r.config.Duration, never)
 }
 
 // drain waits until all published messages have arrived.
@@ -183,8 +222,8 @@ func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool
 		}
 		if now := r.received(); now != received {
 			received, moved = now, time.Now()
-		} else if time.Since(moved) > r.patience {
-			r.fail(fmt.Sprintf("nothing arrived for %v, %d messages are missing", r.patience, r.expected()-now))
+		} else if time.Since(moved) > r.config.Patience {
+			r.fail(fmt.Sprintf("nothing arrived for %v, %d messages are missing", r.config.Patience, r.expected()-now))
 		}
 	}
 	return true

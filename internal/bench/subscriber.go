@@ -18,6 +18,7 @@ type subscriber struct {
 	lost     uint64   // missing sequence numbers
 	repeated uint64   // repeated or late sequence numbers
 	counted  uint64   // received during the measurement
+	last     int64    // arrival of the last of these, by the run's clock
 	latency  histogram
 }
 
@@ -38,7 +39,8 @@ func (s *subscriber) take(p *mqtt.Publish) {
 	s.received.Add(1)
 	if s.run.measuring.Load() {
 		s.counted++
-		s.latency.add(time.Duration(s.run.now() - h.sent))
+		s.last = s.run.now()
+		s.latency.add(time.Duration(s.last - h.sent))
 	}
 	s.run.publishers[h.publisher].gate.leave(h.seq)
 }

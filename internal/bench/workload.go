@@ -10,10 +10,12 @@ type Workload struct {
 	Publishers  int
 	Subscribers int
 	QoS         byte
-	Size        int // of a payload in bytes, at least headerSize
-	Window      int // maximum messages on their way, over all publishers
-	Inflight    int // maximum unacknowledged publishes per publisher, at QoS 1 and 2
-	Rate        int // messages per second over all publishers; 0: unlimited
+	Size        int  // of a payload in bytes, at least headerSize
+	Window      int  // maximum messages on their way, over all publishers
+	Inflight    int  // maximum unacknowledged publishes per publisher, at QoS 1 and 2
+	Rate        int  // messages per second over all publishers; 0: unlimited
+	Burst       int  // messages per publisher, measured from the first to the last; 0: publish for the configured duration
+	Echo        bool // each publisher shares a connection with its subscriber, and the connections are spread over all nodes
 }
 
 // Workloads has the standard loads, in order.

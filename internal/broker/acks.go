@@ -11,6 +11,10 @@ import (
 // acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
 // requires no order among a server's acknowledgements.
 func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode) {
+	o.acknowledgeWith(token, code, nil)
+}
+
+func (o *outbox) acknowledgeWith(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
 	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -19,9 +23,9 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode) {
 	}
 	o.session.Answer(token.PacketID, token.Kind, code >= 0x80)
 	if token.Kind == 1 {
-		o.control = (&mqtt.Puback{PacketID: token.PacketID, Code: code}).Append(o.control, c.version)
+		o.control = (&mqtt.Puback{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
 	} else {
-		o.control = (&mqtt.Pubrec{PacketID: token.PacketID, Code: code}).Append(o.control, c.version)
+		o.control = (&mqtt.Pubrec{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
 	}
 	o.change.Broadcast()
 }
@@ -70,6 +74,9 @@ func ignoreUnknown(err error) error {
 func (c *client) onPuback(p *mqtt.Puback) error {
 	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		if p.Code.Failed() {
+			return s.Refuse(p.PacketID)
+		}
 		return s.PubAck(p.PacketID)
 	}))
 }

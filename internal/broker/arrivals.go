@@ -3,9 +3,12 @@ package broker
 import (
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
 // MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old
@@ -17,6 +20,8 @@ import (
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
 	fewArrivals = 2
+	// streaming is from how many unapplied publishes on a client waits for nobody: it does not send in step with others.
+	streaming = 32
 	// arrivalGrace is how long it waits.
 	arrivalGrace = 2 * time.Millisecond
 )
@@ -60,8 +65,14 @@ func (a *arrivals) each(c *client, f func(fd int)) {
 	}
 }
 
+// arrival is a client with unread input.
+type arrival struct {
+	client  *client
+	handled uint32 // its packets before that
+}
+
 // unseen returns the other clients that have input while their readers still wait; none if there are many.
-func (a *arrivals) unseen(c *client) (clients []*client) {
+func (a *arrivals) unseen(c *client) (others []arrival) {
 	var ready [fewArrivals + 2]int
 	n := a.poll.ready(ready[:])
 	if n == 0 || n == len(ready) {
@@ -71,36 +82,53 @@ func (a *arrivals) unseen(c *client) (clients []*client) {
 	defer a.mu.Unlock()
 	for _, fd := range ready[:n] {
 		if other := a.clients[fd]; other != nil && other != c && other.source.parked.Load() {
-			clients = append(clients, other)
+			others = append(others, arrival{other, other.handled.Load()})
 		}
 	}
-	return clients
+	return others
 }
 
 // letOthersGo waits until the older input of other clients has been handled. It is called with the first packet after
 // a wait.
 func (c *client) letOthersGo() {
+	if c.publisher.unapplied.Load() >= streaming {
+		return
+	}
 	others := c.broker.arrivals.unseen(c)
-	if len(others) == 0 || len(others) > fewArrivals {
+	if len(others) > fewArrivals {
+		return
+	}
+	if others = slices.DeleteFunc(others, arrival.harmless); len(others) == 0 {
 		return
 	}
 	c.source.pause()
 	defer c.source.takeTurn()
-	handled := make([]uint32, len(others))
-	for i, other := range others {
-		handled[i] = other.handled.Load()
-	}
 	end := time.Now().Add(arrivalGrace)
-	for i, other := range others {
-		for other.handled.Load() == handled[i] && time.Now().Before(end) {
+	for _, other := range others {
+		for other.client.handled.Load() == other.handled && time.Now().Before(end) {
 			runtime.Gosched()
 		}
 	}
 }
 
+// harmless reports whether the input has been handled since, or is nothing but PUBACKs, which may be overtaken.
+func (a arrival) harmless() bool {
+	const pubackSize = 4 // without a reason code
+	var buf [128 * pubackSize]byte
+	input, ok := peek(a.client.socket, buf[:])
+	for len(input) >= pubackSize && mqtt.Type(input[0]>>4) == mqtt.TypePuback && input[1] == pubackSize-2 {
+		input = input[pubackSize:]
+	}
+	return ok && len(input) == 0 && a.client.source.parked.Load()
+}
+
 // silent reports whether the reader has handled all input.
 func (c *client) silent() bool {
-	return c.source.parked.Load() && c.socket != nil && !unread(c.socket)
+	if !c.source.parked.Load() || c.socket == nil {
+		return false
+	}
+	_, all := peek(c.socket, make([]byte, 1))
+	return all
 }
 
 // socketOf returns the socket under a connection, or nil if there is none or the system cannot watch it.

@@ -1,6 +1,10 @@
 package broker
 
-import "syscall"
+import (
+	"syscall"
+
+	"github.com/foxmq/foxmq/internal/nowait"
+)
 
 // poll tells which sockets have something to be read.
 type poll struct{ fd int } // -1: the system gives none
@@ -33,8 +37,8 @@ func (p poll) ready(fds []int) (n int) {
 	if !p.works() {
 		return 0
 	}
-	events := make([]syscall.EpollEvent, len(fds))
-	n, _ = syscall.EpollWait(p.fd, events, 0)
+	events := make([]syscall.EpollEvent, len(fds), fewArrivals+2)
+	n, _ = nowait.Poll(uintptr(p.fd), events)
 	for i := range max(n, 0) {
 		fds[i] = int(events[i].Fd)
 	}

@@ -32,6 +32,7 @@ type Broker struct {
 	giveUp     context.CancelFunc
 	userQuotas userQuotas
 	queued     queueTotal
+	readers    readers     // of the history
 	turns      *fair.Turns // the readers' turns
 	arrivals   arrivals
 	calls      *calls

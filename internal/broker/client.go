@@ -40,6 +40,8 @@ type client struct {
 	// What CONNECT said: set by the reader before the client is known to any other goroutine, then constant.
 	version    mqtt.Version
 	bridge     bool   // it is another broker and speaks MQTT 3
+	terse      bool   // it wants no reason strings and user properties in acknowledgements
+	ownPlaces  bool   // it wants the places of its messages in acknowledgements
 	keepAlive  uint16 // seconds, as granted
 	id         string
 	from       fair.Key // stream key of its commands
@@ -64,6 +66,8 @@ type client struct {
 
 	announced atomic.Bool // the CONNECT has been submitted, or will be
 	over      atomic.Bool // the stream has ended the connection
+	gapless   atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
+	works     atomic.Bool // it has got jobs from a work queue
 	screened  atomic.Bool // its subscriptions may be wider than what it may read
 
 	socket  syscall.RawConn // under conn; nil: there is none that can be looked at
@@ -97,7 +101,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.deadlines.conn = conn
 	c.source = source{
 		conn: conn, deadlines: &c.deadlines, client: c,
-		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize),
+		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize).Lending(),
 		turn:   b.turns.Turn(fair.Key{Address: fair.Host(c.address), Client: c.number}),
 	}
 	c.socket = socketOf(conn)

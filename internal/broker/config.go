@@ -10,6 +10,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/receipt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
 )
@@ -28,8 +31,12 @@ type Config struct {
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
+	// Admit is asked about each publish after the hooks. If it is not to be ordered, the code is the answer. Nil orders all.
+	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
 	Redirect Redirect
+	// History is the stream that subscribers may read back; nil: there is none.
+	History *history.Store
 	// Tracer follows messages while a trace is on; nil: none ever is.
 	Tracer *trace.Tracer
 	Alone  func() bool // there is no other node to which clients could be connected; nil: there may be
@@ -38,6 +45,12 @@ type Config struct {
 	// not block. UsersChanged means that connected clients may have other rights, see Broker.UsersChanged. Nil means that
 	// nobody wants them.
 	Entries func(*replica.Entry) (usersChanged bool)
+	// NamesUsers reports whether the machine level allows user names in the stream; nil means no.
+	NamesUsers func() bool
+	// Receipts answers requests for receipts; nil refuses them.
+	Receipts *receipt.Issuer
+	// Level returns the machine level; nil means the first.
+	Level func() uint64
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 

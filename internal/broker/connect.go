@@ -82,7 +82,8 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if !ok {
 		return nil, errNoConnect
 	}
-	c.version, c.maxPacket = p.Version, int(p.MaximumPacketSize)
+	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
+	c.ownPlaces = wantsOwnPlaces(p)
 	return p, nil
 }
 
@@ -121,7 +122,7 @@ func (h *handshake) checkWill(w *mqtt.Will) error {
 	c := h.client
 	switch {
 	case w == nil:
-	case !c.broker.takesTopic(w.Topic):
+	case !c.takesName(w.Topic):
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(w.Topic, w.QoS, w.Retain):

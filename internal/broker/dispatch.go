@@ -44,6 +44,8 @@ type routes struct {
 	name          replica.Conn            // zero until the CONNECT is applied
 	stored        *replica.Session        // what a lasting session brings with it; until admitted
 	subscriptions map[string]subscription // by filter
+	reading       replica.Reading         // those of a local session that read the history, which are not among them
+	historian     bool                    // one runs
 	hit           hit
 	woken         bool // it is in dispatcher.woken
 }
@@ -79,6 +81,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		} else {
 			d.effects(r, r.Effects)
 		}
+		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
+			d.sendJobs(r.Effects[n:])
+		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
 			// The writers get a processor before their queues get more. This is courtesy, not waiting: a client
@@ -107,11 +112,16 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	switch e.Kind {
 	case replica.Deliver:
 		if d.broker.config.Tracer.On() {
+			e.Message = e.Message.Keep() // deliveries are traced by its address
 			d.traceOrdered(r, e)
 		}
-		d.deliver(e.Message, e.ClientID, placeOf(r), d.now)
+		d.deliver(e.Message, e.ClientID, placeOf(r, e), d.now)
 	case replica.Send:
 		d.sendTo(e, d.now)
+	case replica.Direct, replica.Undeliverable:
+		if d.broker.config.Tracer.On() {
+			d.traceOrdered(r, e)
+		}
 	case replica.Superseded:
 		d.lost(e, mqtt.SessionTakenOver)
 	case replica.Ended:
@@ -164,6 +174,9 @@ func (d *dispatcher) admit(c *client) {
 		d.broker.counters.superseded.Add(1)
 	}
 	d.byID[c.id] = c
+	if stored != nil && stored.Reads {
+		c.startHistorian()
+	}
 }
 
 // admitUnordered connects a client before its CONNECT is ordered.
@@ -202,6 +215,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 	if len(d.hits) == 0 {
 		return
 	}
+	m = m.Keep()
 	var expires int64
 	if m.HasExpiry {
 		expires = now + int64(m.Expiry)*second

@@ -139,11 +139,11 @@ func (c *client) announceEnd(publishWill bool) bool {
 
 // farewell returns the End of the connection.
 func (c *client) farewell(publishWill bool) *replica.End {
-	cmd := &replica.End{Connection: c.number, PublishWill: publishWill}
+	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.failedItself()}
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}
-	cmd.HasUnsent, cmd.Unsent = c.lasting, c.outbox.firstUnsent()
+	cmd.HasUnsent, cmd.Unsent = c.lasting || cmd.Failed, c.outbox.firstUnsent()
 	return cmd
 }
 

@@ -68,6 +68,8 @@ func (t *town) Authenticate(ctx context.Context, _ netip.Addr, user string, pass
 	return &citizen{t, user, string(password)}, nil
 }
 
+func (*town) MayAddress(string, string, string, byte, bool) bool { return false }
+
 func (t *town) MayPublish(_, _, topic string, _ byte, _ bool) bool {
 	return t.MayReceive("", "", topic)
 }

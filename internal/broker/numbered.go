@@ -35,13 +35,20 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	c.screened.Store(stored.Present)
 	now := d.broker.elapsed()
 	entries := make([]session.Entry[outgoing], 0, len(stored.Unfinished))
+	paused := stored.Paused
 	for _, u := range stored.Unfinished {
+		for ; len(paused) > 0 && paused[0].Number <= u.Number; paused = paused[1:] {
+			entries = append(entries, pausedMark(paused[0].Index))
+		}
 		e := d.addressed(u.Delivery, now)
 		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
 		if c.admits(&e, u.Place.Index) {
 			traceQueued(&e)
 			entries = append(entries, e)
 		}
+	}
+	for _, p := range paused {
+		entries = append(entries, pausedMark(p.Index))
 	}
 	return entries
 }
@@ -55,7 +62,7 @@ func (d *dispatcher) addressed(delivery *replica.Delivery, now int64) session.En
 	}
 	var properties []byte
 	if delivery.Order {
-		properties = place{delivery.Place.Index, delivery.Time + delivery.Place.Gaps}.properties(m)
+		properties = placeOfDelivery(delivery).properties(m)
 	}
 	e := entry(outgoing{message: m, rare: extras(delivery.IDs, properties)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain

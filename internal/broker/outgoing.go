@@ -58,6 +58,9 @@ func (o *outbox) push(e session.Entry[outgoing]) {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
+	if verdict == session.Dropped && c.gapless.Load() {
+		verdict = session.Overflow
+	}
 	switch verdict {
 	case session.Dropped:
 		c.broker.counters.queueDropped.Add(1)

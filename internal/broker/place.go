@@ -14,8 +14,9 @@ import (
 // A client may ask in SUBSCRIBE for each message's place in the stream, which is the same on all nodes. The messages then have
 // these user properties. The publisher's own properties with these names are removed.
 const (
-	indexProperty = "foxmq-index"
-	timeProperty  = "foxmq-time"
+	indexProperty  = "foxmq-index"
+	timeProperty   = "foxmq-time"
+	numberProperty = "foxmq-number" // within the index; left out if it is 0
 )
 
 // placeTime is RFC 3339 with all nanoseconds, so that text order is time order.
@@ -29,11 +30,28 @@ func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties
 
 // place is a position in the stream. It is zero for a message that was not ordered.
 type place struct {
-	index uint64
-	time  int64 // consensus time
+	index  uint64
+	time   int64 // consensus time
+	number uint32
 }
 
-func placeOf(r *replica.Result) place { return place{r.Index, r.Time + r.Gaps} }
+func placeOf(r *replica.Result, deliver *replica.Effect) place {
+	return place{r.Index, r.Time + r.Gaps, deliver.Number}
+}
+
+func placeOfDelivery(d *replica.Delivery) place {
+	return place{d.Place.Index, d.Time + d.Place.Gaps, d.Place.Number}
+}
+
+// placeOfPublish returns the place of a Publish that was applied. Wills that were due precede it.
+func placeOfPublish(r *replica.Result) place {
+	for i := len(r.Effects) - 1; i >= 0; i-- {
+		if r.Effects[i].Kind == replica.Deliver {
+			return placeOf(r, &r.Effects[i])
+		}
+	}
+	return placeOf(r, &replica.Effect{})
+}
 
 // properties returns the message's properties with its place, in wire form. The result is never nil.
 func (p place) properties(m *replica.Message) []byte {
@@ -41,13 +59,16 @@ func (p place) properties(m *replica.Message) []byte {
 	if p.index == 0 {
 		return all
 	}
+	if p.number > 0 {
+		all = all.Add(numberProperty, strconv.FormatUint(uint64(p.number), 10))
+	}
 	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty, orderTime(p.time).Format(placeTime))
 }
 
-// withoutPlace returns a copy of a message's properties without those two names.
+// withoutPlace returns a copy of a message's properties without those names.
 func withoutPlace(properties []byte) []byte {
 	const more = 3 * (5 + len(placeTime)) // is added to it
-	if !bytes.Contains(properties, []byte(indexProperty)) && !bytes.Contains(properties, []byte(timeProperty)) {
+	if !bytes.Contains(properties, []byte("foxmq-")) {
 		return append(make([]byte, 0, len(properties)+more), properties...)
 	}
 	f, err := mqtt.ParseForward(properties)
@@ -56,7 +77,7 @@ func withoutPlace(properties []byte) []byte {
 	}
 	var kept mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
-		if name != indexProperty && name != timeProperty {
+		if name != indexProperty && name != timeProperty && name != numberProperty {
 			kept = kept.Add(name, value)
 		}
 	}

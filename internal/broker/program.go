@@ -23,14 +23,14 @@ const programIDs = "$foxmq/"
 //
 // If the connection also has a method
 //
-//	Ordered(code mqtt.ReasonCode, index uint64, at time.Time)
+//	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 //
 // it is called on the apply goroutine once for each PUBLISH of the connection, in their order, when the message is ordered or
 // refused. It must not block. For an ordered message the code is Success, and index and consensus time are the same on all
 // nodes. A refused message, which was not and will not be ordered, has a code of 0x80 or above, and index and time are zero;
 // so they are, with Success, for a repeated PUBLISH at QoS 2. If the node stops first, Ordered is not called.
 type program struct {
-	ordered func(code mqtt.ReasonCode, index uint64, at time.Time) // nil: the program does not want results
+	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil: the program does not want results
 
 	mu       sync.Mutex
 	underway []*followed // publishes whose results were not told, in their order; guarded by mu
@@ -44,7 +44,7 @@ func programOf(conn net.Conn) *program {
 	}
 	p := &program{}
 	if asks, ok := conn.(interface {
-		Ordered(code mqtt.ReasonCode, index uint64, at time.Time)
+		Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 	}); ok {
 		p.ordered = asks.Ordered
 	}
@@ -57,9 +57,10 @@ func (p *program) takesID(id string) bool { return strings.HasPrefix(id, program
 
 // placed is the result of a publish.
 type placed struct {
-	code  mqtt.ReasonCode
-	index uint64 // only of one that is ordered, as at
-	at    time.Time
+	code   mqtt.ReasonCode
+	index  uint64 // only of one that is ordered, as at
+	number uint32
+	at     time.Time
 }
 
 // follow starts to track a publish of the program's client.
@@ -85,7 +86,7 @@ func (p *program) settle(f *followed, to placed) (now bool) {
 // tell reports the results of the oldest publishes to the program. It runs on the apply goroutine.
 func (p *program) tell() {
 	for f := p.next(); f != nil; f = p.next() {
-		p.ordered(f.placed.code, f.placed.index, f.placed.at)
+		p.ordered(f.placed.code, f.placed.index, f.placed.number, f.placed.at)
 	}
 }
 
@@ -116,7 +117,8 @@ func settled(f *followed, r *replica.Result) {
 	}
 	to := placed{code: codeOfOutcome(r.Outcome)}
 	if r.Outcome == replica.Applied {
-		to.index, to.at = r.Index, orderTime(placeOf(r).time)
+		at := placeOfPublish(r)
+		to.index, to.number, to.at = at.index, at.number, orderTime(at.time)
 	}
 	if p.settle(f, to) {
 		p.tell()

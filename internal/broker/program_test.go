@@ -22,7 +22,7 @@ type programConn struct {
 
 func (*programConn) Program() string { return "pricing" }
 
-func (c *programConn) Ordered(code mqtt.ReasonCode, index uint64, at time.Time) {
+func (c *programConn) Ordered(code mqtt.ReasonCode, index uint64, _ uint32, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at.IsZero() {

@@ -86,7 +86,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	}
 	counters := &c.broker.counters
 	switch {
-	case !c.broker.takesTopic(p.Topic):
+	case !c.takesName(p.Topic):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain):
@@ -165,6 +165,9 @@ func (c *client) mayPublish(name string, qos byte, retain bool) bool {
 	if c.program == nil && strings.HasPrefix(name, programIDs) { // where programs settle who is served
 		return false
 	}
+	if c.broker.isDirect(name) {
+		return c.may.MayAddress(c.user, c.id, name, qos, retain)
+	}
 	return (!isSystem(name) || name == c.stateTopic()) && c.may.MayPublish(c.user, c.id, name, qos, retain)
 }
 
@@ -215,6 +218,11 @@ func (u *publisher) submit(p *mqtt.Publish, token replica.Token) error {
 	}
 	if err := c.askPublish(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)
+	}
+	if admit := c.broker.config.Admit; admit != nil {
+		if code, order := admit(&u.publish.Message); !order {
+			return u.turnAway(token, code)
+		}
 	}
 	in.submitted = true
 	u.publish.PacketID = 0
@@ -294,6 +302,7 @@ func (u *publisher) postpone(token replica.Token) {
 	c.input.postponed = true
 	cmd := u.publish
 	m := &cmd.Message
+	u.detach(m)
 	c.backlog.add(postponed{
 		cmd:      &cmd,
 		token:    token,
@@ -301,6 +310,13 @@ func (u *publisher) postpone(token replica.Token) {
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
 	c.awaitBacklog(c.terms.MaxPacketSize)
+}
+
+// detach copies a message that may lie in the reader's buffer, in whole or, after a hook, in part.
+func (u *publisher) detach(m *replica.Message) {
+	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= readBufferSize {
+		m.Detach()
+	}
 }
 
 // forgetMessage drops the reference to the last message.

@@ -116,13 +116,14 @@ func (s *source) readOn(p []byte) (n int, err error) {
 	b := &s.buffer
 	s.makeWay()
 	s.beginWait()
+	p = p[:min(len(p), turnWork)]
 	if b.raw == nil {
 		s.turn.End()
 		n, err = s.conn.Read(p)
 		s.takeTurn()
 		return n, err
 	}
-	b.into = p[:min(len(p), turnWork)]
+	b.into = p
 	err = b.raw.Read(b.more)
 	b.into = nil
 	if err == nil {

@@ -7,25 +7,26 @@ import (
 	"io"
 	"os"
 	"syscall"
+
+	"github.com/foxmq/foxmq/internal/nowait"
 )
 
 // canReadNow says whether readNow works.
 const canReadNow = true
 
-// unread reports whether something can be read from a socket, be it that the other end has closed it.
-func unread(socket syscall.RawConn) (some bool) {
-	var b [1]byte
-	err := socket.Control(func(fd uintptr) {
-		_, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		some = !errors.Is(err, syscall.EAGAIN)
+// peek returns the unread input of a socket. It returns false if that fills buf, or the connection has ended.
+func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
+	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
+		n, _, err := syscall.Recvfrom(int(fd), buf, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+		input, all = buf[:max(n, 0)], n > 0 && n < len(buf) || errors.Is(err, syscall.EAGAIN)
 	})
-	return some || err != nil
+	return input, all
 }
 
 // readNow reads what has come on a socket that does not block: at least a byte, or errNothingYet, or another error.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := syscall.Read(int(fd), p)
+		n, err := nowait.Read(fd, p)
 		switch {
 		case n > 0:
 			return n, nil
@@ -37,4 +38,10 @@ func readNow(fd uintptr, p []byte) (int, error) {
 			return 0, os.NewSyscallError("read", err)
 		}
 	}
+}
+
+// writeNow writes as much as a socket takes at once. Errors are left to the write of the rest.
+func writeNow(fd uintptr, p []byte) int {
+	n, _ := nowait.Write(fd, p)
+	return max(n, 0)
 }

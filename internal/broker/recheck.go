@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // UsersChanged applies the current users and permissions to connected clients. It is called after any change of them, also of
@@ -82,6 +83,7 @@ func (q *request) recheck() {
 
 // mayShare reports whether the client may make a shared subscription at some QoS, whatever that of the one that it has is.
 func (c *client) mayShare(filter string) bool {
+	filter = topic.AsShared(filter)
 	return c.maySubscribe(filter, 0) || c.maySubscribe(filter, 1) || c.maySubscribe(filter, 2)
 }
 
@@ -97,11 +99,11 @@ func (c *client) unsubscribe(filters []string) {
 
 // mayReceive reports whether the client may be sent a message on the topic. That needs checking only if a
 // subscription is wider than the permissions, or permissions have changed.
-func (c *client) mayReceive(topic string) bool {
+func (c *client) mayReceive(name string) bool {
 	if !c.screened.Load() {
 		return true
 	}
-	if c.may.MayReceive(c.user, c.id, topic) {
+	if c.may.MayReceive(c.user, c.id, name) || c.isAddressed(name) {
 		return true
 	}
 	c.broker.counters.deniedDeliveries.Add(1)

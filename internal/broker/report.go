@@ -65,7 +65,7 @@ func (o *outbox) report() {
 	o.lastReport = c.broker.elapsed()
 	r := &reported{client: c, report: o.session.Report()}
 	c.backlog.add(postponed{
-		cmd:   &replica.Ack{Connection: c.number, Received: r.report.Received, Done: r.report.Done},
+		cmd:   &replica.Ack{Connection: c.number, Received: r.report.Received, Done: r.report.Done, Refused: r.report.Refused},
 		token: replica.Token{Owner: r},
 	})
 }

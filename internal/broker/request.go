@@ -18,9 +18,16 @@ type request struct {
 	unmakes   bool              // it is an UNSUBSCRIBE
 	order     bool              // foxmq-order: messages come with their place
 	shared    []string          // its shared filters, of a SUBSCRIBE
+	from      *replica.Start    // foxmq-from; nil: there is none
+	told      explanation
 	system    []systemRequest
 	replays   []*replay // of the chunks so far
 	asks      []asked   // the replicated subscriptions; for the apply goroutine once the first chunk is submitted
+
+	queues   bool                // the machine level has work queues
+	caughtUp bool                // it has waited for the stream to look one up
+	terms    *replica.QueueTerms // see readTerms
+	badTerms error
 }
 
 // systemRequest is a replicated subscription to $SYS topics, which are to be sent their current values.
@@ -51,14 +58,14 @@ func (q *request) answer() {
 	if q.unmakes {
 		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
 	} else {
-		q.client.outbox.sendControl(&mqtt.Suback{PacketID: q.packetID, Codes: q.codes})
+		q.client.outbox.sendControl(q.suback())
 	}
 }
 
 // sort records a filter that was not refused, and reports whether its subscription is replicated: those of lasting
 // sessions and shared ones are (docs/semantics.md, "Sessions").
 func (q *request) sort(place int, filter string) (ordered bool) {
-	shared := isShared(filter)
+	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.unmakes {
 		q.shared = append(q.shared, filter)
 	}
@@ -130,5 +137,8 @@ func (d *dispatcher) ownDone(q *request, last bool) {
 		q.client.outbox.push(r.mark())
 	}
 	q.replays = nil
+	if last && len(q.client.routes.reading) > 0 {
+		q.client.startHistorian()
+	}
 	q.client.outbox.wake()
 }

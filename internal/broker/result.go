@@ -42,18 +42,14 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r.Token)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, mqtt.Success)
+		c.outbox.acknowledgeWith(r.Token, acceptance(r), c.ownPlace(r))
 		d.wakeLater(c)
 	}
 }
 
 func (f *followed) applied(d *dispatcher, r *replica.Result) {
 	f.ordered = true
-	own := len(r.Effects) // where those of the publish begin: at the last Deliver
-	for found := r.Outcome != replica.Applied; own > 0 && !found; {
-		own--
-		found = r.Effects[own].Kind == replica.Deliver
-	}
+	own := ownEffect(r)
 	d.effects(r, r.Effects[:own]) // such as wills that are due; these were not delivered before
 	d.repeats, d.followed = f.serial, f
 	d.effects(r, r.Effects[own:])
@@ -84,12 +80,23 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		codes := r.Effects[decided].Codes
 		q.decided(codes)
 		d.replay, d.lazy = true, q.lazily(codes, r.Index)
+		paused := indexOf(r.Effects, replica.Paused) >= 0
+		if paused {
+			d.lazy = nil
+		}
 		d.effects(r, r.Effects[decided+1:])
+		if paused {
+			q.client.outbox.push(pausedMark(r.Index))
+			d.wakeLater(q.client)
+		}
 	}
 	if r.Outcome != replica.Stale && q.isLast() {
 		q.answer()
 		d.tellAtOnce(q)
 		q.recheck()
+		if q.from != nil {
+			q.client.startHistorian()
+		}
 	}
 	if d.skipped {
 		q.client.outbox.push(d.lazy.mark())
@@ -114,7 +121,7 @@ func (g *goodbye) applied(d *dispatcher, r *replica.Result) {
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
-		o.ban = r.Effects[len(r.Effects)-1].Ban
+		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
 	}
 	close(o.ordered)
 }

@@ -21,6 +21,7 @@ type replay struct {
 	after string     // the last topic looked at for rest[0]
 
 	lasting bool // the session is: the stream sends those above QoS 0
+	paused  bool // the machine has the cursor, and sends all of them (retained_paused.go)
 }
 
 type replayed struct {
@@ -42,6 +43,10 @@ func (r *replay) mark() session.Entry[outgoing] {
 // continueReplay puts the next retained messages at the front of the queue, and the mark behind them if there may be
 // more. It runs on the writer goroutine.
 func (o *outbox) continueReplay(r *replay) error {
+	if r.paused {
+		o.requestReplay(r.index)
+		return nil
+	}
 	c := o.client
 	var batch []session.Entry[outgoing]
 	err := c.broker.config.State.Do(func(m *replica.Machine) { batch = c.broker.fetch(c, r, m) })
@@ -94,7 +99,7 @@ func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) 
 	if m.HasExpiry {
 		expires = now + int64(m.Expiry)*second - d.clock.age(kept.Time, now)
 	}
-	e := entry(outgoing{message: m, rare: s.extras(m, place{kept.Index, kept.Time + kept.Gaps})}, min(s.qos, m.QoS), expires)
+	e := entry(outgoing{message: m, rare: s.extras(m, place{kept.Index, kept.Time + kept.Gaps, kept.Number})}, min(s.qos, m.QoS), expires)
 	e.Retain = true
 	return e
 }

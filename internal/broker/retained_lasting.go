@@ -32,7 +32,7 @@ func (q *request) lazily(codes []mqtt.ReasonCode, index uint64) *replay {
 	r := &replay{index: index, lasting: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {
-		case codes[i] >= 0x80 || isShared(a.filter):
+		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter):
 		case !a.always:
 			return nil
 		default:

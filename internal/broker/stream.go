@@ -33,6 +33,8 @@ type State interface {
 // every packet and must not block.
 type Authorizer interface {
 	MayPublish(user, client, topic string, qos byte, retain bool) bool
+	// MayAddress is MayPublish for a direct message, which no default allows.
+	MayAddress(user, client, topic string, qos byte, retain bool) bool
 	// MayRead reports whether a client may subscribe at the QoS to some, or all, of the topics that a filter matches.
 	MayRead(user, client, filter string, qos byte) (some, all bool)
 	// MayReceive reports whether a client may be sent a message on a topic, by whatever subscription.
@@ -43,5 +45,6 @@ type Authorizer interface {
 type everythingAllowed struct{}
 
 func (everythingAllowed) MayPublish(string, string, string, byte, bool) bool { return true }
+func (everythingAllowed) MayAddress(string, string, string, byte, bool) bool { return true }
 func (everythingAllowed) MayRead(string, string, string, byte) (bool, bool)  { return true, true }
 func (everythingAllowed) MayReceive(string, string, string) bool             { return true }

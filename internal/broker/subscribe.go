@@ -23,20 +23,28 @@ type subscription struct {
 // subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.turn.Spend(filterWork * len(p.Subscriptions))
+	if wantsReceipt(p) {
+		return c.sendReceipt(p)
+	}
 	if c.bridge {
 		forBridge(p.Subscriptions)
 	}
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
+	q.queues = c.broker.hasQueues()
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
-		code, err := c.judge(s)
+		code, err := q.judge(p, s)
 		if err == nil && code < 0x80 {
 			code, err = c.narrow(s)
 		}
 		if err != nil {
 			return err
 		}
-		if q.codes[i] = code; code < 0x80 && q.sort(i, s.Filter) {
+		q.codes[i] = code
+	}
+	q.wantHistory(p)
+	for i, code := range q.codes {
+		if s := &p.Subscriptions[i]; code < 0x80 && q.sort(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
 			q.ask(s, p.SubscriptionID)
 		}
@@ -55,9 +63,12 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
 		own:    func(places []int, m *replica.Machine) { c.broker.subscribe(q, p, places, m.Index()) },
 		rest: func(places []int) replica.Command {
-			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID}
+			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
 			for _, i := range places {
 				cmd.Subscriptions = append(cmd.Subscriptions, wanted(&p.Subscriptions[i], q.order))
+				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
+					cmd.Queues = q.readTerms(p)
+				}
 			}
 			return cmd
 		},
@@ -119,6 +130,9 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, places []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
 	for _, i := range places {
+		if d.subscribeBehind(q, p, i) {
+			continue
+		}
 		s := &p.Subscriptions[i]
 		fresh, ok := d.add(c, s.Filter, q.subscription(s, p.SubscriptionID))
 		if !ok {
@@ -153,7 +167,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.turn.Spend(filterWork * len(p.Filters))
-	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), unmakes: true}
+	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), unmakes: true, queues: c.broker.hasQueues()}
 	for i, filter := range p.Filters {
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid
@@ -183,6 +197,8 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, places []int) 
 	for _, i := range places {
 		if _, known := q.client.routes.subscriptions[p.Filters[i]]; known {
 			d.drop(q.client, p.Filters[i])
+		} else if r := &q.client.routes; r.reading.Find(p.Filters[i]) >= 0 {
+			r.reading = r.reading.Without(p.Filters[i])
 		} else {
 			q.codes[i] = mqtt.NoSubscriptionExisted
 		}

@@ -30,7 +30,7 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 // unordered returns the owner for a publish that is to be delivered before it is ordered, or nil if it is not.
 func (u *publisher) unordered(t *replica.Token) *followed {
 	c := u.client
-	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() {
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || c.broker.isDirect(u.publish.Message.Topic) {
 		return nil
 	}
 	f, ok := t.Owner.(*followed)
@@ -49,6 +49,7 @@ func (u *publisher) handOver(f *followed) error {
 		return nil
 	}
 	m := u.publish.Message
+	u.detach(&m)
 	m.QoS = 0
 	m.Properties = slices.Concat(m.Properties, unorderedProperty)
 	c.source.pause()

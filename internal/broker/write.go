@@ -178,8 +178,7 @@ func (o *outbox) flush(out *output) error {
 	c := o.client
 	for rest := out.buf; len(rest) > 0; {
 		piece := rest[:min(len(rest), 4*writeBuffer)]
-		c.deadlines.write(time.Now().Add(c.broker.config.WriteTimeout))
-		n, err := c.conn.Write(piece)
+		n, err := o.writePiece(piece)
 		c.broker.counters.bytesSent.Add(uint64(n))
 		c.sent.bytes.Add(uint64(n))
 		if err != nil {
@@ -189,6 +188,17 @@ func (o *outbox) flush(out *output) error {
 	}
 	out.buf = out.buf[:0]
 	return nil
+}
+
+// writePiece writes to the connection. Mostly a plain socket takes all at once, and needs no timer.
+func (o *outbox) writePiece(piece []byte) (int, error) {
+	c, n := o.client, 0
+	if raw := c.source.buffer.raw; raw != nil && raw.Control(func(fd uintptr) { n = writeNow(fd, piece) }) == nil && n == len(piece) {
+		return n, nil
+	}
+	c.deadlines.write(time.Now().Add(c.broker.config.WriteTimeout))
+	more, err := c.conn.Write(piece[n:])
+	return n + more, err
 }
 
 // giveUp closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.

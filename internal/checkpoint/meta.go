@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -17,6 +18,7 @@ type Meta struct {
 	Round  uint64
 	Chain  Chain
 	State  [sha256.Size]byte
+	Tree   ledger.Head       // from ledger.Level on
 	Digest [sha256.Size]byte // of the position
 	Votes  []OwnVote         // the latest of this node, not the one on this checkpoint
 }
@@ -49,6 +51,9 @@ func (m *Meta) Append(dst []byte) []byte {
 	default:
 		dst = binary.BigEndian.AppendUint64(append(dst, metaLevel), m.Level)
 	}
+	if m.Level >= ledger.Level {
+		dst = m.Tree.Append(dst)
+	}
 	dst = binary.BigEndian.AppendUint64(dst, m.Round)
 	dst = m.Chain.append(dst)
 	dst = append(dst, m.State[:]...)
@@ -79,6 +84,12 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	}
 	if m.Level > level.Highest {
 		return nil, fmt.Errorf("checkpoint metadata: %w: %w", store.ErrVersion, level.ErrUnsupported)
+	}
+	if m.Level >= ledger.Level {
+		if len(b) < ledger.HeadSize {
+			return nil, errMeta
+		}
+		m.Tree, b = ledger.DecodeHead([ledger.HeadSize]byte(b)), b[ledger.HeadSize:]
 	}
 	return m, m.decode(b)
 }

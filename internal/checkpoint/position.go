@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
 )
 
@@ -15,10 +16,19 @@ type Position struct {
 	Chain Chain             // the stream up to it
 	State [sha256.Size]byte // the machine's hash
 	Base  [sha256.Size]byte // the anchor of the consensus snapshot of the round
+	Tree  ledger.Head       // of the machine's tree over the stream
 }
 
-// Digest returns what members vote on. At the first level it does not contain the level.
+// Digest returns what members vote on.
 func (p *Position) Digest() [sha256.Size]byte {
+	if p.Level < ledger.Level {
+		return p.StateDigest()
+	}
+	return p.Tree.Digest(p.StateDigest())
+}
+
+// StateDigest returns the hash of everything but the tree's head. At the first level it does not contain the level.
+func (p *Position) StateDigest() [sha256.Size]byte {
 	b := binary.BigEndian.AppendUint64([]byte("foxmq checkpoint"), p.Round)
 	b = p.Chain.append(b)
 	b = append(b, p.State[:]...)
@@ -31,5 +41,5 @@ func (p *Position) Digest() [sha256.Size]byte {
 
 // Meta returns what is stored with a checkpoint of the position.
 func (p *Position) Meta(earlier []OwnVote) Meta {
-	return Meta{Epoch: p.Epoch, Level: p.Level, Round: p.Round, Chain: p.Chain, State: p.State, Digest: p.Digest(), Votes: earlier}
+	return Meta{Epoch: p.Epoch, Level: p.Level, Round: p.Round, Chain: p.Chain, State: p.State, Tree: p.Tree, Digest: p.Digest(), Votes: earlier}
 }

@@ -34,7 +34,7 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	if err := base.Check(len(v.Keys)); err != nil {
 		return nil, nil, err
 	}
-	p := &Position{Epoch: m.Epoch, Level: m.Level, Round: m.Round, Chain: m.Chain, State: m.State, Base: base.Anchor()}
+	p := &Position{Epoch: m.Epoch, Level: m.Level, Round: m.Round, Chain: m.Chain, State: m.State, Base: base.Anchor(), Tree: m.Tree}
 	if base.Round != p.Round || !v.certify(o.Votes, p) { // whose signatures are of one epoch
 		return nil, nil, errors.New("checkpoint is not signed by a supermajority")
 	}

@@ -42,6 +42,8 @@ type Options struct {
 	ReceiveMaximum uint16
 	// ManualAck leaves it to Ack to acknowledge messages, which otherwise happens when OnMessage returns.
 	ManualAck bool
+	// Places asks a server in another process for the places of publishes at QoS 1 and 2.
+	Places bool
 	// Inflight bounds the publishes at QoS 1 and 2 that wait for their acknowledgement; 0: 100. The server's
 	// Receive Maximum holds too.
 	Inflight int
@@ -69,10 +71,17 @@ var errHeld = fmt.Errorf("%w before the message was released", ErrClosed)
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
+	Reason string // the server's own words, if the code does not tell
+	First  uint64 // messages that were to be read back are not kept, up to this index; else 0
 }
 
 // Error implements error.
-func (e *RefusedError) Error() string { return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code) }
+func (e *RefusedError) Error() string {
+	if e.Reason != "" {
+		return fmt.Sprintf("%s: refused: %.300q", e.Packet, e.Reason)
+	}
+	return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code)
+}
 
 // ForeignError says that what answers is no MQTT server, or speaks MQTT below another protocol such as TLS.
 type ForeignError struct {
@@ -82,11 +91,12 @@ type ForeignError struct {
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Place is where a message stands in the stream of all messages. It is zero where that is not known: only a server in the
-// same process tells it.
+// Place is where a message stands in the stream of all messages. It is zero where that is not known: a server in another
+// process tells it only with Options.Places.
 type Place struct {
-	Index uint64
-	Time  time.Time
+	Index  uint64
+	Time   time.Time
+	Number uint32 // within the index
 }
 
 // Client is one connection. The fields without a word on their guard never change after Dial.
@@ -115,6 +125,7 @@ type pending struct {
 	qos  byte // of a PUBLISH
 	held bool // the server has received the message at QoS 2, and answered so
 	done func(mqtt.Packet, error)
+	told mqtt.UserProperties // of PUBACK or PUBREC, with Options.Places
 }
 
 // fails tells who waits that no answer comes.
@@ -207,6 +218,9 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	}
 	if o.Prepare != nil {
 		o.Prepare(p)
+	}
+	if o.Places {
+		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
 	}
 	if _, err := c.conn.Write(p.Append(nil, c.version)); err != nil {
 		return err

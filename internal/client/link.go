@@ -117,10 +117,12 @@ func (c *Client) leave() {
 func hopeless(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {
-	case errors.Is(err, errGone):
+	case errors.Is(err, errGone), errors.Is(err, ErrNoHistory) && !reached:
 		return true
 	case !errors.As(err, &refused):
 		return false
+	case refused.First > 0:
+		return true
 	case refused.Packet == mqtt.TypeDisconnect:
 		return refused.Code == mqtt.SessionTakenOver
 	case refused.Packet == mqtt.TypeConnect && refused.Code == mqtt.QuotaExceeded: // the server is full

@@ -170,7 +170,10 @@ func (l *locals) end(reason error) {
 // subscribe sends a SUBSCRIBE and waits for the answer.
 func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: s.feed.Properties}
-	if s.feed.Places {
+	if s.feed.From != "" {
+		p.UserProperties = slices.Clip(p.UserProperties).Add("foxmq-from", s.from())
+	}
+	if s.feed.Places || s.feed.From != "" {
 		p.UserProperties = slices.Clip(p.UserProperties).Add("foxmq-order", "1")
 	}
 	for i := range p.Subscriptions {
@@ -180,7 +183,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	}
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
-	if s.feed.Places && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
+	if s.feed.Places && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
 		p.UserProperties = s.feed.Properties // the cluster does not keep places for such sessions yet
 		err = c.SubscribeTo(ctx, p)
 	}

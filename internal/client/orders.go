@@ -9,7 +9,7 @@ import (
 
 // ordering is a connection that tells what becomes of each PUBLISH, in the order in which they were written.
 type ordering interface {
-	OnOrdered(func(code mqtt.ReasonCode, index uint64, at time.Time))
+	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
 }
 
 // orders are the publishes on such a connection that nothing was told of.
@@ -33,7 +33,7 @@ func (o *orders) push(done func(Place, error)) {
 }
 
 // next is told what became of the oldest one.
-func (o *orders) next(code mqtt.ReasonCode, index uint64, at time.Time) {
+func (o *orders) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	o.mu.Lock()
 	if o.done == len(o.queue) {
 		o.mu.Unlock()
@@ -49,7 +49,7 @@ func (o *orders) next(code mqtt.ReasonCode, index uint64, at time.Time) {
 	case code.Failed():
 		done(Place{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
 	default:
-		done(Place{Index: index, Time: at}, nil)
+		done(Place{Index: index, Number: number, Time: at}, nil)
 	}
 }
 

@@ -16,6 +16,9 @@ func TakePlace(f *mqtt.Forwarded) (at Place) {
 			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is none
 		case "foxmq-time":
 			at.Time, _ = time.Parse(time.RFC3339Nano, value)
+		case "foxmq-number":
+			number, _ := strconv.ParseUint(value, 10, 32)
+			at.Number = uint32(number)
 		default:
 			others = others.Add(name, value)
 		}

@@ -106,7 +106,8 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool
 	}
 	c.inflight[p.PacketID] = &pending{qos: p.QoS, held: held}
 	if done != nil {
-		c.inflight[p.PacketID].done = func(_ mqtt.Packet, err error) { done(Place{}, err) }
+		w := c.inflight[p.PacketID]
+		w.done = func(_ mqtt.Packet, err error) { done(TakePlace(&mqtt.Forwarded{UserProperties: w.told}), err) }
 	}
 	return true
 }
@@ -174,5 +175,17 @@ func (c *Client) Flush(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("flush: %w", ctx.Err())
 		}
+	}
+}
+
+// notePlace keeps the place in an acknowledgement until its publish ends.
+func (c *Client) notePlace(ack *mqtt.Ack) {
+	if !c.options.Places {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.inflight[ack.PacketID]; p != nil {
+		p.told = append(p.told, ack.UserProperties...)
 	}
 }

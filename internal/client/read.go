@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -31,8 +32,10 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.deliver(p)
 		return nil
 	case *mqtt.Puback:
+		c.notePlace((*mqtt.Ack)(p))
 		return c.acknowledged(p.Type(), p.PacketID, p.Code)
 	case *mqtt.Pubrec:
+		c.notePlace((*mqtt.Ack)(p))
 		if p.Code.Failed() {
 			return c.acknowledged(p.Type(), p.PacketID, p.Code)
 		}
@@ -48,6 +51,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})
 		return nil
 	case *mqtt.Suback:
+		p.UserProperties = slices.Clone(p.UserProperties) // they are in the read buffer
 		return c.answered(p.PacketID, p)
 	case *mqtt.Unsuback:
 		return c.answered(p.PacketID, p)
@@ -57,7 +61,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		}
 		return nil
 	case *mqtt.Disconnect:
-		return &RefusedError{Packet: mqtt.TypeDisconnect, Code: p.Code}
+		return refusal(mqtt.TypeDisconnect, p.Code, p.ReasonString, p.UserProperties)
 	}
 	return fmt.Errorf("unexpected %s", p.Type())
 }

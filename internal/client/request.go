@@ -32,10 +32,14 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	if err != nil {
 		return err
 	}
-	for _, code := range answer.(*mqtt.Suback).Codes {
+	ack := answer.(*mqtt.Suback)
+	for _, code := range ack.Codes {
 		if code.Failed() {
-			return &RefusedError{Packet: mqtt.TypeSubscribe, Code: code}
+			return refusal(mqtt.TypeSubscribe, code, ack.ReasonString, ack.UserProperties)
 		}
+	}
+	if property(p.UserProperties, "foxmq-from") != property(ack.UserProperties, "foxmq-from") {
+		return ErrNoHistory
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ type Feed struct {
 	// Places asks for each message's place in the stream, in the user properties foxmq-index and foxmq-time. Messages come
 	// without where the server cannot tell.
 	Places bool
+	// From is where in the history to begin, as the user property foxmq-from has it; "": with new messages. It implies Places.
+	From string
 	// Properties are further user properties of the SUBSCRIBE.
 	Properties mqtt.UserProperties
 	// Unsubscribe has filters that are to leave the session.
@@ -56,6 +58,7 @@ type Subscriber struct {
 	gap     bool        // something may be missing before the next message; guarded by mu
 	granted bool        // a SUBSCRIBE was; guarded by mu
 	err     error       // why it has ended; guarded by mu
+	last    []byte      // with Feed.From, the properties of the last message that was handed over; guarded by mu
 	current *Client     // the latest connection; guarded by mu
 
 	// Of a session that lasts, what the server may send again after a reconnect though it has come; both guarded by mu.
@@ -133,7 +136,7 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 	s.mu.Lock()
 	s.adopt(c)
 	if !present {
-		s.gap = s.gap || s.granted || s.feed.Claim != nil && s.feed.Claim.known
+		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Claim != nil && s.feed.Claim.known
 		clear(s.open)
 	}
 	s.mu.Unlock()
@@ -225,6 +228,7 @@ func (s *Subscriber) pop() *Received {
 	s.queue = s.queue[1:]
 	s.bytes -= len(r.Payload)
 	r.taken = true
+	s.passed(r)
 	signal(s.room)
 	return r
 }
@@ -234,8 +238,8 @@ func (s *Subscriber) pop() *Received {
 func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current != c && c.Err() != nil {
-		return // it was read before its connection ended, and another one has begun since
+	if (s.current != c || s.feed.From != "") && c.Err() != nil {
+		return // it was read before its connection ended, and another one has begun since or will get it again
 	}
 	s.adopt(c)
 	if s.lasting && s.settles(c, p) {
@@ -275,7 +279,7 @@ func (s *Subscriber) adopt(c *Client) {
 		return
 	}
 	s.current = c
-	if !s.lasting {
+	if !s.lasting && s.feed.From == "" {
 		return
 	}
 	s.queue, s.bytes = nil, 0
@@ -325,7 +329,12 @@ func (r *Received) Stands() bool {
 }
 
 // Ack acknowledges the message. Until then, a session that lasts has it sent again on the next connection.
-func (r *Received) Ack() {
+func (r *Received) Ack() { r.answer(mqtt.Success) }
+
+// Refuse is Ack with a reason code of failure, for a message at QoS 1. If it came from a queue, it goes back there.
+func (r *Received) Refuse() { r.answer(mqtt.UnspecifiedError) }
+
+func (r *Received) answer(code mqtt.ReasonCode) {
 	s := r.subscriber
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,7 +347,9 @@ func (r *Received) Ack() {
 		s.acked[s.acks%len(s.acked)] = r.PacketID
 		s.acks++
 	}
-	if r.conn != nil {
+	if r.conn != nil && code.Failed() {
+		r.conn.answer(&mqtt.Puback{PacketID: r.PacketID, Code: code})
+	} else if r.conn != nil {
 		r.conn.Ack(r.PacketID, r.QoS)
 	}
 }

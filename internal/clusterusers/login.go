@@ -97,6 +97,14 @@ func (l *Login) MayPublish(user, client, topic string, qos byte, retain bool) bo
 	return l.rules().MayPublish(user, client, topic, qos, retain)
 }
 
+// MayAddress is that of users.Rules.
+func (l *Login) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	if a := l.store.account(l.user); a != nil && a.Superuser {
+		return true
+	}
+	return l.rules().MayAddress(user, client, topic, qos, retain)
+}
+
 // MayRead reports whether the client may read some, or all, of the topics that a filter matches, which is without
 // $share/group/.
 func (l *Login) MayRead(user, client, filter string, qos byte) (some, all bool) {

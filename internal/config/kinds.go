@@ -18,6 +18,8 @@ var kinds = map[string]func(string) (any, error){
 	"token":     parseToken,
 	"networks":  parseNetworks,
 	"sites":     parseOrigins,
+	"filters":   parseFilters,
+	"time,size": parseRetention,
 }
 
 // parseAddr reads where to listen; the host may be empty, and port 0 means any free one.

@@ -50,6 +50,9 @@ func parseBytes(s string, least, most int64) (int64, error) {
 	return n, nil
 }
 
+// ParseSize reads a number of bytes as settings have it.
+func ParseSize(s string) (int64, error) { return parseSize(s) }
+
 func parseSize(s string) (int64, error) {
 	unit := int64(1)
 	for _, u := range units {

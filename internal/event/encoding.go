@@ -66,11 +66,13 @@ func (e *Event) appendHashed(dst []byte) []byte {
 
 // Append appends the wire form: the canonical encoding, with the signature and the payload itself behind it. The
 // event must be sealed or decoded.
-func (e *Event) Append(dst []byte) []byte {
+func (e *Event) Append(dst []byte) []byte { return append(e.appendHead(dst), e.Payload...) }
+
+// appendHead appends the wire form up to the payload.
+func (e *Event) appendHead(dst []byte) []byte {
 	dst = e.appendHashed(dst)
 	dst = append(dst, e.Signature[:]...)
-	dst = binary.AppendUvarint(dst, uint64(len(e.Payload)))
-	return append(dst, e.Payload...)
+	return binary.AppendUvarint(dst, uint64(len(e.Payload)))
 }
 
 // Size returns how many bytes the wire form has, about.

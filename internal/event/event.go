@@ -2,7 +2,7 @@
 // its identity and its signature; and the messages in which peers hand events to each other.
 //
 // An event's identity is a hash over its canonical encoding and its cluster's domain. The signature is not part
-// of it: ECDSA signatures are random, so two nodes may hold different valid signatures of one event, and nothing
+// of it: a signer chooses the ECDSA nonce, so two nodes may hold different valid signatures of one event, and nothing
 // that consensus computes may depend on them.
 package event
 

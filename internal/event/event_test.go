@@ -135,6 +135,7 @@ func TestSignatures(t *testing.T) {
 	}
 	e := sample(t)
 	for range 50 { // about half of all signatures have to be brought into low-s form
+		e.id[0]++
 		if err := e.Sign(key); err != nil {
 			t.Fatal(err)
 		}

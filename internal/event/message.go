@@ -50,7 +50,21 @@ type Message struct {
 }
 
 // Append appends the message's encoding.
-func (m *Message) Append(dst []byte) []byte {
+func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
+
+// Parts is Append that does not copy payloads of at least so many bytes. It returns the encoding in parts.
+func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
+	last := m.append(dst, func(e *Event, dst []byte) []byte {
+		if len(e.Payload) < least {
+			return e.Append(dst)
+		}
+		parts = append(parts, e.appendHead(dst), e.Payload)
+		return nil
+	})
+	return append(parts, last)
+}
+
+func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []byte {
 	var flags byte
 	if m.Boot {
 		flags |= flagBoot
@@ -74,7 +88,7 @@ func (m *Message) Append(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(m.Events)))
 	for _, e := range m.Events {
-		dst = e.Append(dst)
+		dst = appendEvent(e, dst)
 	}
 	return m.appendVotes(dst)
 }

@@ -1,12 +1,16 @@
 package event
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/big"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
 // halfOrder is half of the P-256 group order: s must not exceed it. Of the two valid values s and order−s one
@@ -22,11 +26,17 @@ func (e *Event) Sign(key *ecdsa.PrivateKey) (err error) {
 // Verify reports whether the signature is one of the event's creator, whose key it is given, in low-s form.
 func (e *Event) Verify(key *ecdsa.PublicKey) bool { return e.Signature.verify(key, e.id) }
 
-// sign signs a hash, in low-s form.
+// sign signs a hash, in low-s form. The nonce is that of RFC 6979, which saves a third of the time: crypto/ecdsa derives it with
+// SHA-256, and a random one with SHA-512.
 func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err error) {
-	r, s, err := ecdsa.Sign(rand.Reader, key, hash[:])
+	der, err := key.Sign(nil, hash[:], crypto.SHA256)
 	if err != nil {
 		return sig, fmt.Errorf("sign: %w", err)
+	}
+	var pair cryptobyte.String
+	input, r, s := cryptobyte.String(der), new(big.Int), new(big.Int)
+	if !input.ReadASN1(&pair, asn1.SEQUENCE) || !pair.ReadASN1Integer(r) || !pair.ReadASN1Integer(s) {
+		return sig, errors.New("sign: crypto/ecdsa returned invalid ASN.1")
 	}
 	if s.Cmp(halfOrder) > 0 {
 		s.Sub(elliptic.P256().Params().N, s)

@@ -1,9 +1,12 @@
 package fair
 
-import "slices"
+import (
+	"slices"
+	"sync"
+)
 
-// keptRequests is the largest capacity that an empty fifo keeps.
-const keptRequests = 16
+// keptRequests is the largest capacity that an empty fifo keeps, and spareRequests the largest that it passes on.
+const keptRequests, spareRequests = 16, 4096
 
 // request is a waiting value and its cost.
 type request[T any] struct {
@@ -13,8 +16,9 @@ type request[T any] struct {
 
 // fifo holds the requests of one client. The zero value is empty.
 type fifo[T any] struct {
-	all  []request[T]
-	head int // index of the first request in all
+	all   []request[T]
+	spare *sync.Pool // large slices that the fifos of a queue have emptied; nil: they are not reused
+	head  int        // index of the first request in all
 }
 
 func (f *fifo[T]) len() int { return len(f.all) - f.head }
@@ -25,6 +29,11 @@ func (f *fifo[T]) push(r request[T]) {
 	if len(f.all) == cap(f.all) && f.head > len(f.all)/2 {
 		f.all = slices.Delete(f.all, 0, f.head)
 		f.head = 0
+	}
+	if f.all == nil && f.spare != nil {
+		if all, ok := f.spare.Get().(*[]request[T]); ok {
+			f.all = *all
+		}
 	}
 	f.all = append(f.all, r)
 }
@@ -57,6 +66,9 @@ func (f *fifo[T]) tidy() {
 	}
 	f.all, f.head = f.all[:0], 0
 	if cap(f.all) > keptRequests {
+		if f.spare != nil && cap(f.all) <= spareRequests {
+			f.spare.Put(new(f.all))
+		}
 		f.all = nil
 	}
 }

@@ -1,6 +1,9 @@
 package fair
 
-import "net/netip"
+import (
+	"net/netip"
+	"sync"
+)
 
 // maxIdle is how many clients without requests are remembered.
 const maxIdle = 4096
@@ -15,6 +18,7 @@ type Queue[T any] struct {
 	clients   map[Key]*flow[T]
 	recent    *flow[T] // the client looked up last, or nil
 	count     int
+	spare     sync.Pool // see fifo
 }
 
 // NewQueue returns an empty queue. The credit is how much a client that returns after a pause is served before it has
@@ -46,14 +50,27 @@ func (q *Queue[T]) Front() (value T, cost int64, ok bool) {
 
 // Pop removes the next request. There must be one.
 func (q *Queue[T]) Pop() T {
-	f := q.root.leaf()
-	for up := f; up.parent != nil; up = up.parent {
-		up.parent.now = max(up.parent.now, up.start)
-	}
+	f := q.advance()
 	r := f.requests.pop()
 	q.count--
 	f.served(uint64(r.cost))
 	return r.value
+}
+
+// Serve charges a part of the next request, which stays in the queue, and returns its client. There must be one.
+func (q *Queue[T]) Serve(cost int64) Key {
+	f := q.advance()
+	f.served(uint64(cost))
+	return f.key
+}
+
+// advance returns the client to serve next, and advances the time to its turn.
+func (q *Queue[T]) advance() *flow[T] {
+	f := q.root.leaf()
+	for up := f; up.parent != nil; up = up.parent {
+		up.parent.now = max(up.parent.now, up.start)
+	}
+	return f
 }
 
 // Ahead reports whether a request of this client would be next if it came now.
@@ -110,7 +127,7 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 			q.addresses[key.Address] = address
 		}
 		f = address.below(key)
-		q.clients[key] = f
+		q.clients[key], f.requests.spare = f, &q.spare
 	}
 	q.recent = f
 	return f

@@ -176,6 +176,9 @@ func (p *peer) send(l *link, q *queue) {
 // write writes the messages' frames with one call, joined in the buffer if there are several. Frames that are too large
 // for the peer are dropped.
 func (p *peer) write(l *link, messages []*outgoing, buffer *[]byte) error {
+	if o := messages[0]; o.long() {
+		return p.writeLong(l, o)
+	}
 	joined, count := (*buffer)[:0], uint64(0)
 	for _, o := range messages {
 		frame := o.encoded()

@@ -126,7 +126,7 @@ func (t *Transport) Run(ctx context.Context) error {
 		return err
 	}
 	t.quic = &quic.Transport{
-		Conn:                socket,
+		Conn:                udp.Offload(socket),
 		StatelessResetKey:   resetKey,
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },

@@ -38,8 +38,11 @@ var packages = []struct {
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
 	{"internal/latency", nil},
+	{"internal/merkle", nil},
+	{"internal/ledger", []string{"internal/merkle"}},
 	{"internal/signatures", []string{"internal/event"}},
-	{"internal/udp", nil},
+	{"internal/nowait", nil},
+	{"internal/udp", []string{"internal/nowait"}},
 	{"internal/clock", []string{"internal/atomicfile"}},
 	{"internal/addressbook", []string{"internal/atomicfile", "internal/event", "internal/textfile", "internal/tomlfile"}},
 	{"internal/passwords", nil},
@@ -50,7 +53,7 @@ var packages = []struct {
 	{"internal/tlsutil", []string{"internal/addressbook"}},
 	{"internal/hint", nil},
 	{"internal/inuse", []string{"internal/hint"}},
-	{"internal/config", []string{"internal/hint", "internal/textfile", "internal/tomlfile"}},
+	{"internal/config", []string{"internal/hint", "internal/textfile", "internal/tomlfile", "internal/topic"}},
 	{"internal/build", nil},
 	// L1: the pure core.
 	{"internal/consensus", []string{"internal/event"}},
@@ -61,6 +64,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
+		"internal/ledger", "internal/merkle",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -77,6 +81,7 @@ var packages = []struct {
 		"internal/guard", "internal/inuse", "internal/listener", "internal/logging", "internal/quiclistener", "internal/tlsutil",
 		"internal/websocket",
 	}},
+	{"internal/history", []string{"internal/ask", "internal/atomicfile", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic"}},
 	{"internal/clusterusers", []string{"internal/passwords", "internal/replica", "internal/users"}},
 	{"internal/sources", []string{
 		"internal/clusterusers", "internal/config", "internal/fair", "internal/filewatch", "internal/logging", "internal/mosquitto", "internal/passwords",
@@ -86,13 +91,20 @@ var packages = []struct {
 	{"internal/client", []string{"internal/mqtt"}},
 	{"internal/endpoint", []string{"internal/quiclistener", "internal/websocket"}},
 	{"internal/pipe", []string{"internal/mqtt"}},
+	{"internal/bridge/side", []string{"internal/config", "internal/mqtt", "internal/textfile"}},
+	{"internal/bridge/kafka", []string{"internal/bridge/side"}},
+	{"internal/bridge/webhook", []string{"internal/bridge/side"}},
+	{"internal/bridge/remote", []string{"internal/bridge/side", "internal/client", "internal/endpoint", "internal/mqtt", "internal/topic"}},
+	{"internal/bridge/redis", []string{"internal/bridge/side", "internal/mqtt"}},
 	{"internal/store/vfs", nil},
 	{"internal/store/faultfs", []string{"internal/store/vfs"}},
 	{"internal/store", []string{"internal/atomicfile", "internal/clock", "internal/store/vfs"}},
 	{"internal/checkpoint", []string{
+		"internal/ledger",
 		"internal/blocks", "internal/consensus", "internal/consensus/driver", "internal/event", "internal/level", "internal/replica",
 		"internal/replica/lthash", "internal/signatures", "internal/store",
 	}},
+	{"internal/receipt", []string{"internal/addressbook", "internal/event", "internal/hint", "internal/ledger", "internal/membership", "internal/merkle"}},
 	{"internal/backup", []string{
 		"internal/addressbook", "internal/blocks", "internal/checkpoint", "internal/chunked", "internal/consensus/driver", "internal/epoch",
 		"internal/event", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
@@ -105,31 +117,45 @@ var packages = []struct {
 		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level", "internal/membership",
 	}},
 	{"internal/node", []string{
+		"internal/ledger",
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
-		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues",
+		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues", "internal/receipt",
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
 		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
-		"internal/trace", "internal/users",
+		"internal/history", "internal/ledger",
+		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
+		"internal/trace", "internal/users", "internal/receipt",
 	}},
 	// L4: what looks at all of it.
 	{"internal/inspect", []string{"internal/ask", "internal/broker", "internal/latency", "internal/mqtt", "internal/replica", "internal/session", "internal/topic"}},
 	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
+	{"internal/bridge/plan", []string{
+		"internal/bridge/kafka", "internal/bridge/redis", "internal/bridge/remote", "internal/bridge/side", "internal/bridge/webhook",
+		"internal/config", "internal/replica", "internal/tomlfile", "internal/topic",
+	}},
+	{"internal/bridge", []string{
+		"internal/ask", "internal/bridge/plan", "internal/bridge/side", "internal/fair", "internal/history", "internal/ledger", "internal/mqtt",
+		"internal/queues", "internal/replica", "internal/topic",
+	}},
 	{"internal/admin", []string{
+		"internal/bridge", "internal/bridge/plan", "internal/replica",
+		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
 	}},
 	{"internal/status", []string{
+		"internal/bridge",
+		"internal/history",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
 		"internal/membership",
 	}},
-	{"internal/pages", []string{"internal/admin", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
+	{"internal/pages", []string{"internal/admin", "internal/bridge", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{
 		"internal/event", "internal/epoch", "internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/level",
 		"internal/queues", "internal/sim/picture", "internal/store", "internal/store/faultfs", "internal/membership",
@@ -143,20 +169,24 @@ var packages = []struct {
 	{"cmd/simulate", []string{"internal/event", "internal/consensus", "internal/sim", "internal/sim/picture"}},
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
+		"internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
+		"internal/bridge", "internal/bridge/plan", "internal/textfile",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
-		"internal/event", "internal/mqtt", "internal/topic",
+		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
-		"internal/trace", "internal/membership",
+		"internal/trace", "internal/membership", "internal/receipt",
 	}},
 	{"foxmqtest", []string{""}},
 	{"cmd/foxmq", []string{
+		"internal/history",
 		"", "internal/addressbook", "internal/admin", "internal/assembly", "internal/atomicfile", "internal/backup", "internal/bench", "internal/build", "internal/client",
 		"internal/config", "internal/event", "internal/offload", "internal/tokens",
 		"internal/gossip", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/logging", "internal/mqtt",
+		"internal/bridge", "internal/bridge/plan",
 		"internal/mqttcli", "internal/node", "internal/passwords", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/textfile", "internal/topic",
-		"internal/users", "internal/trace", "internal/membership",
+		"internal/users", "internal/trace", "internal/membership", "internal/receipt",
 	}},
 }
 
@@ -164,7 +194,7 @@ var packages = []struct {
 // is banned from them.
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
-	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session",
+	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session", "internal/merkle", "internal/ledger",
 }
 
 var banned = map[string]string{

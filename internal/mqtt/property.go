@@ -170,38 +170,26 @@ func (d *decoder) value(kind propertyKind) {
 // pairs decodes a string pair [MQTT-1.5.7-1] and all directly following user properties, since there may be a million
 // of them.
 func (d *decoder) pairs() {
+	b, at := d.rest, 0
 	for {
-		rest, ok := afterPair(d.rest)
-		if !ok {
-			d.text() // one of them finds the error
-			d.text()
+		for range 2 {
+			end := at + 2
+			if end <= len(b) && b[at]|b[at+1] != 0 {
+				end += int(binary.BigEndian.Uint16(b[at:]))
+			}
+			if end > len(b) || end > at+2 && !validText(b[at+2:end]) {
+				d.rest = b[at:]
+				d.text() // finds the error
+				return
+			}
+			at = end
+		}
+		if at == len(b) || propertyID(b[at]) != propUserProperty {
+			d.rest = b[at:]
 			return
 		}
-		if d.rest = rest; len(rest) == 0 || propertyID(rest[0]) != propUserProperty {
-			return
-		}
-		d.rest = rest[1:]
+		at++
 	}
-}
-
-// afterPair returns what follows the string pair at the start of b; ok is false if there is none.
-func afterPair(b []byte) (rest []byte, ok bool) {
-	if b, ok = afterText(b); !ok {
-		return nil, false
-	}
-	return afterText(b)
-}
-
-// afterText returns what follows the string at the start of b; ok is false if there is none.
-func afterText(b []byte) (rest []byte, ok bool) {
-	if len(b) < 2 {
-		return nil, false
-	}
-	n := 2 + int(binary.BigEndian.Uint16(b))
-	if n > len(b) {
-		return nil, false
-	}
-	return b[n:], n == 2 || validText(b[2:n])
 }
 
 // checkValue refuses values that are invalid for the property's kind.

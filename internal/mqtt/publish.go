@@ -47,7 +47,7 @@ func (d *decoder) checkPublishFlags(flags byte) {
 // in memory. No real client has as many.
 const maxSubscriptionIDs = 1 << 16
 
-// publish decodes a PUBLISH into p, which must be zero. Everything after the other fields is the payload.
+// publish decodes a PUBLISH into p, which must be zero but for a guess of the topic. Everything after the other fields is the payload.
 func (d *decoder) publish(p *Publish, first byte) {
 	p.QoS = first & publishQoS / publishQoS1
 	p.Dup = first&dupFlag != 0
@@ -58,7 +58,9 @@ func (d *decoder) publish(p *Publish, first byte) {
 	}
 	d.publishProperties(p)
 	d.checkTopic(topic, p.TopicAlias)
-	p.Topic, p.Payload = string(topic), d.rest
+	if p.Payload = d.rest; p.Topic != string(topic) {
+		p.Topic = string(topic)
+	}
 }
 
 // checkTopic checks the topic name of a PUBLISH, which may be empty with an alias.

@@ -13,10 +13,13 @@ type Reader struct {
 	limit   int
 	version Version
 	field   [4]byte // the remaining length
+	lending bool
 	publish Publish // returned by Next and reused
+	puback  Ack     // likewise
+	topic   string  // of the last PUBLISH, which the next one often has too
 }
 
-// firstPiece is how many bytes are allocated for a packet before any of it has arrived.
+// firstPiece is how many bytes are allocated at most for a packet before any of it has arrived.
 const firstPiece = 64 << 10
 
 // NewReader returns a Reader for packets of version v and at most limit bytes, including the header. On a server v is
@@ -24,6 +27,15 @@ const firstPiece = 64 << 10
 func NewReader(src *bufio.Reader, v Version, limit int) *Reader {
 	return &Reader{src: src, version: v, limit: limit}
 }
+
+// Lending makes the data of a *Publish, except for its topic, valid only until the next call of Next. It returns r.
+func (r *Reader) Lending() *Reader {
+	r.lending = true
+	return r
+}
+
+// keptTopic is the length of the longest topic that a Reader remembers.
+const keptTopic = 128
 
 // SetSource changes the source; nil means none until the next call. The packet that Next returned last becomes invalid.
 func (r *Reader) SetSource(src *bufio.Reader) {
@@ -53,7 +65,7 @@ func (r *Reader) Next() (Packet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.packet == TypePublish || d.packet == TypeConnect || size > r.src.Size() {
+	if d.packet == TypePublish && !r.lending || d.packet == TypeConnect || size > r.src.Size() {
 		return r.keep(&d, first, size)
 	}
 	return r.borrow(&d, first, size)
@@ -112,9 +124,16 @@ func (r *Reader) keep(d *decoder, first byte, size int) (Packet, error) {
 func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 	d.rest = body
 	var p Packet = &r.publish
-	if d.packet == TypePublish {
-		d.publish(&r.publish, first)
-	} else {
+	switch {
+	case d.packet == TypePublish:
+		r.publish.Topic = r.topic
+		if d.publish(&r.publish, first); len(r.publish.Topic) <= keptTopic {
+			r.topic = r.publish.Topic
+		}
+	case d.packet == TypePuback && r.lending && len(body) == 2:
+		r.puback = Ack{PacketID: d.packetID()}
+		p = (*Puback)(&r.puback)
+	default:
 		p = d.decode(first)
 	}
 	if d.err != nil {
@@ -127,7 +146,11 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 // body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could reserve
 // all of it.
 func (r *Reader) body(size int) ([]byte, error) {
-	body := make([]byte, min(size, firstPiece))
+	steps := 0 // each quadruples the memory, and the last one ends at size: so a third of it is copied at most
+	for size>>(2*steps) > firstPiece {
+		steps++
+	}
+	body := make([]byte, size>>(2*steps))
 	for read := 0; ; {
 		n, err := io.ReadFull(r.src, body[read:])
 		if err != nil {
@@ -136,7 +159,8 @@ func (r *Reader) body(size int) ([]byte, error) {
 		if read += n; read == size {
 			return body, nil
 		}
-		grown := make([]byte, min(size, 4*len(body)))
+		steps--
+		grown := make([]byte, size>>(2*steps))
 		copy(grown, body)
 		body = grown
 	}

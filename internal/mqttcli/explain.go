@@ -89,6 +89,9 @@ func addresses(c *x509.Certificate) (all []string) {
 }
 
 func refusalRemedy(refused *client.RefusedError) string {
+	if refused.First > 0 {
+		return fmt.Sprintf("--from %d begins after the gap, and --from 0 with the oldest that is kept", refused.First)
+	}
 	switch refused.Code {
 	case mqtt.BadUserNameOrPassword:
 		return "check --username and --password, or FOXMQ_USERNAME and FOXMQ_PASSWORD"

@@ -178,6 +178,8 @@ func (m *Message) place(verb byte) []byte {
 		return []byte{'-'}
 	case verb == 'T':
 		return m.Time.UTC().AppendFormat(nil, "2006-01-02T15:04:05.000000000Z")
+	case m.Within > 0:
+		return fmt.Appendf(nil, "%d.%d", m.Index, m.Within)
 	}
 	return strconv.AppendUint(nil, m.Index, 10)
 }

@@ -15,6 +15,7 @@ type Message struct {
 	*mqtt.Publish
 	Time   time.Time // when it came, or was ordered if Index says so
 	Index  uint64    // its place in the order; 0: not known
+	Within uint64    // its number within the index
 	Number int       // among the printed ones, from 1 on
 	Safe   bool      // show what could upset a terminal in another way
 }
@@ -29,6 +30,8 @@ func NewMessage(p *mqtt.Publish, places bool) *Message {
 		switch name {
 		case "foxmq-index":
 			m.Index, _ = strconv.ParseUint(value, 10, 64)
+		case "foxmq-number":
+			m.Within, _ = strconv.ParseUint(value, 10, 32)
 		case "foxmq-time":
 			if at, err := time.Parse(time.RFC3339Nano, value); err == nil {
 				m.Time = at.Local()

@@ -55,11 +55,12 @@ type applier struct {
 	node     *Node
 	consumer Consumer
 	machine  *replica.Machine
-	at       standpoint       // of the machine
-	results  []replica.Result // the batch so far, with the Effects' memory kept beyond its length
-	bytes    int              // of the transactions in the batch
-	done     int              // weight of the events that were applied since the last batch
-	effects  []byte           // of the event so far, in canonical form
+	at       standpoint                    // of the machine
+	results  []replica.Result              // the batch so far, with the Effects' memory kept beyond its length
+	loans    [batchResults]replica.Publish // space for its messages
+	bytes    int                           // of the transactions in the batch
+	done     int                           // weight of the events that were applied since the last batch
+	effects  []byte                        // of the event so far, in canonical form
 
 	standings []standing // memory for the members' as of the batch
 
@@ -83,6 +84,7 @@ func newApplier(n *Node, c Consumer, jobs chan<- job) *applier {
 func (a *applier) adopt(m *replica.Machine) {
 	a.machine = m
 	m.Trust(a.node.signed)
+	m.Lend(a.loans[:])
 	m.Seat(a.node.list)
 }
 
@@ -131,6 +133,7 @@ func (a *applier) rounds(ctx context.Context) {
 
 func (a *applier) event(o *consensus.Ordered) {
 	a.node.graph.Applying(o.Event, a.machine.Index()+1)
+	a.machine.Enter(o.Event.ID())
 	a.effects = a.effects[:0]
 	o.Event.EachTransaction(func(i int, tx []byte) {
 		if a.beyond() {
@@ -139,6 +142,7 @@ func (a *applier) event(o *consensus.Ordered) {
 		last := len(a.results)
 		a.results = a.results[:last+1]
 		a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &a.results[last])
+		a.node.cfg.History.Append(a.machine, &a.results[last])
 		a.effects = a.results[last].AppendDigest(a.effects)
 		a.bytes += len(tx)
 		if len(a.results) == batchResults || a.bytes >= batchBytes {
@@ -214,5 +218,7 @@ func (a *applier) release() {
 		}
 		a.results[i] = replica.Result{Effects: effects}
 	}
+	clear(a.loans[:len(a.results)])
+	a.machine.Lend(a.loans[:])
 	a.results, a.bytes = a.results[:0], 0
 }

@@ -32,6 +32,7 @@ func (a *applier) beginning() (*checkpoint.Position, *driver.Snapshot) {
 func (a *applier) position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
 		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.node.chain.Load(), State: a.machine.Hash(), Base: base.Anchor(),
+		Tree: a.machine.TreeHead(),
 	}
 }
 
@@ -49,6 +50,7 @@ func (a *applier) take(s *stage) {
 	a.collect()
 	p := a.position(n.epoch, s.snapshot)
 	earlier := n.ballots.own()
+	n.keepPosition(p)
 	n.vote(p.Round, p.Digest())
 	if s.segment == 0 {
 		return

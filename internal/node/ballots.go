@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 
@@ -27,6 +28,8 @@ type ballots struct {
 
 	mu    sync.Mutex
 	votes [][]event.Vote // by member, ascending by round; guarded by mu
+
+	positions atomic.Pointer[[]*checkpoint.Position] // see Node.positions
 }
 
 func newBallots(self, members int) *ballots {

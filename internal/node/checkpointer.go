@@ -90,6 +90,7 @@ func (c *checkpointer) write(ctx context.Context, j *job) bool {
 		Segment: j.segment, Base: j.base.Append(nil), Meta: j.meta, Changes: j.changes, Full: j.full,
 		Proof: c.node.certify(ctx, j.kept),
 	}
+	c.node.cfg.History.Sync(ctx)
 	for {
 		began := c.node.cfg.Now()
 		err := c.node.levels.secure(j.level)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -93,6 +94,7 @@ func (n *Node) begin(a *applier, p *checkpoint.Position, base *driver.Snapshot) 
 	if err != nil {
 		return fmt.Errorf("begin a log: %w", err)
 	}
+	n.cfg.History.Sync(context.Background())
 	m := p.Meta(nil)
 	err = n.cfg.Disk.Commit(store.Checkpoint{
 		Segment: segment, Base: base.Append(nil), Meta: m.Append(nil), Changes: a.changes, Begins: true,

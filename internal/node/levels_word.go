@@ -10,7 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // errNotReady is the answer to a peer that asks too early for this node's promise.
@@ -144,6 +146,12 @@ func (n *Node) signed(w *event.Word) bool { return n.verifier.Word(w, n.domain) 
 func (n *Node) rose(to uint64) {
 	if n.level.Swap(to) == to {
 		return
+	}
+	if to >= ledger.Level {
+		n.pool.Salt()
+	}
+	if to >= replica.LevelWithPieces {
+		n.pool.Split()
 	}
 	_ = n.levels.secure(to) // checkpoints call secure again
 	n.levels.mu.Lock()

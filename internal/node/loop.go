@@ -39,6 +39,7 @@ type loop struct {
 	ready     bool           // likewise
 
 	checkpointed int64  // when the last checkpoint was asked for
+	watched      int64  // when watchCrowding last looked
 	joined       bool   // a peer was connected in this turn
 	doubt        bool   // a peer came or went since the last proof was submitted
 	few          bool   // too few peers took part in the last turn, as far as they say
@@ -118,6 +119,7 @@ func (l *loop) hear() {
 	l.makeUp(now)
 	l.askDouble()
 	l.hold()
+	l.watchCrowding(now)
 	if l.node.assembly.Founded() {
 		l.driver.Found(now)
 	}
@@ -221,6 +223,7 @@ func (l *loop) act() {
 		l.repeat(peer, l.node.cfg.Now())
 	}
 	l.show()
+	l.node.trimFeed()
 	l.suspect(l.node.cfg.Now())
 }
 

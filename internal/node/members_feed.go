@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	// feedBytes bounds a feed, in which an event counts feedEach more than its payload. The driver keeps as much for peers that
-	// lag, so the feed of the present graph takes hardly any memory of its own.
+	// feedBytes bounds a feed, in which an event counts feedEach more than its payload.
 	feedBytes, feedEach = 64 << 20, 2 << 10
 	// remainsKept is how long the feed of the last graph is kept after a switch, in ns.
 	remainsKept = int64(time.Minute)
@@ -46,11 +45,25 @@ func (f *feed) add(events []*event.Event) {
 		f.events.Push(e)
 		f.bytes += len(e.Payload) + feedEach
 	}
-	for ; f.bytes > feedBytes; f.dropped++ {
+	f.trim(feedBytes)
+	f.announce()
+}
+
+// trim drops the oldest events beyond so many bytes. The caller holds mu.
+func (f *feed) trim(bytes int) {
+	for ; f.bytes > bytes; f.dropped++ {
 		f.bytes -= len((*f.events.First()).Payload) + feedEach
 		f.events.Pop()
 	}
-	f.announce()
+}
+
+// trimFeed limits the feed to what the driver holds anyway, unless there are learners.
+func (n *Node) trimFeed() {
+	if p := n.picture.Load(); len(n.roster.Load().admitted) == 0 {
+		n.feed.mu.Lock()
+		defer n.feed.mu.Unlock()
+		n.feed.trim(p.KeptBytes + p.Kept*feedEach)
+	}
 }
 
 func (f *feed) close() {

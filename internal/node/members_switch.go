@@ -32,6 +32,7 @@ type change struct {
 	end    atomic.Pointer[ending] // nil: the last round has not been applied
 	synced atomic.Bool            // the log up to it is on the disk
 	told   []membership.Proposal  // as they were last logged; awaitSwitch's own
+	since  time.Time              // when it began to wait for the votes on the end; likewise
 }
 
 // ending is how the graph ends, by this node's own state.
@@ -122,7 +123,7 @@ func (n *Node) switchDue() error {
 		return nil
 	}
 	own := n.change.end.Load().Change
-	if own.Votes = n.ballots.certificate(own.Round, own.Next); own.Votes != nil {
+	if own.Votes = n.ballots.atLeast(n.votesForLink(), own.Round, own.Next); own.Votes != nil {
 		n.learnLinks([]epoch.Link{{Change: &own}})
 	}
 	switch later := n.links.known(); {

@@ -43,7 +43,7 @@ type Consumer interface {
 	// Restored is called first, with the state that the node starts with. The Consumer must not keep the machine.
 	Restored(m *replica.Machine)
 	// Applied is called with consecutive results of the stream, on one goroutine, and must not block. The slice
-	// and its Effects are valid until it returns.
+	// and its Effects are valid until it returns, and so are messages unless they are kept (replica.Message.Keep).
 	Applied(results []replica.Result)
 }
 
@@ -61,6 +61,8 @@ var ErrStopped = errors.New("node stopped")
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
+	Syncs bool // each own event waits until the disk has it
+
 	Self   int                // this node's index in Keys; -1: it is found by its key, and need not be among them
 	Keys   []*ecdsa.PublicKey // of the founding members, in the order of their address book
 	Key    *ecdsa.PrivateKey  // of this node
@@ -74,6 +76,8 @@ type Config struct {
 	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
 	Policy driver.Policy // zero: the driver's defaults
 	Limits driver.Limits // likewise
+	// History records what is applied; nil: nothing does.
+	History History
 	// NodeTimeout is how long a peer with clients may be unreachable before this node suspects it to be dead; 0: never.
 	NodeTimeout time.Duration
 	// RiseAfter is how long the cluster waits, once all members support a higher machine level, before it rises to it; 0: this
@@ -221,6 +225,9 @@ func (n *Node) init() {
 func (c *Config) defaults() {
 	if c.PoolBytes == 0 {
 		c.PoolBytes = 64 << 20
+	}
+	if c.History == nil {
+		c.History = noHistory{}
 	}
 	if c.Logger == nil {
 		c.Logger = zap.NewNop()

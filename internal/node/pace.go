@@ -32,3 +32,32 @@ func (l *loop) pace() error {
 	l.driver.SetPace(extraShare * int64(fastest) * int64(others) / int64(runtime.GOMAXPROCS(0)))
 	return nil
 }
+
+const (
+	// turn is how long a member waits for another's turn, in ns: longer than the system usually keeps a process waiting.
+	turn = int64(8 * time.Millisecond)
+	// crowdingEvery is how often the loop checks whether members are to take turns, in ns.
+	crowdingEvery = int64(100 * time.Millisecond)
+)
+
+// locator is a Transport that knows which peers run on this machine.
+type locator interface{ Local(peer int) bool }
+
+// watchCrowding has the driver take turns if all connected members run on this machine and outnumber its processors. But members
+// that wait for their disks can do that at the same time.
+func (l *loop) watchCrowding(now int64) {
+	peers, ok := l.transport.(locator)
+	if !ok || l.node.cfg.Syncs || now >= l.watched && now < l.watched+crowdingEvery {
+		return
+	}
+	l.watched = now
+	l.driver.SetTurn(0)
+	for peer, box := range l.node.peers {
+		if box.connected && !peers.Local(peer) {
+			return
+		}
+	}
+	if int(l.node.connected.Load()) >= runtime.NumCPU() {
+		l.driver.SetTurn(turn)
+	}
+}

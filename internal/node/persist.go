@@ -99,6 +99,9 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	if n.cfg.Disk == nil || n.assembly.Settled() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
 		return 0, nil
 	}
+	if l.logged < min(baseShare*heavyBase(r), checkpointBytes) && now < l.checkpointed+checkpointLongest {
+		return 0, nil
+	}
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {
 		return 0, fmt.Errorf("begin a segment: %w", err)
@@ -106,6 +109,18 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n.checkpointing.Store(true)
 	l.checkpointed, l.logged = now, 0
 	return segment, nil
+}
+
+// baseShare is how many times the payload of a heavy base is written to the log between two checkpoints. A base repeats the events
+// of the latest rounds, so with large messages nearly all would be written twice otherwise.
+const baseShare = 8
+
+// heavyBase returns the bytes of payload in the latest snapshot, rounded down to whole MiB.
+func heavyBase(r *driver.Ready) (bytes int) {
+	for _, e := range r.Snapshots[len(r.Snapshots)-1].Events {
+		bytes += len(e.Payload)
+	}
+	return bytes >> 20 << 20
 }
 
 // checkpointPause returns the time between two checkpoints, in ns.

@@ -81,6 +81,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 			return fmt.Errorf("restore the checkpoint: %w", err)
 		}
 	}
+	n.cfg.History.Resume(a.machine)
 	events, err := n.replay(ctx, l, a)
 	if err == nil && a.beyond() {
 		err = level.ErrUnsupported
@@ -95,7 +96,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 	if err := n.recollect(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
-	l.orphans = n.member() && (a.machine.Connections(n.number()) > 0 || n.list.Number > 1)
+	l.orphans = n.member() && (a.machine.Serves(n.number()) || n.list.Number > 1)
 	a.publishProgress()
 	n.cfg.Clock.Agreed(a.machine.Time())
 	n.watchDeadline(a.machine)
@@ -253,12 +254,14 @@ func (a *applier) again(s *stage) {
 	for i := range s.Events {
 		o := &s.Events[i]
 		var res replica.Result
+		a.machine.Enter(o.Event.ID())
 		a.effects = a.effects[:0]
 		o.Event.EachTransaction(func(i int, tx []byte) {
 			if a.beyond() {
 				return
 			}
 			a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &res)
+			a.node.cfg.History.Append(a.machine, &res)
 			a.effects = res.AppendDigest(a.effects)
 		})
 		a.link(o)

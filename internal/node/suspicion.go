@@ -11,7 +11,7 @@ import (
 // standing is what the machine knows about whether a member is alive.
 type standing struct {
 	incarnation uint64
-	connections bool   // it has some
+	connections bool   // it has some, or bridges
 	suspected   bool   // by anybody
 	mine        bool   // by this node
 	deaths      uint64 // how often it was declared dead
@@ -28,7 +28,7 @@ func (a *applier) watchMembers() {
 		by := m.Suspected(member)
 		a.standings = append(a.standings, standing{
 			incarnation: m.Incarnation(member),
-			connections: m.Connections(member) > 0,
+			connections: m.Serves(member),
 			suspected:   len(by) > 0,
 			mine:        slices.Contains(by, n.number()),
 			deaths:      m.Deaths(member),

@@ -53,6 +53,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /traces":        page{"traces", "Traces", often, traces}.serve,
 		"GET /trace":         page{"trace", "Traces", often, oneTrace}.serve,
 		"GET /bans":          page{"bans", "Bans", often, bans}.serve,
+		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
 
 		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // an empty frame
 		"GET /graph/events":     graphEvents,
@@ -66,6 +67,10 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /traces/delete":     action(deleteTrace).serve,
 		"POST /bans/add":          action(addBan).serve,
 		"POST /bans/lift":         action(liftBan).serve,
+		"POST /bridges/pause":     steerBridge(http.MethodPut, "pause", "Paused").serve,
+		"POST /bridges/resume":    steerBridge(http.MethodPut, "resume", "Resumed").serve,
+		"POST /bridges/discard":   steerBridge(http.MethodDelete, "refused", "Deleted the refused messages of").serve,
+		"POST /bridges/skip":      action(skipBridge).serve,
 		"POST /logout":            s.logOut,
 	} {
 		mux.Handle(pattern, s.loggedIn(serve))

@@ -3,12 +3,12 @@
 package pending
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/queues"
@@ -31,28 +31,38 @@ type Pool struct {
 	room        *room  // taken by Submit, given back when the transaction is applied
 	wake        func() // called without mu held when there is news
 	incarnation atomic.Uint64
-	epoch       time.Time // zero of transaction.since
+	splits      atomic.Bool // see Split
+	epoch       time.Time   // zero of transaction.since
 	latency     latency.Meter
 	filled      []Follower // of the last Fill; its caller's
 
-	mu      sync.Mutex
-	waiting *fair.Queue[transaction] // guarded by mu
-	flying  queues.FIFO[transaction] // guarded by mu
-	first   uint64                   // number of the oldest flying transaction; guarded by mu
-	next    int                      // of flying, how many the newest events carry; the rest fly again; guarded by mu
-	news    bool                     // something came to wait since News was last called; guarded by mu
-	bytes   int                      // of all transactions here, with overhead; guarded by mu
-	window  window                   // of the flying ones; guarded by mu
+	mu        sync.Mutex
+	waiting   *fair.Queue[transaction] // guarded by mu
+	flying    queues.FIFO[transaction] // guarded by mu
+	first     uint64                   // number of the oldest flying transaction; guarded by mu
+	next      int                      // of flying, how many the newest events carry; the rest fly again; guarded by mu
+	news      bool                     // something came to wait since News was last called; guarded by mu
+	bytes     int                      // of all transactions here, with overhead; guarded by mu
+	window    window                   // of the small flying ones; guarded by mu
+	bulk      bulkWindow               // of the large ones; guarded by mu
+	splitting splitting                // guarded by mu
+	salts     *rand.ChaCha8            // nil before Salt; guarded by mu
 }
 
 // transaction is a command in the pool.
 type transaction struct {
 	command []byte
+	buffer  *[]byte // that command lies in, if it is to be reused
 	token   replica.Token
 	connect bool
+	split   bool          // it travels in pieces
+	piece   uint8         // which of them this is
 	cost    int32         // the room that it has taken
 	since   time.Duration // when it was submitted
+	flown   time.Duration // when it was first put into an event
 }
+
+func (t *transaction) large() bool { return t.split || t.cost >= largeCost }
 
 // New returns an empty pool with room for so many bytes. It calls wake when there is news for the loop that makes events.
 func New(bytes int, wake func()) *Pool {
@@ -80,7 +90,14 @@ func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 
 // waits reports whether there is something for an event to carry. The caller holds mu.
 func (p *Pool) waits() bool {
-	return p.next < p.flying.Len() || p.waiting.Len() > 0 && !p.window.shut
+	if p.next < p.flying.Len() {
+		return true
+	}
+	if p.window.shut == p.bulk.shut() {
+		return p.waiting.Len() > 0 && !p.window.shut
+	}
+	t, _, ok := p.waiting.Front()
+	return ok && t.large() != p.bulk.shut()
 }
 
 // Waiting reports whether there is something for an event to carry.
@@ -109,23 +126,22 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	incarnation = p.incarnation.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first, size := p.next, len(payload)
+	first, size, now := p.next, len(payload), time.Since(p.epoch)
 	for p.waits() {
 		again := p.next < p.flying.Len()
 		var t transaction
 		if again {
 			t = *p.flying.At(p.next)
 		} else {
-			t, _, _ = p.waiting.Front()
+			t = p.front()
 		}
-		more := len(t.command) + replica.MaxHeader + 8
+		more := t.size() + replica.MaxHeader + 8
 		if size > 0 && size+more > limit {
 			break
 		}
 		size += more
 		if !again {
-			p.flying.Push(p.waiting.Pop())
-			p.window.take(int(t.cost), p.flying.Len())
+			p.launch(p.pop(t), now)
 		}
 		p.next++
 	}
@@ -133,14 +149,25 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	var number []byte
 	for i := first; i < p.next; i++ {
 		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
-		number = header.Append(number[:0])
+		number = header.Append(p.appendSalt(number[:0]))
 		t := p.flying.At(i)
-		payload = event.AppendTransaction(payload, number, t.command)
+		payload = t.appendTo(payload, number)
 		if f, ok := t.token.Owner.(Follower); ok {
 			p.filled = append(p.filled, f)
 		}
 	}
 	return payload
+}
+
+// launch adds a transaction to the flying ones. The caller holds mu.
+func (p *Pool) launch(t transaction, now time.Duration) {
+	t.flown = now
+	p.flying.Push(t)
+	if t.large() {
+		p.bulk.take(t.size(), now)
+	} else {
+		p.window.take(int(t.cost))
+	}
 }
 
 // Again makes all flying transactions wait for another event: one that carried some of them went stale.
@@ -165,7 +192,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	defer waits.Flush()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	incarnation := p.incarnation.Load()
+	incarnation, held := p.incarnation.Load(), p.bulk.shut()
 	for i := range results {
 		r := &results[i]
 		mine := r.Node == self && r.Header.Incarnation == incarnation && r.Outcome != replica.Ignored
@@ -174,15 +201,25 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		}
 		t := *p.flying.First()
 		p.flying.Pop()
+		t.release()
 		r.Own, r.Token = true, t.token
-		waits.Observe(now - t.since)
-		p.bytes -= int(t.cost)
-		p.window.give(int(t.cost))
-		p.room.give(int64(t.cost))
+		p.bulk.observe(now - t.flown)
+		if t.large() {
+			p.bulk.give(t.size(), t.flown, now)
+		} else {
+			p.window.give(int(t.cost))
+		}
+		if t.cost > 0 { // not for a piece before the last
+			waits.Observe(now - t.since)
+			p.bytes -= int(t.cost)
+			p.room.give(int64(t.cost))
+		}
 		p.first++
 		p.next = max(p.next-1, 0)
 	}
-	return p.window.opens()
+	opened := p.window.opens() || held && !p.bulk.shut()
+	p.news = p.news || opened && held
+	return opened
 }
 
 // Idle says that the applier has nothing to do.

@@ -179,7 +179,7 @@ func TestLargeOnesKeepTheirContent(t *testing.T) {
 		for p.flying.Len() <= place {
 			p.Fill(nil, boot, 1<<20)
 			p.window.give(p.window.used)
-			p.window.shut = false
+			p.window.shut, p.bulk.used = false, 0
 		}
 		if got := string(p.flying.At(place).command); got != want[place] {
 			t.Fatalf("command %d of %d bytes is another: %d bytes", place, len(want[place]), len(got))

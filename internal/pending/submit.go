@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +39,9 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	// A copy of its own: in memory that it shared with others, it would keep all of that while they come and go.
-	p.add(from, transaction{command: bytes.Clone(*buf), token: token, connect: connect, cost: int32(cost), since: since})
+	t := transaction{token: token, connect: connect, cost: int32(cost), since: since}
+	t.hold(*buf)
+	p.add(from, t)
 	return nil
 }
 
@@ -56,12 +56,13 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
-	command := cmd.Append(make([]byte, 0, size))
+	command := encodeLarge(*cmd.(*replica.Publish), size)
 	if len(command) > replica.MaxCommand {
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
-	p.add(from, transaction{command: command, token: token, cost: int32(cost), since: since})
+	split := len(command) > replica.PieceSize && p.splits.Load()
+	p.add(from, transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -109,8 +110,9 @@ func (p *Pool) put(from fair.Key, t transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
+	held := p.bulk.shut() && !p.waits()
 	p.waiting.Push(from, t, int64(t.cost))
-	idle := !p.news
+	idle := !p.news || held && p.waits() // it may pass a large one
 	p.news = true
 	return idle
 }

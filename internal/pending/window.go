@@ -7,14 +7,7 @@ const (
 	plentyWindow = 256 << 10 // beyond this an event costs hardly more than what it carries
 )
 
-// A window for fewer transactions than fewFly grows to fewWindow bytes only: so of the largest, which take long one by one,
-// none flies before what comes next but the one that is being handled.
-const (
-	fewFly    = 8
-	fewWindow = 2 << 20
-)
-
-// window bounds how many bytes of the pool are in events (fly), to keep latency low: just enough to keep the applier busy. It
+// window bounds how many bytes of small transactions are in events (fly), to keep latency low: just enough to keep the applier busy. It
 // grows when the applier was idle although more was waiting, and otherwise shrinks slowly, like the dynamic queue limits of
 // Linux's network devices (lib/dynamic_queue_limits.c). It grows beyond plentyWindow only while the flying transactions are
 // with the peers or wait for a slow disk. If they wait for this node to make events, a larger window would only make longer
@@ -26,14 +19,13 @@ type window struct {
 	tight bool // it has been full since it last grew, and may grow
 }
 
-// take lets something fly, as one of so many.
-func (w *window) take(cost, flying int) {
+// take lets something fly.
+func (w *window) take(cost int) {
 	w.used += cost
 	if w.used < w.size {
 		return
 	}
-	w.shut = true
-	w.tight = w.tight || flying >= fewFly || w.size < fewWindow
+	w.shut, w.tight = true, true
 	w.size = max(leastWindow, w.size-w.size/128)
 }
 

@@ -7,7 +7,7 @@ import "testing"
 func fly(w *window, cost int) (flying int) {
 	for range 100 {
 		for flying = 0; !w.shut; flying++ {
-			w.take(cost, flying+1)
+			w.take(cost)
 		}
 		if w.starved(32 << 20) {
 			continue
@@ -20,14 +20,11 @@ func fly(w *window, cost int) (flying int) {
 	return flying
 }
 
-// TestWindowGrows: where the applier has nothing to do, the window grows until it has, or as large as it may; but of
-// transactions of some MiB one flies at a time.
+// TestWindowGrows: where the applier has nothing to do, the window grows until it has, or as large as it may.
 func TestWindowGrows(t *testing.T) {
 	for _, c := range []struct{ cost, least, most int }{
 		{300, 100_000, 120_000},
 		{64 << 10, 500, 520},
-		{1 << 20, 2, 4},
-		{8 << 20, 1, 1},
 	} {
 		if n := fly(&window{size: firstWindow}, c.cost); n < c.least || n > c.most {
 			t.Errorf("%d transactions of %d bytes fly", n, c.cost)
@@ -39,8 +36,8 @@ func TestWindowGrows(t *testing.T) {
 func TestWindowAlone(t *testing.T) {
 	w := &window{size: leastWindow}
 	for range 100 {
-		for flying := 0; !w.shut; flying++ {
-			w.take(300, flying+1)
+		for !w.shut {
+			w.take(300)
 		}
 		w.give(w.used)
 		w.opens()
@@ -57,8 +54,8 @@ func TestWindowAlone(t *testing.T) {
 func TestWindowShrinks(t *testing.T) {
 	w := &window{size: 32 << 20}
 	for range 2000 {
-		for flying := 0; !w.shut; flying++ {
-			w.take(1<<20, flying+1)
+		for !w.shut {
+			w.take(1 << 20)
 		}
 		w.give(w.used)
 		w.opens()

@@ -17,7 +17,7 @@ import (
 )
 
 // Ordered is told what became of a PUBLISH: the reason code, and its index and time in the stream if that is a success.
-type Ordered = func(code mqtt.ReasonCode, index uint64, at time.Time)
+type Ordered = func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 
 // New returns the two ends of a new connection. Program names the program that holds the first one; without a name the
 // broker takes it for anybody, who has to log in.
@@ -48,9 +48,9 @@ type BrokerEnd struct {
 func (e *BrokerEnd) Program() string { return e.program }
 
 // Ordered tells the program what became of its next PUBLISH. It does not wait.
-func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, at time.Time) {
+func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	if f := e.peer.ordered.Load(); f != nil {
-		(*f)(code, index, at)
+		(*f)(code, index, number, at)
 	}
 }
 

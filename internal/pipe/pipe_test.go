@@ -129,14 +129,14 @@ func TestDeadlines(t *testing.T) {
 
 func TestTheProgramLearnsWhatBecameOfItsPublishes(t *testing.T) {
 	program, broker := pipe.New("test")
-	broker.Ordered(mqtt.Success, 1, time.Now()) // nobody wants to know
+	broker.Ordered(mqtt.Success, 1, 0, time.Now()) // nobody wants to know
 	var codes []mqtt.ReasonCode
 	var places []uint64
-	program.OnOrdered(func(code mqtt.ReasonCode, index uint64, _ time.Time) {
+	program.OnOrdered(func(code mqtt.ReasonCode, index uint64, _ uint32, _ time.Time) {
 		codes, places = append(codes, code), append(places, index)
 	})
-	broker.Ordered(mqtt.Success, 7, time.Now())
-	broker.Ordered(mqtt.NotAuthorized, 0, time.Time{})
+	broker.Ordered(mqtt.Success, 7, 0, time.Now())
+	broker.Ordered(mqtt.NotAuthorized, 0, 0, time.Time{})
 	if len(codes) != 2 || codes[0] != mqtt.Success || places[0] != 7 || codes[1] != mqtt.NotAuthorized {
 		t.Errorf("got %v %v", codes, places)
 	}

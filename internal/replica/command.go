@@ -1,6 +1,10 @@
 package replica
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+)
 
 // Conn identifies a client connection. It is unique in the cluster for all time: Number counts the connections of one
 // run of a node, from 1, and Incarnation identifies the run. Number 0 means no connection.
@@ -23,6 +27,7 @@ type Message struct {
 	HasExpiry bool
 	QoS       byte
 	Retain    bool
+	lent      bool // see Machine.Lend
 }
 
 // Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it
@@ -51,6 +56,7 @@ const Never = 1<<32 - 1
 type Connect struct {
 	Connection uint64   // number of the connection, never used before in the node's incarnation
 	ClientID   string   // never empty; the broker assigns one if the client did not
+	User       string   // the name with which the client logged in; only from ledger.Level on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
@@ -66,8 +72,9 @@ type End struct {
 	PublishWill bool   // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
 	HasExpiry   bool   // DISCONNECT had a new session expiry interval
 	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
-	HasUnsent   bool   // Unsent is valid; only for a lasting session
+	HasUnsent   bool   // Unsent is valid; only for a lasting session, or with Failed
 	Unsent      uint64 // the connection has sent no delivery with this or a higher number
+	Failed      bool   // the client caused the end, which counts against its jobs below Unsent (see blame)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -90,11 +97,13 @@ type Release struct {
 
 // Subscribe creates or replaces subscriptions. For a local session all of them must be shared, because its node keeps
 // the others. The Subscribed effect has a reason code for each, and is followed by a Send for each retained message
-// that the client receives.
+// that the client receives, and by Paused if they are too many for one transaction.
 type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all of them; 0: none
 	Subscriptions []Subscription // at least one
+	Queues        *QueueTerms    // filters that begin with $queue/ join work queues; nil: they are ordinary ones. Never with From
+	From          *Start         // where new ones begin in the history, without retained messages; nil: they are live
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
@@ -114,7 +123,7 @@ type Unsubscribe struct {
 }
 
 // Ack reports the progress of numbered Deliveries, which are those of lasting sessions and of shared subscriptions.
-// Both lists are in ascending order. Numbers that are not in flight are ignored.
+// The lists are in ascending order. Numbers that are not in flight are ignored.
 type Ack struct {
 	Connection uint64
 	// Received lists deliveries at QoS 2 for which PUBREC was received. PUBREL is sent when the Ack is applied.
@@ -123,6 +132,8 @@ type Ack struct {
 	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
 	// of 0x80 or above, or not sent because they expired or are too large for the client.
 	Done []uint64
+	// Refused lists those of Done that the client has refused or cannot be sent. Jobs among them go back to their work queues.
+	Refused []uint64
 }
 
 // Ban blocks clients in the whole cluster. It is an operator's command and has no connection. It replaces an older ban
@@ -177,8 +188,8 @@ type Header struct {
 	Number      uint64 // counts the transactions of that run, from 0
 }
 
-// MaxHeader is the maximum size of an encoded Header in bytes.
-const MaxHeader = 2 * binary.MaxVarintLen64
+// MaxHeader is the maximum size of an encoded Header with its salt, in bytes.
+const MaxHeader = 1 + len(ledger.Salt{}) + 2*binary.MaxVarintLen64
 
 // MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of 16 MiB, and for a
 // CONNECT with a client ID and a will of the maximum size.

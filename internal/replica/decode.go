@@ -32,6 +32,7 @@ type decoder struct {
 	err    error
 	level  uint64    // of the machine
 	topics *interner // nil: topics are not interned
+	owned  bool      // a message may refer into the input
 }
 
 func (d *decoder) fail(what string) {
@@ -77,10 +78,16 @@ func (d *decoder) fields(kind byte) Command {
 		return &Release{Connection: d.connection(), PacketID: d.packetID()}
 	case kindSubscribe:
 		return d.subscribe()
+	case kindSubscribeFrom:
+		return d.subscribeFrom()
+	case kindRecall:
+		return d.recall()
 	case kindUnsubscribe:
 		return d.unsubscribe()
 	case kindAck:
 		return d.ack()
+	case kindReplay:
+		return d.replay()
 	case kindTick:
 		return &Tick{}
 	case kindPublishOnce:
@@ -91,12 +98,18 @@ func (d *decoder) fields(kind byte) Command {
 		return &Unban{Target: d.banTarget()}
 	case kindSuspect:
 		return d.suspect()
+	case kindPiece:
+		return d.piece()
 	case kindRise:
 		return d.rise()
 	case kindDisconnect:
 		return d.disconnect()
 	case kindPut:
 		return d.put()
+	case kindSetBridges, kindSteerBridge, kindImport:
+		return d.bridgeCommand(kind)
+	case kindJoin, kindSetQueue, kindRemoveQueue:
+		return d.workCommand(kind)
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -123,7 +136,7 @@ func (d *decoder) connect() *Connect {
 	if !validClientID(id) {
 		d.fail("client id")
 	}
-	c.ClientID = string(id)
+	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
 	if flags&connectWill != 0 {
 		c.WillDelay = d.uint32()
@@ -142,6 +155,9 @@ func (d *decoder) end() *End {
 	}
 	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
 		e.Unsent = d.uvarint()
+	}
+	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < LevelWithQueues || !e.HasUnsent) {
+		d.fail("unknown flags")
 	}
 	return e
 }
@@ -197,7 +213,7 @@ func (d *decoder) filter() (filter string, shared bool) {
 }
 
 func (d *decoder) ack() *Ack {
-	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending()}
+	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
 	if len(a.Received)+len(a.Done) == 0 {
 		d.fail("nothing acknowledged")
 	}
@@ -279,14 +295,9 @@ func (d *decoder) message(m *Message) {
 	if d.err != nil {
 		return
 	}
-	own := make([]byte, 0, len(properties)+len(d.rest))
-	own = append(own, properties...)
-	own = append(own, d.rest...)
-	if len(properties) > 0 {
-		m.Properties = own[:len(properties):len(properties)]
+	if m.Properties, m.Payload, d.rest = properties, d.rest, nil; !d.owned {
+		m.Detach()
 	}
-	m.Payload = own[len(properties):]
-	d.rest = nil
 }
 
 func (d *decoder) topic() string {

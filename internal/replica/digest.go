@@ -9,11 +9,18 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // AppendDigest appends a short digest of the outcome and the effects, for comparing results between nodes. Messages are
 // represented by a checksum, which detects errors but not attacks. It does not allocate if dst has enough capacity.
+//
+// If the transaction has a leaf in the tree, the digest leaves out the messages that the leaf covers.
 func (r *Result) AppendDigest(dst []byte) []byte {
 	d := digest{buffer: append(dst, byte(r.Outcome))}
 	d.numbers(uint64(len(r.Effects)))
 	for i := range r.Effects {
-		d.effect(&r.Effects[i])
+		if e := &r.Effects[i]; r.inTree && e.Kind == Deliver {
+			d.buffer = append(d.buffer, byte(Deliver))
+			d.last, d.sum = e.Message, 0 // for its Sends
+		} else {
+			d.effect(e)
+		}
 	}
 	return d.buffer
 }
@@ -33,7 +40,7 @@ func (d *digest) effect(e *Effect) {
 	switch e.Kind {
 	case Deliver:
 		d.message(e.Message)
-	case Send:
+	case Send, Assign:
 		d.delivery(e.Delivery, false)
 	case Connected:
 		d.session(e.Session)

@@ -8,11 +8,12 @@
 // Apply decodes a command (decode.go) and executes it:
 //
 //   - connections, sessions and wills: session.go
-//   - publishing and delivery: publish.go, queue.go
+//   - publishing and delivery: publish.go; what waits for a session: queue.go, made of block.go and pending.go
 //   - subscriptions: subscribe.go, and group.go for shared ones
-//   - retained messages: retained.go
+//   - retained messages: retained.go; sending them to new subscriptions: replay.go, cursor.go
 //   - bans: bans.go
 //   - what operators keep in the state: entries.go
+//   - bridges to other systems: bridge.go
 //   - members that are declared dead: suspicion.go
 //   - members that come and go: members.go
 //

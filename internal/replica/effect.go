@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/mqtt"
+import (
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
 
 // Kind is the kind of an Effect.
 type Kind uint8
@@ -37,6 +41,18 @@ const (
 	Dismissed
 	// Changed: Entry was set, or removed if its value is empty.
 	Changed
+	// Paused: the Subscribe or Replay has left retained messages to send. Conn's node sends nothing that comes later until
+	// it has got them with Replay.
+	Paused
+	// Continued: the Sends that follow are those of a Replay. They belong where the Subscribe was Paused.
+	Continued
+	// Direct: Conn has published Message to one client (direct.go). A Send follows if that is connected.
+	Direct
+	// Undeliverable: the same, but there is no such client. The publisher is told 0x10.
+	Undeliverable
+	// Assign: send Delivery, a job of a work queue, on Conn. It has a Number also at QoS 0, and is done then once it is sent.
+	// Assigns follow all other effects.
+	Assign
 )
 
 // Effect is one consequence of a transaction. Effects are the same on every node, and in this order: first those of
@@ -47,10 +63,12 @@ const (
 // followed by the Sends of the same message.
 type Effect struct {
 	Kind     Kind
+	Number   uint32            // for Deliver: how many precede it in the Result
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
+	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
 	Message  *Message          // for Deliver
-	Delivery *Delivery         // for Send
+	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
 	Ban      *BanEntry         // for Banned and Unbanned, which have no Conn
@@ -75,6 +93,7 @@ type Delivery struct {
 type Session struct {
 	Epoch   uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present bool   // session present flag: the session existed before
+	Reads   bool   // it has subscriptions that read the history
 	Next    uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that was never given to a connection.
 	Offered uint64
@@ -83,6 +102,8 @@ type Session struct {
 	Unfinished []Unfinished
 	// Unreleased lists the packet identifiers of the client's QoS 2 publishes that wait for PUBREL, ascending.
 	Unreleased []uint16
+	// Paused lists the Subscribes that have retained messages left to send, oldest first.
+	Paused []PausedReplay
 }
 
 // Unfinished is a delivery that is not finished.
@@ -139,4 +160,9 @@ type Result struct {
 	// package sets them.
 	Own   bool
 	Token Token
+
+	Event  [8]byte     // start of the ID of the event that carried the transaction
+	Leaf   merkle.Hash // in the tree over the stream; zero below ledger.Level
+	salt   ledger.Salt
+	inTree bool // the transaction has a leaf
 }

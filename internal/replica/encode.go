@@ -21,6 +21,16 @@ const (
 	kindPut
 	kindApprove
 	kindConfirm
+	kindReplay
+	kindSetBridges
+	kindSteerBridge
+	kindImport
+	kindPiece
+	kindSubscribeFrom
+	kindRecall
+	kindJoin // a Subscribe with QueueTerms
+	kindSetQueue
+	kindRemoveQueue
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -35,6 +45,7 @@ const (
 const (
 	connectClean = 1 << iota
 	connectWill
+	connectUser
 	connectEnd
 )
 
@@ -43,6 +54,7 @@ const (
 	endPublishWill = 1 << iota
 	endHasExpiry
 	endHasUnsent
+	endFailed
 	endEnd
 )
 
@@ -80,8 +92,8 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill))
-	dst = appendString(dst, c.ClientID)
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser))
+	dst = appendUser(appendString(dst, c.ClientID), c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {
 		return dst
@@ -93,7 +105,7 @@ func (c *Connect) Append(dst []byte) []byte {
 // Append implements Command.
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
-	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent)
+	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
 	dst = append(dst, flags)
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
@@ -112,7 +124,8 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = appendHead(dst, kindSubscribe, s.Connection)
+	dst = s.Queues.append(dst)
+	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
 		dst = s.Subscriptions[i].append(dst)
@@ -139,7 +152,11 @@ func (u *Unsubscribe) Append(dst []byte) []byte {
 // Append implements Command.
 func (a *Ack) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindAck, a.Connection)
-	return appendAscending(appendAscending(dst, a.Received), a.Done)
+	dst = appendAscending(appendAscending(dst, a.Received), a.Done)
+	if len(a.Refused) > 0 {
+		dst = appendAscending(dst, a.Refused)
+	}
+	return dst
 }
 
 // appendAscending appends a strictly ascending list: its length, and for each number the difference from the lowest

@@ -20,6 +20,9 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		for _, member := range m.nodes[i].suspectedBy {
 			d.numbers(uint64(member))
 		}
+		for _, p := range m.nodes[i].partial.pieces {
+			d.buffer = p.Append(d.buffer)
+		}
 	}
 	d.flush()
 	for _, client := range slices.Sorted(maps.Keys(m.clients)) {
@@ -57,7 +60,13 @@ func (m *Machine) Digest() [sha256.Size]byte {
 }
 
 // Raise makes it a machine of that level.
-func (m *Machine) Raise(level int) { m.level = uint64(level) }
+func (m *Machine) Raise(level int) {
+	m.level = uint64(level)
+	m.findUnconverted()
+}
+
+// DeliveryOverhead is what a delivery counts from level 6 on.
+const DeliveryOverhead = deliveryOverhead
 
 // stateDigest gathers fields. Each says by itself where it ends, and each list how long it is.
 type stateDigest struct {
@@ -122,6 +131,12 @@ func (d *stateDigest) session(s *session) {
 		d.numbers(uint64(id))
 	}
 	d.queue(&s.queue)
+	for _, c := range s.cursors {
+		d.text(c.holding.filter)
+		d.text(c.after)
+		d.numbers(c.index, c.next, c.end, uint64(c.options.id), uint64(c.options.qos))
+		d.bits(c.options.noLocal, c.options.order)
+	}
 }
 
 func (d *stateDigest) subscription(s subscription) {
@@ -131,18 +146,16 @@ func (d *stateDigest) subscription(s subscription) {
 
 func (d *stateDigest) queue(q *queue) {
 	d.numbers(q.next, q.offered, uint64(q.live))
-	for _, s := range q.slots {
-		if p := s.pending; p != nil {
-			d.numbers(p.Number, uint64(p.Time), uint64(p.QoS), uint64(len(p.IDs)))
-			for _, id := range p.IDs {
-				d.numbers(uint64(id))
-			}
-			d.bits(p.Retain, p.received, p.replayed, p.Order)
-			d.numbers(p.Place.Index, uint64(p.Place.Gaps))
-			d.text(p.group)
-			d.message(p.Message)
-			d.body(p.body)
+	for number, p := range q.from(0) {
+		d.numbers(number, uint64(p.body.time), uint64(p.qos), uint64(len(p.ids())))
+		for _, id := range p.ids() {
+			d.numbers(uint64(id))
 		}
+		d.bits(p.retain, p.received, p.replayed, p.order)
+		d.numbers(p.body.place.Index, uint64(p.body.place.Gaps))
+		d.text(p.group())
+		d.message(p.body.message)
+		d.body(p.body)
 	}
 }
 

@@ -112,39 +112,19 @@ func (m *Machine) gather() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
 	}
+	if m.tree.edge.Size > 0 {
+		m.changes.touch(&m.tree)
+	}
 	for i := range m.nodes {
 		if m.nodes[i].incarnation > 0 {
 			m.changes.touch(m.nodes[i])
 		}
 	}
-	for i := 0; i < len(m.changes); i++ {
-		switch r := m.changes[i].(type) {
-		case *session:
-			m.gatherQueue(r)
-		case *page:
-			if r.gone {
-				delete(r.session.unreleased, r.number)
-			}
+	for _, r := range m.changes {
+		if p, ok := r.(*page); ok && p.gone {
+			delete(p.session.unreleased, p.number)
 		}
 	}
-}
-
-// gatherQueue adds the deliveries that were queued for a session since the last Flush and are still unfinished.
-func (m *Machine) gatherQueue(s *session) {
-	q := &s.queue
-	for i := len(q.slots) - 1; i >= 0 && q.slots[i].number >= q.recorded; i-- {
-		p := q.slots[i].pending
-		if p == nil {
-			continue
-		}
-		p.record = &queued{session: s, pending: p}
-		m.changes.touch(p.record)
-		if p.body.mark == nil {
-			p.body.mark = &mark{}
-			m.changes.touch(p.body)
-		}
-	}
-	q.recorded = q.next
 }
 
 // change is a changed record.
@@ -167,11 +147,15 @@ func (m *Machine) encode(r record) change {
 	return c
 }
 
+// appendElement appends what is hashed of a record. A deleted one has no value.
 func appendElement(dst []byte, r record) []byte {
-	var key [maxKey]byte
-	k := r.appendKey(key[:0])
-	dst = binary.AppendUvarint(dst, uint64(len(k)))
-	dst = append(dst, k...)
+	var length [binary.MaxVarintLen16]byte
+	start := len(dst)
+	dst = r.appendKey(dst)
+	dst = slices.Insert(dst, start, binary.AppendUvarint(length[:0], uint64(len(dst)-start))...)
+	if r.tracked().gone {
+		return dst
+	}
 	return r.appendValue(dst)
 }
 

@@ -28,6 +28,6 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 // stir returns when a transaction is needed so that the time until then does not count as a gap. Ok is false if no
 // timer is set. The result only changes when that time is reached, to avoid unnecessary wakeups.
 func (m *Machine) stir() (at int64, ok bool) {
-	waits := len(m.noticed) + len(m.unnoticed) + len(m.bans.ending) + len(m.retained.expiring) + m.counts.Queued
+	waits := len(m.noticed) + len(m.unnoticed) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%stirEvery + stirEvery, m.level >= levelWithoutGaps && waits > 0
 }

@@ -150,19 +150,9 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 }
 
 func (m *Machine) sendToMember(g *group, to *holding, b *body, res *Result) {
-	var ids []uint32
-	if to.id != 0 {
-		ids = []uint32{to.id}
-	}
-	m.send(to.session, &pending{Delivery: Delivery{
-		Message: b.message,
-		Time:    b.time,
-		IDs:     ids,
-		QoS:     min(to.qos, b.message.QoS),
-		Retain:  to.retainAsPublished && b.message.Retain,
-		Order:   to.order,
-		Place:   b.place,
-	}, body: b, group: g.name}, res)
+	m.send(to.session, pending{
+		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain, order: to.order,
+	}, res)
 }
 
 // shares reports whether the session has a shared subscription, or unfinished deliveries from one.
@@ -187,15 +177,15 @@ func (m *Machine) handOn(s *session, res *Result) {
 	q := &s.queue
 	refused := map[string]int{} // by group: size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {
-		size := p.Message.size()
-		smallest, known := refused[p.group]
-		hopeless := p.QoS != 1 || known && size >= smallest
+		size := p.body.message.size()
+		smallest, known := refused[p.group()]
+		hopeless := p.qos != 1 || known && size >= smallest
 		switch {
-		case !hopeless && m.handTo(m.groups[p.group], p.body, least, res):
-			m.complete(q, q.find(p.Number))
+		case !hopeless && m.handTo(m.groups[p.group()], p.body, least, res):
+			m.complete(q, p.number)
 			continue
 		case !hopeless:
-			refused[p.group] = size
+			refused[p.group()] = size
 		}
 		if ends {
 			m.counts.SharedLost++

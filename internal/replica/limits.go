@@ -1,5 +1,7 @@
 package replica
 
+import "math"
+
 // Limits bounds the machine's state. All nodes must have the same limits, or their states would differ, so limits are
 // not a node's setting. A command that would exceed a limit is refused with Full, with reason code 0x97 for a
 // subscription, or with Overflow.
@@ -20,9 +22,13 @@ type Limits struct {
 	Queue      int
 	QueueBytes int
 	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. Here the size of a message counts
-	// only once, however many sessions wait for it, and identifiers and names do not count.
+	// only once, however many sessions wait for it, and each delivery adds its identifiers, its name and deliveryOverhead.
 	Queued      int
 	QueuedBytes int
+
+	Replay int // retained messages that one transaction sends, from levelWithCursors on
+
+	WorkQueues int // their jobs count towards Queued and QueuedBytes
 
 	Bans int
 
@@ -43,6 +49,8 @@ var DefaultLimits = Limits{
 	QueueBytes:           32 << 20,
 	Queued:               1 << 24,
 	QueuedBytes:          1 << 30,
+	Replay:               1024,
+	WorkQueues:           10_000,
 	Bans:                 10_000,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
@@ -50,6 +58,13 @@ var DefaultLimits = Limits{
 
 // messageOverhead is added to the size of each message, in bytes, for the memory that its bookkeeping takes.
 const messageOverhead = 256
+
+// deliveryOverhead is the memory that an unfinished delivery takes, in bytes, with its expiry and the garbage collector's
+// headroom.
+const deliveryOverhead = 96
+
+// overhead returns what each delivery counts towards Limits.QueuedBytes at the machine's level.
+func (m *Machine) overhead() int { return one(m.level >= levelWithBlocks) * deliveryOverhead }
 
 // size returns the size of the message that counts towards Limits.
 func (m *Message) size() int {
@@ -62,7 +77,7 @@ const freeClientID = 256
 
 // cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the excess length of its
 // client ID.
-func (s *session) cost() int { return sessionCost(s.client, s.will) }
+func (s *session) cost() int { return sessionCost(s.client, s.will) + userCost(s.user) }
 
 func sessionCost(client string, will *Message) int {
 	cost := max(0, len(client)-freeClientID)
@@ -97,6 +112,17 @@ type Counts struct {
 	BansRefused          uint64 `json:"bans_refused"`          // bans refused because of Limits
 	EntriesRefused       uint64 `json:"entries_refused"`       // changes of entries refused because of Limits
 
+	WorkQueues   int    `json:"work_queues"`
+	WorkMessages int    `json:"work_messages"` // jobs, without dead letters
+	WorkDead     int    `json:"work_dead"`     // dead letters
+	WorkDone     uint64 `json:"work_done"`     // jobs that were acknowledged
+	WorkFailures uint64 `json:"work_failures"` // attempts that failed
+	WorkDropped  uint64 `json:"work_dropped"`  // messages for which a work queue had no room
+
+	Direct          uint64 `json:"direct"`           // direct messages that were accepted
+	DirectUnknown   uint64 `json:"direct_unknown"`   // those to a client that does not exist
+	DirectDiscarded uint64 `json:"direct_discarded"` // those whose session another user resumed
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -126,7 +152,8 @@ func (m *Machine) Connections(member int) int { return len(m.member(member).conn
 func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
-	c.Groups = len(m.groups)
+	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
+	c.Groups, c.WorkQueues = len(m.groups), len(m.work.byName)
 	c.Bans = len(m.bans.byTarget)
 	c.Entries, c.EntryBytes = len(m.entries.byKey), m.entries.bytes
 	return c

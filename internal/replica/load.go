@@ -30,6 +30,7 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 		return nil, fmt.Errorf("load records: %w: %d messages without use, %d groups without record",
 			ErrMalformed, l.unused, l.unturned)
 	}
+	m.findUnconverted()
 	m.changes.reset() // what was loaded counts as flushed
 	m.sum = m.hash.Sum()
 	return m, nil
@@ -96,6 +97,10 @@ func (l *loader) record(kind byte) record {
 	switch kind {
 	case recordMeta:
 		return l.meta()
+	case recordTree:
+		return l.tree()
+	case recordPiece:
+		return l.piece()
 	case recordMember:
 		return l.member()
 	case recordBody:
@@ -106,14 +111,28 @@ func (l *loader) record(kind byte) record {
 		return l.session()
 	case recordSubscription:
 		return l.subscription()
+	case recordBookmark:
+		return l.bookmark()
 	case recordPage:
 		return l.page()
 	case recordQueued:
-		return l.queued()
+		return l.single()
+	case recordBlock:
+		return l.block()
+	case recordCursor:
+		return l.cursor()
 	case recordGroup:
 		return l.group()
+	case recordWorkQueue:
+		return l.workQueue()
+	case recordWorker:
+		return l.worker()
+	case recordJob:
+		return l.job()
 	case recordBan:
 		return l.ban()
+	case recordBridge:
+		return l.bridge()
 	case recordEntry:
 		return l.entry()
 	}
@@ -175,7 +194,7 @@ func (l *loader) bodyID() uint64 {
 }
 
 func (l *loader) body() record {
-	b := &body{mark: &mark{}, place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
+	b := &body{place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
 	l.check(b.id > 0, "body 0")
 	l.bodies[b.id] = b
 	l.unused++
@@ -184,7 +203,7 @@ func (l *loader) body() record {
 
 func (l *loader) retained() record {
 	d, s := &l.decoder, &l.machine.retained
-	r := Retained{Gaps: l.gaps(), Index: l.past(), Time: l.time()}
+	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.past(), Time: l.time()}
 	id := l.bodyID()
 	r.ClientID = l.client()
 	r.Message = l.message()

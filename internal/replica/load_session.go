@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"encoding/binary"
-	"math"
-)
+import "encoding/binary"
 
 func (l *loader) session() record {
 	d := &l.decoder
@@ -14,8 +11,7 @@ func (l *loader) session() record {
 	s.expiry, s.willDelay = d.uint32(), d.uint32()
 	willAt, endAt := l.time(), l.time()
 	s.queue.next, s.queue.offered = d.uvarint(), d.uvarint()
-	s.queue.recorded = s.queue.next
-	s.client = l.client()
+	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.uvarint(), Number: d.connection()}
 	}
@@ -140,64 +136,4 @@ func (l *loader) page() record {
 	}
 	p.session.unreleased[p.number] = p
 	return p
-}
-
-func (l *loader) queued() record {
-	d := &l.decoder
-	flags := d.flags(queuedEnd)
-	s, number := l.epoch(), d.uvarint()
-	b := l.bodies[d.uvarint()]
-	l.check(b != nil && b.mark != nil, "no such body")
-	l.check(flags&queuedOrder == 0 || l.machine.level >= levelWithPlace, "order below its level")
-	group := l.groupName()
-	ids := l.ids()
-	if d.err != nil {
-		return nil
-	}
-	p := &pending{
-		Delivery: Delivery{
-			Message: b.message, Number: number, Time: b.time, IDs: ids, QoS: flags & 3, Retain: flags&queuedRetain != 0,
-			Order: flags&queuedOrder != 0, Place: b.place,
-		},
-		body: b, group: group, received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
-	}
-	l.check(p.QoS == 1 && !p.received || p.QoS == 2, "QoS")
-	if !l.check(number < s.queue.next, "number to come") {
-		return nil
-	}
-	l.wait(s, p)
-	p.record = &queued{session: s, pending: p}
-	return p.record
-}
-
-// wait adds a delivery to the queue.
-func (l *loader) wait(s *session, p *pending) {
-	m, q := l.machine, &s.queue
-	l.check(p.replayed && m.roomForBody(p.body, p.own()) || !p.replayed && m.roomInQueue(q, p.body, p.own()), "too much in queues")
-	l.unused -= one(p.body.uses == 0)
-	m.admit(q, p)
-	if p.Number >= q.offered && p.Message.HasExpiry {
-		q.expires(p)
-	}
-}
-
-// groupName reads the name of a shared subscription, which may no longer exist; empty means none.
-func (l *loader) groupName() string {
-	b := l.decoder.block(math.MaxUint16)
-	if g := l.machine.groups[string(b)]; g != nil {
-		return g.name
-	}
-	return string(b)
-}
-
-// ids reads the rest of the record as subscription identifiers.
-func (l *loader) ids() (ids []uint32) {
-	d := &l.decoder
-	for least := uint32(1); d.err == nil && len(d.rest) > 0; {
-		id := d.uint32()
-		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers")
-		ids = append(ids, id)
-		least = id
-	}
-	return ids
 }

@@ -21,14 +21,22 @@ var everything = []string{
 	"1@1#1 subscribe 1 $share/g/t:2 id=1", "0@1#6 subscribe 1 $share/g/t:2", "0@1#7 subscribe 2 $share/g/t:1",
 	"0@1#8 publish 2 t:y:2", "0@1#9 publish 2 t:z:1", "0@1#10 received 1 0", "1@1#2 publish 1 r:y:1:retain", "0@1#11 end 1",
 	"0@1#12 publish 2 t:q:2:expiry=2", "1@1#3 publish 1 t:last:1", "1@1#4 ban user eve for=99 why", "0@1#13 ban address 192.0.2.0/24",
-	"1@1#5 put user/alice x", "1@1#6 suspect 0@1",
+	"1@1#5 put user/alice x", "1@1#6 subscribe 1 #:1 id=2", "1@1#7 suspect 0@1",
 }
 
 // allKinds returns a machine with records of all kinds, and those.
 func allKinds(t testing.TB) (*replica.Machine, records) {
-	s := script{machine: replica.New(2, replica.DefaultLimits)}
-	s.machine.Raise(level.Highest)
-	for _, line := range everything {
+	limits := replica.DefaultLimits
+	limits.Replay = 1
+	s := script{machine: replica.New(2, limits)}
+	s.machine.Raise(5)
+	for i, line := range everything {
+		if i == 6 {
+			s.machine.Raise(level.Highest)
+		}
+		if i >= 6 {
+			s.now -= second - 1 // too fast for single records to be converted
+		}
 		if got := s.do(strings.Fields(line)); !strings.HasPrefix(got, "applied") {
 			t.Fatalf("%s: %s", line, got)
 		}
@@ -41,7 +49,7 @@ func allKinds(t testing.TB) (*replica.Machine, records) {
 	for key := range disk {
 		seen[key[0]] = true
 	}
-	if len(seen) != len(recordKinds)-1 {
+	if len(seen) != len(recordKinds) {
 		t.Fatalf("only %d kinds", len(seen))
 	}
 	return s.machine, disk
@@ -99,6 +107,7 @@ func TestLoadKeepsLimits(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.Connections, limits.Retained, limits.RetainedBytes = 1, c.Retained, c.RetainedBytes
 	limits.Sessions, limits.SessionSubscriptions, limits.Queued, limits.QueuedBytes = c.Sessions, 3, c.Queued, c.QueuedBytes
+	limits.QueuedBytes -= c.Queued * replica.DeliveryOverhead // they may be from before the rise
 	limits.Bans, limits.Entries, limits.EntryBytes = c.Bans, c.Entries, c.EntryBytes
 	if _, err := replica.Load(2, limits, disk.sorted()); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
@@ -20,7 +21,10 @@ type Machine struct {
 	clients  map[string]*session    // by client id
 	retained retained
 	bans     bans
+	bridges  bridges
 	entries  entries
+	tree     tree
+	work     work
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 
@@ -31,9 +35,15 @@ type Machine struct {
 	shared            topic.Trie[*group, struct{}]
 	subscriptionBytes int // see Limits.SubscriptionBytes
 
+	replayed    map[version]*body // the bodies of the retained messages that are queued for new subscriptions
+	unconverted []*block          // see convert
+
+	parking  parking
+	messages uint32 // delivered so far at this index
 	matching matching
 	topics   interner
-	counts   Counts // some fields are only computed by Counts
+	loans    []Publish // see Lend
+	counts   Counts    // some fields are only computed by Counts
 
 	changes changes
 	hash    lthash.Hash       // of the records
@@ -64,6 +74,7 @@ type node struct {
 	connections map[uint64]*session
 	overtaken   map[uint64]*session // by the superseded connection (overtaken.go)
 	suspectedBy []int               // members that consider this one down, ascending
+	partial     partial             // see Piece
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
@@ -76,6 +87,7 @@ func New(members int, limits Limits) *Machine {
 		groups:  map[string]*group{},
 	}
 	m.found(members)
+	m.replayed = map[version]*body{}
 	m.retained.limits, m.retained.changes = limits, &m.changes
 	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
 	m.entries.byKey, m.entries.changes = map[string]*storedEntry{}, &m.changes
@@ -101,24 +113,42 @@ func (m *Machine) Stored(client string) bool {
 // and now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
+	m.messages = 0
+	before := m.time
 	m.advance(now)
+	if len(m.unconverted) > 0 {
+		m.convert(before)
+	}
 	*res = Result{Index: m.index, Time: m.time, Gaps: m.gaps, Node: node, Outcome: Ignored, Effects: res.Effects[:0]}
 	m.retained.expire(m.time)
 	m.expireBans(res)
 	m.expire(res)
+	if len(m.work.expiring)+len(m.work.idle) > 0 {
+		m.expireWork()
+	}
 	if m.switching() {
 		m.enter(res)
 	}
 	d := decoder{rest: tx, level: m.level, topics: &m.topics}
+	res.Event, res.inTree = [8]byte(m.tree.event[:]), m.level >= ledger.Level
+	if res.inTree {
+		res.salt = d.salt()
+	}
 	res.Header = d.header()
 	if d.err == nil && m.inTurn(res) {
-		cmd := d.command()
+		cmd := m.decode(&d)
 		res.Outcome = Invalid
 		if d.err == nil {
 			res.Outcome = m.execute(cmd, res)
 		}
 	}
+	if len(m.work.due) > 0 {
+		m.assignJobs(res)
+	}
 	m.count(res.Outcome)
+	if res.inTree {
+		m.tree.add(res)
+	}
 }
 
 // inTurn reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher
@@ -157,10 +187,14 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.release(s, c.PacketID)
 	case *Subscribe:
 		return m.subscribe(s, c, res)
+	case *Recall:
+		return m.recall(s, c, res)
 	case *Unsubscribe:
 		return m.unsubscribe(s, c, res)
 	case *Ack:
 		return m.acknowledge(s, c)
+	case *Replay:
+		return m.continueReplay(s, c, res)
 	case *End:
 		return m.end(s, c, res)
 	}
@@ -180,12 +214,20 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 		return m.dismiss(c, res)
 	case *Put:
 		return m.put(c, res)
+	case bridgeCommand:
+		return c.apply(m, res)
+	case *SetQueue:
+		return c.apply(m)
+	case *RemoveQueue:
+		return c.apply(m)
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:
 		return m.polled(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
 		return m.polled(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
+	case *Piece:
+		return m.piece(c, res)
 	case *Rise:
 		return m.rise(c)
 	case *Publish:
@@ -199,5 +241,5 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 }
 
 func (r *Result) effect(kind Kind, s *session) {
-	r.Effects = append(r.Effects, Effect{Kind: kind, Conn: s.conn, ClientID: s.client})
+	r.Effects = append(r.Effects, Effect{Kind: kind, Conn: s.conn, ClientID: s.client, User: s.user})
 }

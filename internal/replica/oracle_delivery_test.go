@@ -55,7 +55,7 @@ func appendID(ids []uint32, id uint32) []uint32 {
 
 func (o *oracle) send(s *oracleSession, d oracleDelivery) {
 	if d.QoS > 0 {
-		if !d.replayed && !o.fits(s) {
+		if !o.fits(s) {
 			if s.connected {
 				o.line("overflow", s, "")
 			}
@@ -122,6 +122,9 @@ func (o *oracle) subscribe(s *oracleSession, c *replica.Subscribe) (outcome stri
 	o.effects = before
 	o.line("subscribed", s, codes)
 	o.effects += sends
+	if slices.ContainsFunc(s.replays, func(r *oracleReplay) bool { return r.index == o.index }) {
+		o.line("paused", s, "")
+	}
 	return "applied"
 }
 
@@ -147,19 +150,6 @@ func (o *oracle) grant(s *oracleSession, f oracleFilter, mayReplay bool) (code b
 	return f.QoS
 }
 
-func (o *oracle) replay(s *oracleSession, f oracleFilter) {
-	sort.Slice(o.retained, func(i, j int) bool { return o.retained[i].message.Topic < o.retained[j].message.Topic })
-	for _, r := range o.retained {
-		own := f.NoLocal && r.client == s.client
-		if topic.Match(f.Filter, r.message.Topic) && !own {
-			o.send(s, oracleDelivery{replayed: true, Delivery: replica.Delivery{
-				Message: r.message, Time: r.since, IDs: appendID(nil, f.id), QoS: min(f.QoS, r.message.QoS), Retain: true,
-				Order: f.Order, Place: r.place,
-			}})
-		}
-	}
-}
-
 func (o *oracle) join(s *oracleSession, name string) {
 	for _, g := range o.groups {
 		if g.name == name {
@@ -177,6 +167,7 @@ func (s *oracleSession) unsubscribe(o *oracle, name string) bool {
 		return false
 	}
 	s.filters = slices.Delete(s.filters, i, i+1)
+	s.endReplay(name)
 	for _, g := range o.groups {
 		if g.name == name {
 			place := slices.Index(g.members, s)

@@ -22,6 +22,7 @@ type oracle struct {
 	bans     []*replica.BanEntry // in the order in which they were made
 	entries  []*replica.Entry
 	suspects map[int][]int // suspected member → by whom
+	batch    int           // retained messages that the transaction may still send
 	effects  string        // of the transaction being applied, as show prints them
 }
 
@@ -47,6 +48,7 @@ type oracleSession struct {
 	next      uint64
 	offered   uint64 // no connection has had the deliveries from this number on
 	queue     []oracleDelivery
+	replays   []*oracleReplay
 	held      []int // packet identifiers
 }
 
@@ -88,7 +90,7 @@ func (o *oracle) apply(now int64, node int, h replica.Header, cmd replica.Comman
 	o.sleepThrough(now)
 	o.now = now
 	o.index++
-	o.effects = ""
+	o.effects, o.batch = "", scriptLimits.Replay
 	o.expire()
 	last := o.counters[node]
 	switch {
@@ -143,6 +145,8 @@ func (o *oracle) execute(conn replica.Conn, cmd replica.Command) (outcome string
 		conn.Number = c.Connection
 	case *replica.Unsubscribe:
 		conn.Number = c.Connection
+	case *replica.Replay:
+		conn.Number = c.Connection
 	case *replica.Ack:
 		conn.Number = c.Connection
 	}
@@ -180,6 +184,8 @@ func (o *oracle) ask(s *oracleSession, cmd replica.Command) (outcome string) {
 			}
 		}
 		o.line("unsubscribed", s, codes)
+	case *replica.Replay:
+		o.continueReplay(s, c.Index)
 	case *replica.Ack:
 		s.acknowledge(c)
 	case *replica.End:
@@ -258,7 +264,7 @@ func (s *oracleSession) bring(present bool) string {
 	if !s.lasting {
 		return ""
 	}
-	info := &replica.Session{Epoch: s.epoch, Present: present, Offered: s.offered, Next: s.next}
+	info := &replica.Session{Epoch: s.epoch, Present: present, Offered: s.offered, Next: s.next, Paused: s.pauses()}
 	s.offered = s.next
 	for i := range s.queue {
 		info.Unfinished = append(info.Unfinished,

@@ -9,16 +9,20 @@ func (m *Machine) Places() bool { return m.level >= levelWithPlace }
 // Place is the position in the stream at which a message was published. Index is 0 if it is unknown, because the
 // message was queued before the machine reached levelWithPlace.
 type Place struct {
-	Index uint64
-	Gaps  int64 // Result.Gaps at that index
+	Index  uint64
+	Gaps   int64  // Result.Gaps at that index
+	Number uint32 // among the messages of that index; 0 below levelWithHistory
 }
 
-// place returns the place of the transaction being applied.
+// place returns the place of the next message of the transaction being applied.
 func (m *Machine) place() Place {
 	if m.level < levelWithPlace {
 		return Place{}
 	}
-	return Place{m.index, m.gaps}
+	if m.level < levelWithHistory {
+		return Place{m.index, m.gaps, 0}
+	}
+	return Place{m.index, m.gaps, m.messages}
 }
 
 // placeOf returns the place of a retained message.
@@ -26,7 +30,7 @@ func (m *Machine) placeOf(r *Retained) Place {
 	if m.level < levelWithPlace {
 		return Place{}
 	}
-	return Place{r.Index, r.Gaps}
+	return Place{r.Index, r.Gaps, r.Number}
 }
 
 // placeRetained makes sure that retained messages are sent with their place from now on. Queued messages do not change.
@@ -43,18 +47,37 @@ func (m *Machine) placeRetained() {
 // record starts with 0 otherwise.
 func appendPlaced(dst []byte, p Place, numbers ...uint64) []byte {
 	if (p != Place{}) {
-		dst = appendNumbers(dst, 0, p.Index, uint64(p.Gaps))
+		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
 	}
 	return appendNumbers(dst, numbers...)
 }
 
+// appendNumber appends two zeros and the number of a place, unless that is 0. No record starts with two zeros otherwise.
+func appendNumber(dst []byte, number uint32) []byte {
+	if number == 0 {
+		return dst
+	}
+	return appendNumbers(dst, 0, 0, uint64(number))
+}
+
+// number reads what appendNumber may have written.
+func (l *loader) number() uint32 {
+	d := &l.decoder
+	if len(d.rest) < 2 || d.rest[0] != 0 || d.rest[1] != 0 || l.machine.level < levelWithHistory {
+		return 0
+	}
+	d.rest = d.rest[2:]
+	return d.uint32()
+}
+
 // placed reads the place that appendPlaced may have written before the numbers.
 func (l *loader) placed() (p Place) {
+	number := l.number()
 	if rest := l.decoder.rest; len(rest) == 0 || rest[0] != 0 {
 		return Place{}
 	}
 	l.decoder.uvarint()
-	p = Place{l.past(), l.time()}
+	p = Place{l.past(), l.time(), number}
 	l.check(l.machine.level >= levelWithPlace, "place below its level")
 	return p
 }

@@ -11,20 +11,26 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && s.holds(p.PacketID) {
 		return Repeated
 	}
-	if p.Message.Retain && !m.retain(s, &p.Message) {
-		return Full
+	if m.isDirect(&p.Message) {
+		return m.publishDirect(s, p, once, res)
+	}
+	msg := &p.Message
+	if msg.Retain {
+		if msg = msg.Keep(); !m.retain(s, msg) {
+			return Full
+		}
 	}
 	if once {
 		m.hold(s, p.PacketID)
 	}
-	m.deliver(s, &p.Message, res)
+	m.deliver(s, msg, res)
 	return Applied
 }
 
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
 // that would exceed a limit.
 func (m *Machine) retain(s *session, msg *Message) bool {
-	if m.retained.put(Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, ClientID: s.client}) {
+	if m.retained.put(Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}) {
 		return true
 	}
 	m.counts.RetainedRefused++
@@ -76,10 +82,18 @@ func (g *matching) session(s *session, sub subscription) {
 // deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
-	res.Effects = append(res.Effects, Effect{Kind: Deliver, Conn: from.conn, ClientID: from.client, Message: msg})
+	at := len(res.Effects)
+	res.Effects = append(res.Effects, Effect{Kind: Deliver, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
 		m.deliverByName(from, msg, res)
 	}
+	if m.work.filters.Len() > 0 {
+		m.deliverToQueues(&res.Effects[at])
+	}
+	if m.parking.filters.Len() > 0 {
+		m.park(from, msg)
+	}
+	m.messages++
 }
 
 // deliverByName sends the message to lasting sessions and groups. A session gets it once for all its matching
@@ -94,16 +108,14 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 	if len(g.sessions) == 0 && len(g.groups) == 0 {
 		return
 	}
+	msg = msg.Keep()
+	res.Effects[len(res.Effects)-1].Message = msg // of the Deliver
 	b := m.newBody(msg, m.time, m.place())
 	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.epoch, b.epoch) })
 	for _, s := range g.sessions {
 		h := &s.hit
 		slices.Sort(h.ids)
-		d := Delivery{
-			Message: msg, Time: m.time, IDs: h.ids, QoS: min(h.qos, msg.QoS), Retain: h.retain && msg.Retain, Order: h.order,
-			Place: b.place,
-		}
-		m.send(s, &pending{Delivery: d, body: b}, res)
+		m.send(s, pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}, res)
 		h.ids = nil // the delivery owns them now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
@@ -116,17 +128,23 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 }
 
 // send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session is connected.
-func (m *Machine) send(s *session, p *pending, res *Result) {
+func (m *Machine) send(s *session, p pending, res *Result) {
 	switch {
-	case p.QoS == 0:
-	case p.replayed && !m.roomForBody(p.body, p.own()), !p.replayed && !m.fits(s, p.body, p.own()):
+	case p.qos == 0:
+		res.send(s, 0, &p)
+	case !m.fits(s, p.body, p.own()):
 		m.refuse(s, res)
-		return
 	default:
-		m.enqueue(s, p)
+		number := m.reserve(s, 1)
+		m.enqueue(s, number, p)
+		res.send(s, number, &p)
 	}
+}
+
+// send adds a Send if the session is connected.
+func (r *Result) send(s *session, number uint64, p *pending) {
 	if s.connected {
-		res.Effects = append(res.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: &p.Delivery})
+		r.Effects = append(r.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
 	}
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/queues"
@@ -11,177 +12,160 @@ import (
 type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries below this number may have been sent; those from it on have not
+	// The session's record leaves the last so many numbers out of next. They were all queued while the session slept and are
+	// unfinished, so Load finds them. Thus a message changes one record of a sleeping session, not two.
+	implied uint64
 
-	recorded uint64 // unfinished deliveries below this number have records
-
-	slots    []numbered          // by ascending number; the first one is unfinished
+	blocks   []*block            // by ascending numbers
+	emptied  int                 // number of those that are empty, until tidy removes them
 	live     int                 // number of unfinished deliveries
 	replayed int                 // number of those that are retained messages for new subscriptions
 	bytes    int                 // size of the others
-	expiring queues.Heap[expiry] // expiring deliveries from offered on; may include finished ones
-}
-
-// numbered is a slot in a queue. Pending is nil once the delivery is finished.
-type numbered struct {
-	number  uint64
-	pending *pending
-}
-
-// pending is an unfinished delivery.
-type pending struct {
-	Delivery
-	body     *body
-	group    string // the shared subscription that it belongs to, if any
-	received bool   // PUBREC was received
-	replayed bool   // it is a retained message for a new subscription
-	record   *queued
-}
-
-// body is a queued message. It is shared by all pending deliveries of the message, which refer to it by its ID.
-type body struct {
-	*mark   // nil before the first Flush that finds it in a queue
-	id      uint64
-	message *Message
-	time    int64 // start of its expiry interval
-	place   Place
-	uses    int // number of pending deliveries
-}
-
-func (m *Machine) newBody(msg *Message, time int64, place Place) *body {
-	m.bodies++
-	return &body{id: m.bodies, message: msg, time: time, place: place}
+	expiring queues.Heap[*block] // those with expiring deliveries from offered on (queue_expiry.go)
 }
 
 // fits reports whether the limits allow one more delivery of the message in the session's queue. Own is the result of
 // pending.own.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
-	return m.roomInQueue(&s.queue, b, own)
+	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead())
 }
 
+// roomInQueue reports whether the limits for one queue allow one more delivery.
 func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
-	return q.live-q.replayed < m.limits.Queue && q.bytes+b.message.size()+own <= m.limits.QueueBytes &&
-		m.roomForBody(b, own)
+	return q.live-q.replayed < m.limits.Queue && q.bytes+b.message.size()+own <= m.limits.QueueBytes
 }
 
-// own returns the size of a delivery without its message: the subscription identifiers and the name of the shared
-// subscription, which are stored in its record.
-func (p *pending) own() int { return ownBytes(p.group, len(p.IDs)) }
-
-func ownBytes(group string, ids int) int { return len(group) + 4*ids }
-
-// roomForBody reports whether the limits for all queues together allow one more delivery.
-func (m *Machine) roomForBody(b *body, own int) bool {
+// roomInAll reports whether the limits for all queues together allow one more delivery, if each has the given overhead.
+func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := one(b.uses == 0)*b.message.size() + own
-	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes
+	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
-// enqueue assigns the next number to a delivery and queues it.
-func (m *Machine) enqueue(s *session, p *pending) {
+// reserve takes so many delivery numbers of a session, and returns the first.
+func (m *Machine) reserve(s *session, count uint64) uint64 {
 	q := &s.queue
-	p.Number = q.next
-	q.next++
+	q.next += count
 	switch {
 	case s.connected:
 		q.offered = q.next
-	case p.Message.HasExpiry:
-		q.expires(p)
+	case m.level >= levelWithBlocks:
+		q.implied += count
 	}
-	if s.place == 0 { // touch checks this too; avoids a call for each delivery
+	if q.implied == 0 && s.place == 0 { // touch checks the place too; avoids a call for each delivery
 		m.changes.touch(s)
 	}
-	m.admit(q, p)
+	return q.next - count
 }
 
-// admit adds a delivery to the queue. Its number must be the highest so far.
-func (m *Machine) admit(q *queue, p *pending) {
-	q.slots = append(q.slots, numbered{p.Number, p})
-	q.live++
-	q.account(p, 1)
-	m.counts.Queued++
-	m.counts.QueuedBytes += p.own()
-	if p.body.uses++; p.body.uses == 1 {
-		m.counts.QueuedBytes += p.body.message.size()
-		if p.body.mark != nil {
-			m.changes.revive(p.body)
-		}
+// enqueue queues a delivery under a number that was reserved for it.
+func (m *Machine) enqueue(s *session, number uint64, p pending) {
+	m.admit(s.blockFor(number, m.level < levelWithBlocks), number, p)
+}
+
+// admit adds a delivery to its block, and counts it.
+func (m *Machine) admit(b *block, number uint64, p pending) {
+	b.watch(b.insert(number, p, &m.changes))
+	m.account(&b.session.queue, &p, 1)
+	m.use(&p)
+}
+
+// complete removes the delivery with the given number, if there is one. The caller tidies the queue.
+func (m *Machine) complete(q *queue, number uint64) {
+	if b, i := q.find(number); b != nil {
+		m.completeAt(b, i)
 	}
 }
 
-// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent
-// without DUP.
-func (q *queue) withdraw(number uint64) {
-	if number >= q.offered {
-		return
+func (m *Machine) completeAt(b *block, i int) {
+	q := &b.session.queue
+	if b.number(i) >= q.next-q.implied {
+		q.implied = 0
+		m.changes.touch(b.session)
 	}
-	q.offered = number
-	for _, s := range q.slots {
-		if p := s.pending; p != nil && p.Number >= number && p.Message.HasExpiry {
-			q.expires(p)
-		}
+	m.account(q, &b.list[i], -1)
+	m.disuse(&b.list[i])
+	b.remove(i, &m.changes)
+	if b.gone {
+		q.emptied++
+		b.unwatch()
 	}
-}
-
-// expires schedules the expiry of a delivery that was not offered to a connection yet.
-func (q *queue) expires(p *pending) {
-	q.expiring.Push(expiry{p.Message.deadline(p.Time), p.Number})
 }
 
 // account updates the counts for a delivery that is added (sign 1) or removed (sign -1).
-func (q *queue) account(p *pending, sign int) {
+func (m *Machine) account(q *queue, p *pending, sign int) {
+	q.live += sign
+	m.counts.Queued += sign
+	m.counts.QueuedBytes += sign * p.own()
 	if p.replayed {
 		q.replayed += sign
 	} else {
-		q.bytes += sign * (p.Message.size() + p.own())
+		q.bytes += sign * (p.body.message.size() + p.own())
 	}
 }
 
-// find returns the slot index of the delivery with the given number, or -1 if there is none.
-func (q *queue) find(number uint64) int {
-	i, found := slices.BinarySearchFunc(q.slots, number, func(s numbered, n uint64) int { return cmp.Compare(s.number, n) })
-	if !found || q.slots[i].pending == nil {
-		return -1
+// search returns the index that the block of a number has, or would have.
+func (q *queue) search(number uint64) (i int, found bool) {
+	first := number - number%blockSize
+	if last := len(q.blocks) - 1; last >= 0 && q.blocks[last].first == first {
+		return last, true
 	}
-	return i
+	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
 }
 
-// complete removes the delivery in the given slot from the queue.
-func (m *Machine) complete(q *queue, place int) {
-	p := q.slots[place].pending
-	q.slots[place].pending = nil
-	q.live--
-	q.account(p, -1)
-	m.counts.Queued--
-	m.counts.QueuedBytes -= p.own()
-	if p.record != nil {
-		m.changes.drop(p.record)
+// blockFor returns the block for a new delivery. If it has to create one, single says how that is stored.
+func (s *session) blockFor(number uint64, single bool) *block {
+	q := &s.queue
+	i, found := q.search(number)
+	switch {
+	case !found:
+		q.blocks = slices.Insert(q.blocks, i, nil)
+	case q.blocks[i].gone:
+		q.emptied--
+	default:
+		return q.blocks[i]
 	}
-	if p.body.uses--; p.body.uses == 0 {
-		m.counts.QueuedBytes -= p.body.message.size()
-		if p.body.mark != nil {
-			m.changes.drop(p.body)
+	q.blocks[i] = newBlock(s, number, single)
+	return q.blocks[i]
+}
+
+// find returns the block of the delivery with the given number and its index there, or nil if there is none.
+func (q *queue) find(number uint64) (*block, int) {
+	if at, found := q.search(number); found {
+		if i, found := q.blocks[at].search(number); found {
+			return q.blocks[at], i
+		}
+	}
+	return nil, 0
+}
+
+// from returns the deliveries from a number on, with their numbers. The queue must not change meanwhile.
+func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
+	return func(yield func(uint64, *pending) bool) {
+		start, _ := q.search(least)
+		for _, b := range q.blocks[start:] {
+			for i := range b.list {
+				if number := b.number(i); number >= least && !yield(number, &b.list[i]) {
+					return
+				}
+			}
 		}
 	}
 }
 
-// tidy removes the slots of finished deliveries once there are many.
+// tidy removes the empty blocks once they are the majority.
 func (q *queue) tidy() {
-	for len(q.slots) > 0 && q.slots[0].pending == nil {
-		q.slots = q.slots[1:]
-	}
-	if len(q.slots) > 2*q.live+32 {
-		q.slots = slices.DeleteFunc(q.slots, func(s numbered) bool { return s.pending == nil })
-	}
-	if q.live == 0 {
-		q.slots = nil
+	if 2*q.emptied > len(q.blocks) {
+		q.blocks, q.emptied = shrunk(slices.DeleteFunc(q.blocks, func(b *block) bool { return b.gone })), 0
+		q.expiring = shrunk(q.expiring)
 	}
 }
 
 // empty removes all deliveries.
 func (m *Machine) empty(q *queue) {
-	for i := range q.slots {
-		if q.slots[i].pending != nil {
-			m.complete(q, i)
+	for _, b := range q.blocks {
+		for !b.gone {
+			m.completeAt(b, len(b.list)-1)
 		}
 	}
 	q.tidy()
@@ -190,78 +174,36 @@ func (m *Machine) empty(q *queue) {
 // unfinished lists the deliveries in the queue.
 func (q *queue) unfinished() []Unfinished {
 	list := make([]Unfinished, 0, q.live)
-	for _, s := range q.slots {
-		if s.pending != nil {
-			list = append(list, Unfinished{Delivery: &s.pending.Delivery, Received: s.pending.received})
-		}
+	for number, p := range q.from(0) {
+		list = append(list, Unfinished{Delivery: p.delivery(number), Received: p.received})
 	}
 	return list
 }
 
 // fromGroups lists the deliveries in the queue that belong to shared subscriptions.
-func (q *queue) fromGroups() (list []*pending) {
-	for _, s := range q.slots {
-		if s.pending != nil && s.pending.group != "" {
-			list = append(list, s.pending)
+func (q *queue) fromGroups() (list []numbered) {
+	for number, p := range q.from(0) {
+		if p.group() != "" {
+			list = append(list, numbered{number, *p})
 		}
 	}
 	return list
 }
 
-// expireQueue removes expired deliveries that were never offered to a connection. Others may have been sent, which only
-// the connection's node can tell.
-func (m *Machine) expireQueue(s *session) {
-	q := &s.queue
-	for len(q.expiring) > 0 && q.expiring[0].at <= m.time {
-		next := q.expiring.Remove(0)
-		if i := q.find(next.number); i >= 0 {
-			m.complete(q, i)
-			m.counts.QueueExpired++
-		}
-	}
-	q.tidy()
-}
-
-// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered
-// before.
-func (q *queue) offer() uint64 {
-	first := q.offered
-	q.offered, q.expiring = q.next, nil
-	return first
-}
-
 func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
+	if s.duties != nil {
+		m.settleJobs(s, a)
+	}
 	q := &s.queue
 	for _, number := range a.Received {
-		if i := q.find(number); i >= 0 && q.slots[i].pending.QoS == 2 {
-			m.receive(q.slots[i].pending)
+		if b, i := q.find(number); b != nil && b.list[i].qos == 2 {
+			b.list[i].received = true
+			b.touch(i, &m.changes)
 		}
 	}
 	for _, number := range a.Done {
-		if i := q.find(number); i >= 0 {
-			m.complete(q, i)
-		}
+		m.complete(q, number)
 	}
 	q.tidy()
 	return Applied
 }
-
-// receive records that PUBREC was received.
-func (m *Machine) receive(p *pending) {
-	p.received = true
-	if p.record != nil {
-		m.changes.touch(p.record)
-	}
-}
-
-// expiry is the time at which a delivery expires.
-type expiry struct {
-	at     int64 // consensus time, ns
-	number uint64
-}
-
-// Before implements queues.Item. The order of equal times does not matter.
-func (e expiry) Before(other expiry) bool { return e.at < other.at }
-
-// Moved implements queues.Item.
-func (expiry) Moved(int) {}

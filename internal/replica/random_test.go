@@ -93,6 +93,9 @@ func drawAck(t *rapid.T, connection uint64, s *oracleSession) replica.Command {
 
 // drawCommand draws what the connection may ask for; s is its session, or nil if it has none.
 func drawCommand(t *rapid.T, connection uint64, s *oracleSession, level int) replica.Command {
+	if s != nil && len(s.replays) > 0 && rapid.IntRange(0, 2).Draw(t, "replay") == 0 {
+		return &replica.Replay{Connection: connection, Index: rapid.SampledFrom(s.replays).Draw(t, "which").index}
+	}
 	switch rapid.IntRange(0, 11).Draw(t, "kind") {
 	case 11:
 		return &replica.Disconnect{ClientID: rapid.SampledFrom([]string{"alice", "bob", "nobody"}).Draw(t, "whom")}

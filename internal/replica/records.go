@@ -19,10 +19,18 @@ import (
 //	session       client id              the session's fields that are in no other record
 //	subscription  epoch, filter          options; position among the members if it is shared
 //	page          epoch, first           packet identifiers that wait for PUBREL, 256 a record
-//	queued        epoch, number          an unfinished delivery, with the ID of its body
+//	queued        epoch, number          an unfinished delivery, with the ID of its body, from below level 6 (single.go)
 //	group         $share/group/filter    whose turn it is
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
+//	block         epoch, first number    up to 64 unfinished deliveries, in ranges (block.go)
+//	cursor        epoch, end of numbers  the retained messages that a subscription has yet to get (cursor.go)
+//	bridge        name                   its configuration, owner, place, losses and offsets
+//	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
+//	piece         member, number         a part of the Publish that the member is sending (piece.go)
+//	work queue    name                   its filter and settings (work_records.go)
+//	worker        epoch, name            a session's membership in one
+//	job           name, serial           a message in one, with the ID of its body, its failures and who has it
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -37,6 +45,10 @@ const (
 	recordGroup
 	recordBan
 	recordEntry
+	recordBlock
+	recordCursor
+	recordBridge
+	recordPiece
 )
 
 // The flags of a session's record.
@@ -46,6 +58,7 @@ const (
 	sessionWill
 	sessionNoticed // its end is, see timer
 	sessionOvertook
+	sessionUser
 	sessionEnd
 )
 
@@ -55,16 +68,13 @@ const (
 	queuedReceived
 	queuedReplayed
 	queuedOrder
+	queuedDirect
 	queuedEnd
 )
 
 // Stores limit the length of keys, so a key contains at most maxName bytes of a topic, client ID, filter, ban value or
-// entry's key. If the name is longer, a zero byte, which no name contains, and a hash follow. MaxKey is the resulting
-// maximum length of a key.
-const (
-	maxName = 512
-	maxKey  = 1 + 8 + maxName + 1 + sha256.Size
-)
+// entry's key. If the name is longer, a zero byte, which no name contains, and a hash follow.
+const maxName = 512
 
 func appendName(dst []byte, name string) []byte {
 	if len(name) <= maxName {
@@ -125,6 +135,7 @@ func (e *retainedEntry) appendValue(dst []byte) []byte {
 	if e.body != nil {
 		id = e.body.id
 	}
+	dst = appendNumber(dst, e.Number)
 	if e.Gaps > 0 { // no record begins with 0 otherwise
 		dst = appendNumbers(dst, 0, uint64(e.Gaps))
 	}
@@ -138,10 +149,11 @@ func (s *session) appendKey(dst []byte) []byte {
 
 func (s *session) appendValue(dst []byte) []byte {
 	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.lasting, sessionLasting)|
-		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook))
+		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook)|
+		bit(s.user != "", sessionUser))
 	dst = appendNumbers(dst, s.epoch, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
-		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next, s.queue.offered)
-	dst = appendString(dst, s.client)
+		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
+	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
 		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)
 	}
@@ -173,25 +185,13 @@ func (p *page) appendValue(dst []byte) []byte {
 	return dst
 }
 
-// queued is the record of a pending delivery. It is created by the first Flush after the delivery was queued, so that
-// deliveries that are finished before that need none.
-type queued struct {
-	mark
-	session *session
-	pending *pending
+func (p *pending) flags() byte {
+	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) |
+		bit(p.order, queuedOrder) | bit(p.direct, queuedDirect)
 }
 
-func (q *queued) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordQueued, q.session), q.pending.Number)
-}
-
-func (q *queued) appendValue(dst []byte) []byte {
-	p := q.pending
-	dst = append(dst, p.QoS|bit(p.Retain, queuedRetain)|bit(p.received, queuedReceived)|bit(p.replayed, queuedReplayed)|
-		bit(p.Order, queuedOrder))
-	dst = appendNumbers(dst, q.session.epoch, p.Number, p.body.id)
-	dst = appendString(dst, p.group)
-	for _, id := range p.IDs {
+func (p *pending) appendIDs(dst []byte) []byte {
+	for _, id := range p.ids() {
 		dst = binary.AppendUvarint(dst, uint64(id))
 	}
 	return dst

@@ -5,8 +5,12 @@ package replica
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, visit: f, bodies: map[*body]struct{}{}}
 	w.give(&m.meta)
+	w.give(&m.tree)
 	for i := range m.nodes {
 		w.give(m.nodes[i])
+		for _, p := range m.nodes[i].partial.pieces {
+			w.give(p)
+		}
 	}
 	for _, e := range m.retained.topics.All() {
 		w.give(e)
@@ -14,10 +18,16 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, s := range m.clients {
 		w.session(s)
 	}
+	for _, q := range m.work.byName {
+		w.workQueue(q)
+	}
 	for _, g := range m.groups {
 		w.give(g)
 	}
 	for _, b := range m.bans.byTarget {
+		w.give(b)
+	}
+	for _, b := range m.bridges.byName {
 		w.give(b)
 	}
 	for _, e := range m.entries.byKey {
@@ -43,24 +53,38 @@ func (w *walk) give(r record) {
 // session passes all records of a session to f.
 func (w *walk) session(s *session) {
 	w.give(s)
+	if s.bookmark != nil {
+		w.give(s.bookmark)
+	}
 	for _, h := range s.subscriptions {
 		w.give(h)
 	}
 	for _, p := range s.unreleased {
 		w.give(p)
 	}
-	for _, slot := range s.queue.slots {
-		if slot.pending != nil {
-			w.pending(slot.pending)
-		}
+	for _, c := range s.cursors {
+		w.give(c)
+	}
+	for _, b := range s.queue.blocks {
+		w.block(b)
 	}
 }
 
-// pending passes the record of a delivery to f and, if it is the first one of its message, that of the message.
-func (w *walk) pending(p *pending) {
-	w.give(p.record)
-	if _, had := w.bodies[p.body]; !had {
-		w.bodies[p.body] = struct{}{}
-		w.give(p.body)
+// block passes the records of a block's deliveries to f, and those of the messages that no earlier block had.
+func (w *walk) block(b *block) {
+	w.give(b)
+	for _, s := range b.singles {
+		w.give(s)
+	}
+	for _, p := range b.list {
+		w.body(p.body)
+	}
+}
+
+// body passes the record of a message to f, once.
+func (w *walk) body(b *body) {
+	if _, had := w.bodies[b]; !had {
+		w.bodies[b] = struct{}{}
+		w.give(b)
 	}
 }

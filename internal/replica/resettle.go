@@ -5,6 +5,7 @@ package replica
 // Flush must be called next.
 func (m *Machine) Resettle(members int) {
 	var res Result
+	m.messages = 0 // not part of the state
 	for i := range m.nodes {
 		m.bury(m.nodes[i], &res)
 	}

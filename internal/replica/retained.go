@@ -9,8 +9,9 @@ import (
 type Retained struct {
 	Message *Message
 	Index   uint64
-	Time    int64 // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64 // as Result.Gaps, from levelWithPlace on; 0 below
+	Time    int64  // start of the expiry interval, on the clock of Result.Time
+	Gaps    int64  // as Result.Gaps, from levelWithPlace on; 0 below
+	Number  uint32 // as Place.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
 }
@@ -33,7 +34,7 @@ type retainedEntry struct {
 	mark
 	Retained
 	place int   // in the heap, if the message expires
-	body  *body // shared by its queued deliveries; nil before it is first sent to a new subscription
+	body  *body // see bodyOf; nil unless it was sent to a new subscription below levelWithCursors
 }
 
 // Before implements queues.Item.

@@ -52,6 +52,10 @@ func (m *Machine) rise(r *Rise) Outcome {
 	if m.level < levelWithPlace && r.Level >= levelWithPlace {
 		m.placeRetained()
 	}
+	if m.level < LevelWithQueues && r.Level >= LevelWithQueues {
+		m.reserveTopics()
+	}
 	m.level = r.Level
+	m.findUnconverted()
 	return Applied
 }

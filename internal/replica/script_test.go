@@ -18,7 +18,7 @@ var scriptLimits = replica.Limits{
 	Connections: 3, Retained: 4, RetainedBytes: 1 << 20,
 	Sessions: 3, SessionBytes: 1 << 20, SessionSubscriptions: 3, SubscriptionBytes: 1 << 20,
 	Queue: 4, QueueBytes: 1 << 20, Queued: 1000, QueuedBytes: 1 << 20, Bans: 2,
-	Entries: 3, EntryBytes: 60,
+	Entries: 3, EntryBytes: 60, Replay: 2,
 }
 
 // TestScripts plays testdata's dialogues with a machine. Go on with -update where they have to change.
@@ -139,6 +139,8 @@ func parseCommand(name string, words []string) replica.Command {
 		return parseSubscribe(connection, words)
 	case "unsubscribe":
 		return &replica.Unsubscribe{Connection: connection, Filters: words}
+	case "replay":
+		return &replica.Replay{Connection: connection, Index: uint64(number(words[0]))}
 	case "received":
 		return &replica.Ack{Connection: connection, Received: numbers(words)}
 	case "done":
@@ -296,7 +298,7 @@ var (
 		replica.Deliver: "deliver", replica.Connected: "connected", replica.Superseded: "superseded",
 		replica.Ended: "ended", replica.Send: "send", replica.Overflow: "overflow",
 		replica.Subscribed: "subscribed", replica.Unsubscribed: "unsubscribed",
-		replica.Banned: "banned", replica.Unbanned: "unbanned",
+		replica.Banned: "banned", replica.Unbanned: "unbanned", replica.Paused: "paused", replica.Continued: "continued",
 		replica.Dismissed: "dismissed", replica.Changed: "changed",
 	}
 )
@@ -379,6 +381,9 @@ func showSession(s *replica.Session) string {
 			out += " received"
 		}
 		out += "]"
+	}
+	for _, p := range s.Paused {
+		out += fmt.Sprintf(" paused=%d#%d", p.Index, p.Number)
 	}
 	if len(s.Unreleased) > 0 {
 		out += fmt.Sprintf(" unreleased=%v", s.Unreleased)

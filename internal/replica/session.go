@@ -9,6 +9,7 @@ import (
 type session struct {
 	mark
 	client    string
+	user      string // of conn
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
 	connected bool
@@ -20,6 +21,9 @@ type session struct {
 
 	subscriptions map[string]*holding // by filter, shared ones included
 	queue         queue
+	bookmark      *bookmark      // nil unless subscriptions read the history
+	cursors       []*cursor      // by ascending numbers
+	duties        *duties        // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	willAt timer // only without a connection
@@ -46,8 +50,11 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	var overtaken Conn
 	if old != nil {
-		if old.connected {
+		if old.connected && old.user == c.User { // late messages are published under the session's user
 			overtaken = old.conn
+		}
+		if old.conn.Node == res.Node { // a client that comes to another node may have lost its node
+			m.blame(old, old.queue.next)
 		}
 		m.succeed(old, present, res)
 	}
@@ -63,8 +70,13 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
+	if present && s.user != c.User {
+		m.discardDirect(s)
+	}
+	m.setUser(s, c.User)
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
+	m.reviewDuties(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
 	m.counts.Connections++
@@ -83,7 +95,7 @@ func (m *Machine) roomForSession(old *session) bool {
 // roomForWill reports whether the limits allow the CONNECT's will and client ID in place of those of old, which may be
 // nil. A CONNECT that needs no space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
-	had, wants := 0, sessionCost(c.ClientID, c.Will)
+	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	if old != nil {
 		had = old.cost()
 	}
@@ -136,10 +148,15 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Offered:    s.queue.offer(),
 		Unfinished: s.queue.unfinished(),
 		Unreleased: s.waiting(),
+		Reads:      s.bookmark != nil,
+		Paused:     s.pauses(),
 	}
 }
 
 func (m *Machine) end(s *session, e *End, res *Result) Outcome {
+	if e.Failed {
+		m.blame(s, e.Unsent)
+	}
 	m.leave(s, Ended, res)
 	if e.HasExpiry && s.lasting {
 		s.expiry = e.Expiry
@@ -181,7 +198,9 @@ func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
+	m.stopParking(s.bookmark)
 	m.counts.Connections--
+	m.reviewDuties(s)
 	res.effect(kind, s)
 }
 
@@ -225,6 +244,9 @@ func (m *Machine) finish(s *session, res *Result) {
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
 		m.drop(s, filter)
 	}
+	for _, w := range s.workers() {
+		m.removeWorker(w)
+	}
 	s.expiry = 0
 	m.handOn(s, res)
 	m.empty(&s.queue)
@@ -249,6 +271,10 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	}
 	m.setWill(s, nil)
 	m.changes.touch(s)
+	if m.isDirect(will) {
+		m.sendDirect(s, will, res)
+		return
+	}
 	if will.Retain {
 		m.retain(s, will)
 	}
@@ -275,7 +301,7 @@ func (m *Machine) expire(res *Result) {
 
 // Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a
 // client may be waiting for: a will is published, a delivery of a shared subscription moves to another session, or a
-// ban expires. Node is the member that had the connection or submitted the ban. From level 2 on, a transaction may also
+// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level 2 on, a transaction may also
 // be needed to keep idle time from counting as a gap (gap.go). Ok is false if there is no such time.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.noticed) > 0 {
@@ -284,6 +310,9 @@ func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
 		at, node, ok = b.Until, b.Node, true
+	}
+	if idle := m.work.idle; len(idle) > 0 && (!ok || idle[0].ends() < at) {
+		at, node, ok = idle[0].ends(), 0, true
 	}
 	if next, waits := m.stir(); waits && (!ok || next < at) {
 		at, node, ok = next, 0, true

@@ -23,7 +23,8 @@ type holding struct {
 	subscription
 	session *session
 	filter  string
-	joined  uint64 // index of the SUBSCRIBE that created it, which orders the members of a shared one; 0 if not shared
+	joined  uint64  // index of the SUBSCRIBE that created it, which orders the members of a shared one; 0 if not shared
+	cursor  *cursor // nil unless it has retained messages yet to get
 }
 
 // levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition to its name.
@@ -35,24 +36,35 @@ func subscriptionCost(filter string) int {
 }
 
 func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
-	if !s.lasting && !allShared(c.Subscriptions) {
+	if !s.lasting && !c.allShared() {
 		return Invalid
 	}
 	codes := make([]mqtt.ReasonCode, len(c.Subscriptions))
 	res.effect(Subscribed, s)
 	res.Effects[len(res.Effects)-1].Codes = codes
-	first := len(res.Effects)
+	first, left := len(res.Effects), m.newBatch()
 	for i := range c.Subscriptions {
+		if c.From != nil {
+			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
+			continue
+		}
+		if c.joins(c.Subscriptions[i].Filter) {
+			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
+			continue
+		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, waiting < m.limits.Queue, res)
+		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, waiting < m.limits.Queue, &left, res)
+	}
+	if last := s.lastCursor(); last != nil && last.index == m.index {
+		res.effect(Paused, s)
 	}
 	return Applied
 }
 
 // grant creates a subscription and sends the matching retained messages if the client requested them. It refuses a
 // subscription that exceeds a limit, or that requests retained messages although mayReplay is false.
-func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, res *Result) mqtt.ReasonCode {
+func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
 	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
 	if !known && !m.roomForSubscription(s, want.Filter) || replays && !mayReplay {
@@ -62,7 +74,7 @@ func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay boo
 	sub := subscription{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
 	m.set(s, want.Filter, sub)
 	if replays {
-		m.replay(s, want.Filter, sub, res)
+		m.startReplay(s.subscriptions[want.Filter], left, res)
 	}
 	return mqtt.ReasonCode(want.QoS)
 }
@@ -72,9 +84,9 @@ func shared(filter string) bool {
 	return group != ""
 }
 
-func allShared(subscriptions []Subscription) bool {
-	for i := range subscriptions {
-		if !shared(subscriptions[i].Filter) {
+func (c *Subscribe) allShared() bool {
+	for _, s := range c.Subscriptions {
+		if !shared(s.Filter) && !c.joins(s.Filter) {
 			return false
 		}
 	}
@@ -98,7 +110,7 @@ func (m *Machine) set(s *session, filter string, sub subscription) {
 	}
 	h.subscription = sub
 	m.changes.touch(h)
-	if h.joined == 0 {
+	if h.joined == 0 && !m.staysBehind(h) {
 		m.plain.Subscribe(filter, s, sub)
 	}
 }
@@ -121,6 +133,8 @@ func (m *Machine) drop(s *session, filter string) {
 	m.counts.Subscriptions--
 	m.subscriptionBytes -= subscriptionCost(filter)
 	h := s.subscriptions[filter]
+	m.dropCursor(h)
+	m.stopReading(h)
 	m.changes.drop(h)
 	delete(s.subscriptions, filter)
 	if h.joined > 0 {
@@ -133,7 +147,9 @@ func (m *Machine) drop(s *session, filter string) {
 func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
-		if _, known := s.subscriptions[filter]; known {
+		if w := m.workerOf(s, filter); w != nil {
+			m.removeWorker(w)
+		} else if _, known := s.subscriptions[filter]; known {
 			m.drop(s, filter)
 		} else {
 			codes[i] = mqtt.NoSubscriptionExisted
@@ -144,36 +160,13 @@ func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	return Applied
 }
 
-// replay sends the retained messages that match a subscription, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8].
-func (m *Machine) replay(s *session, filter string, sub subscription, res *Result) {
-	var ids []uint32
-	if sub.id != 0 {
-		ids = []uint32{sub.id}
-	}
-	m.retained.topics.Match(filter, "", func(_ string, e *retainedEntry) bool {
-		if sub.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
-			return true
-		}
-		if e.body == nil {
-			e.body = m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
-			m.changes.touch(e)
-		}
-		d := Delivery{
-			Message: e.Message, Time: e.Time, IDs: ids, QoS: min(sub.qos, e.Message.QoS), Retain: true, Order: sub.order,
-			Place: e.body.place,
-		}
-		m.send(s, &pending{Delivery: d, body: e.body, replayed: true}, res)
-		return true
-	})
-}
-
 // Subscribed reports whether the client's lasting session is subscribed to the filter.
 func (m *Machine) Subscribed(client, filter string) bool {
 	s := m.clients[client]
 	return s != nil && s.subscriptions[filter] != nil
 }
 
-// Shares returns the filters of the client's shared subscriptions, sorted.
+// Shares returns the filters of the client's shared subscriptions and work queues, sorted.
 func (m *Machine) Shares(client string) (filters []string) {
 	s := m.clients[client]
 	if s == nil {
@@ -183,6 +176,9 @@ func (m *Machine) Shares(client string) (filters []string) {
 		if h.joined > 0 {
 			filters = append(filters, filter)
 		}
+	}
+	for _, w := range s.workers() {
+		filters = append(filters, w.view().Filter)
 	}
 	slices.Sort(filters)
 	return filters

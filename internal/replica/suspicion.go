@@ -17,7 +17,7 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 	if c.Withdraw {
 		return n.acquit(res.Node)
 	}
-	if len(n.connections) == 0 {
+	if !m.Serves(c.Member) {
 		return Unknown
 	}
 	if place, found := slices.BinarySearch(n.suspectedBy, res.Node); !found {
@@ -40,7 +40,7 @@ func (n *node) acquit(by int) Outcome {
 	return Applied
 }
 
-// bury ends a member's connections and withdraws its suspicions, which are only valid while it runs.
+// bury ends a member's connections, frees its bridges and withdraws its suspicions, which are only valid while it runs.
 func (m *Machine) bury(n *node, res *Result) {
 	n.suspectedBy = n.suspectedBy[:0]
 	for i := range m.nodes {
@@ -49,7 +49,9 @@ func (m *Machine) bury(n *node, res *Result) {
 	for _, s := range n.overtaken {
 		m.forgetOvertaken(s)
 	}
+	m.dropPieces(n)
 	m.endAll(n, res)
+	m.freeBridges(n.member)
 }
 
 // Incarnation returns the member's latest incarnation, or 0 if it has not submitted a transaction yet.

@@ -24,7 +24,7 @@ type SessionView struct {
 func (s *session) view() SessionView {
 	v := SessionView{
 		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Lasting: s.lasting, Expiry: s.expiry, Will: s.will,
-		Subscriptions: len(s.subscriptions), Unfinished: s.queue.live,
+		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
 	}
 	if !s.connected && s.expiry != Never {
 		v.Ends = s.endAt.at
@@ -60,6 +60,9 @@ func (h *holding) view() Subscription {
 
 // ViewSubscription returns a subscription of a session, if there is one.
 func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bool) {
+	if w := m.workerOf(m.clients[client], filter); w != nil {
+		return w.view(), true
+	}
 	if !m.Subscribed(client, filter) {
 		return v, false
 	}
@@ -70,6 +73,11 @@ func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bo
 func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 	return func(yield func(Subscription) bool) {
 		if s := m.clients[client]; s != nil {
+			for _, w := range s.workers() {
+				if !yield(w.view()) {
+					return
+				}
+			}
 			for _, h := range s.subscriptions {
 				if !yield(h.view()) {
 					return
@@ -94,8 +102,8 @@ func (m *Machine) Subscribers(topic string) (ids []string) {
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {
 		if s := m.clients[client]; s != nil {
-			for _, slot := range s.queue.slots {
-				if slot.pending != nil && !yield(&slot.pending.Delivery) {
+			for number, p := range s.queue.from(0) {
+				if !yield(p.delivery(number)) {
 					return
 				}
 			}

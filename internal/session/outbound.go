@@ -74,10 +74,11 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 	}
 }
 
-// Report has the progress of numbered deliveries, to be sent to the stream. Both lists ascend.
+// Report has the progress of numbered deliveries, to be sent to the stream. The lists ascend.
 type Report struct {
 	Received []uint64 // PUBREC received
 	Done     []uint64 // complete, or never sent
+	Refused  []uint64 // those of Done that were refused or withheld; only after Work
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.
@@ -86,13 +87,21 @@ func (s *Session[M]) Report() Report {
 	s.report, s.urgent = Report{}, false
 	slices.Sort(r.Received)
 	slices.Sort(r.Done)
+	slices.Sort(r.Refused)
 	return r
 }
 
 // Unreported returns how many messages the next Report completes, and whether it is urgent, because something waits for
 // it to be ordered.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
-	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent
+	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.works && len(s.report.Done) > 0 || s.atGap()
+}
+
+// atGap reports whether the client has acknowledged everything, and the next message waits only for the report of that,
+// because its number is far ahead.
+func (s *Session[M]) atGap() bool {
+	head := s.head()
+	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
 
 // Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and

@@ -42,11 +42,13 @@ type Session[M any] struct {
 	bytes  int // size of these
 	extra  int // free entries in queue without a number
 	front  []Entry[M]
+	paused bool // until Prepend
 
 	out    window
 	unsent uint64 // lasting: no delivery from this number on has been sent
 	report Report
 	urgent bool // it includes messages that were never sent
+	works  bool // see Work
 	in     inbound
 }
 
@@ -147,14 +149,21 @@ func (e *Entry[M]) Refusal() Verdict {
 	return Overflow
 }
 
+// Pause holds up the queue until the next Prepend.
+func (s *Session[M]) Pause() { s.paused = true }
+
 // Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new
 // subscription, of which the broker fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
+	s.paused = false
 	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
 	for i := range entries {
 		s.front[i].Free = true
 	}
 }
+
+// Empty reports whether nothing is queued.
+func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
 
 // Bytes returns how much of QueueBytes is used.
 func (s *Session[M]) Bytes() int { return s.bytes }
@@ -191,12 +200,18 @@ func (s *Session[M]) Pop(now int64) (Sending[M], bool) {
 		s.out.skip(head.Number)
 		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.lasting
 	}
+	if s.works && head.Numbered {
+		s.popped(head)
+	}
 	s.dropHead()
 	return sending, true
 }
 
 // Ready reports whether Pop would return an entry.
 func (s *Session[M]) Ready(now int64) bool {
+	if s.paused {
+		return false
+	}
 	head := s.head()
 	if head == nil || head.lapses(now) {
 		return head != nil

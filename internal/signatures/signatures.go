@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,13 +18,19 @@ import (
 type Verifier struct {
 	Refused atomic.Uint64 // invalid signatures; the caller adds those of votes
 
-	keys   []*ecdsa.PublicKey // by member
-	events memory[signed]
-	words  memory[[sha256.Size]byte] // hashes
+	signers []signer // by member
+	events  memory[signed]
+	words   memory[[sha256.Size]byte] // hashes
 }
 
 // NewVerifier returns a Verifier for events of the members with these keys.
-func NewVerifier(keys []*ecdsa.PublicKey) *Verifier { return &Verifier{keys: keys} }
+func NewVerifier(keys []*ecdsa.PublicKey) *Verifier {
+	v := &Verifier{signers: make([]signer, len(keys))}
+	for i, key := range keys {
+		v.signers[i].key, v.signers[i].width = key, widthFor(len(keys))
+	}
+	return v
+}
 
 // signed identifies an event together with its signature. The id alone is not enough: a valid signature that was verified
 // before must not make a forged one pass.
@@ -32,18 +39,21 @@ type signed struct {
 	signature event.Signature
 }
 
-// share is how many events one goroutine verifies, about 2 ms of work, before another is worth its start.
+// share is how many events one goroutine verifies, 0.3 to 1 ms of work, before another is worth its start.
 const share = 16
 
 // Valid returns those of the events that their creators signed, also if they were verified before. It reuses the slice. A
 // node that catches up gets many events at once, which all processors verify.
 func (v *Verifier) Valid(events []*event.Event) []*event.Event {
+	if len(events) <= share {
+		return slices.DeleteFunc(events, v.refuses)
+	}
 	good := make([]bool, len(events))
 	var next atomic.Int64
 	work := func() {
 		for end := int(next.Add(share)); end-share < len(events); end = int(next.Add(share)) {
 			for i := end - share; i < min(end, len(events)); i++ {
-				good[i] = v.verify(events[i])
+				good[i] = !v.refuses(events[i])
 			}
 		}
 	}
@@ -57,8 +67,6 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	for i, e := range events {
 		if good[i] {
 			kept = append(kept, e)
-		} else {
-			v.Refused.Add(1)
 		}
 	}
 	return kept
@@ -78,15 +86,24 @@ func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int
 	return known, late
 }
 
+// refuses reports whether the event's signature is invalid, and counts it then.
+func (v *Verifier) refuses(e *event.Event) bool {
+	if v.verify(e) {
+		return false
+	}
+	v.Refused.Add(1)
+	return true
+}
+
 func (v *Verifier) verify(e *event.Event) bool {
-	if e.Creator >= len(v.keys) {
+	if e.Creator >= len(v.signers) {
 		return false
 	}
 	s := signed{e.ID(), e.Signature}
 	if v.events.has(s) {
 		return true
 	}
-	if !e.Verify(v.keys[e.Creator]) {
+	if !v.signers[e.Creator].signed(e) {
 		return false
 	}
 	v.events.add(s)
@@ -100,7 +117,7 @@ func (v *Verifier) Word(w *event.Word, domain event.Domain) bool {
 	if v.words.has(hash) {
 		return true
 	}
-	if w.Creator >= len(v.keys) || !w.Verify(v.keys[w.Creator], domain) {
+	if w.Creator >= len(v.signers) || !w.Verify(v.signers[w.Creator].key, domain) {
 		return false
 	}
 	v.words.add(hash)

@@ -20,15 +20,21 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
+// signedEvent returns an event with a random nonce in its signature, so no Verifier remembers it.
 func signedEvent(t testing.TB, key *ecdsa.PrivateKey, creator int) *event.Event {
 	t.Helper()
 	e := &event.Event{Creator: creator, Seq: 1, BirthRound: 1}
 	if err := e.Seal(event.Domain{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := e.Sign(key); err != nil {
+	r, s, err := ecdsa.Sign(rand.Reader, key, idBytes(e))
+	if err != nil {
 		t.Fatal(err)
 	}
+	if s.Cmp(halfOrder) > 0 {
+		s = negative(s)
+	}
+	e.Signature = event.Signature(append(bytesOf(r), bytesOf(s)...))
 	return e
 }
 

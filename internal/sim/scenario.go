@@ -29,6 +29,7 @@ type Scenario struct {
 	Copies
 	Changes
 	Liars
+	Turns
 }
 
 // kind generates scenarios for one class of faults.
@@ -39,7 +40,9 @@ type kind struct {
 }
 
 // kinds returns all kinds. Each is defined in the file of its faults.
-func kinds() []kind { return append(faultKinds(), kind{"members", 0, changing}) }
+func kinds() []kind {
+	return append(faultKinds(), kind{"members", 0, changing}, kind{"turns", 0, takingTurns})
+}
 
 // faultKinds returns those in which the members stay the same.
 func faultKinds() []kind {

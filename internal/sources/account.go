@@ -81,6 +81,11 @@ func (a *Account) MayPublish(user, client, topic string, qos byte, retain bool) 
 	return a.now().rules.MayPublish(user, client, topic, qos, retain)
 }
 
+// MayAddress is that of users.Rules.
+func (a *Account) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	return a.now().rules.MayAddress(user, client, topic, qos, retain)
+}
+
 // MayRead is that of users.Rules.
 func (a *Account) MayRead(user, client, filter string, qos byte) (some, all bool) {
 	return a.now().rules.MayRead(user, client, filter, qos)

@@ -154,7 +154,7 @@ func (m *member) complete(g *Grant) (*Grant, error) {
 	whole := *g
 	whole.Rules = append([]users.Rule{}, g.Rules...) // not nil, which would leave the rights to permissions.toml
 	if whole.Closed = g.Closed || !m.allow; g.Superuser {
-		whole.Rules, whole.Closed = nil, false
+		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
 	}
 	_, err := users.NewRules(whole.Rules, !whole.Closed)
 	return &whole, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/node"
@@ -32,6 +33,7 @@ type collector struct {
 	peers  []column // of gossip.PeerStatus
 	seen   []column // of node.PeerStatus
 	users  []column // of sources.Status
+	bridge []column // of bridge.Status
 }
 
 // NewCollector returns a collector of what status returns, which must be safe for concurrent use.
@@ -43,13 +45,14 @@ func NewCollector(of func() Status) prometheus.Collector {
 		peers:  columns(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "peer"),
 		seen:   columns(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "peer"),
 		users:  columns(reflect.TypeFor[sources.Status](), sourceMetrics, "source"),
+		bridge: columns(reflect.TypeFor[bridge.Status](), bridgeMetrics, "bridge"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
-	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users) {
+	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge) {
 		to <- m.desc
 	}
 }
@@ -67,6 +70,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, u := range s.Sources {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)
+	}
+	for _, b := range s.Bridges {
+		collect(to, c.bridge, reflect.ValueOf(b), b.Name)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/latency"
 	"github.com/foxmq/foxmq/internal/membership"
@@ -36,6 +37,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 	demand(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "Member")
 	demand(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "Member")
 	demand(reflect.TypeFor[sources.Status](), sourceMetrics, "")
+	demand(reflect.TypeFor[bridge.Status](), bridgeMetrics, "")
 }
 
 // numbers returns the paths of the numeric fields of a struct.
@@ -57,7 +59,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 		case is.Kind() == reflect.Slice:
 			members := is == reflect.TypeFor[[]int]() || is == reflect.TypeFor[[]membership.Proposal]() // their numbers count nothing
 			if !members && is != reflect.TypeFor[[]gossip.PeerStatus]() && is != reflect.TypeFor[[]node.PeerStatus]() &&
-				is != reflect.TypeFor[[]sources.Status]() {
+				is != reflect.TypeFor[[]sources.Status]() && is != reflect.TypeFor[[]bridge.Status]() {
 				t.Errorf("%s: its elements have no table of metrics", path)
 			}
 		default:
@@ -109,6 +111,8 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	fill(reflect.ValueOf(&s).Elem(), &next)
 	fill(reflect.ValueOf(&s.Peers[0]).Elem(), &next)
 	fill(reflect.ValueOf(&s.Sources[0]).Elem(), &next)
+	s.Bridges = []bridge.Status{{Name: "lake"}}
+	fill(reflect.ValueOf(&s.Bridges[0]).Elem(), &next)
 	c := NewCollector(func() Status { return s })
 
 	var want strings.Builder
@@ -135,6 +139,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s, metrics, "")
 	expect(s.Peers[0], peerMetrics, fmt.Sprintf("{peer=%q}", fmt.Sprint(s.Peers[0].Member)))
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
+	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
 	if err := testutil.CollectAndCompare(c, strings.NewReader(want.String())); err != nil {
 		t.Error(err)
 	}

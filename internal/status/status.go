@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/quiclistener"
@@ -33,10 +35,12 @@ type Status struct {
 	Broker  broker.Stats        `json:"broker"`
 	Users   users.Stats         `json:"users"`
 	Sources []sources.Status    `json:"sources"`
+	Bridges []bridge.Status     `json:"bridges"`
 	Guard   guard.Stats         `json:"guard"`
 	Doors   ports.Stats         `json:"doors"`
 	QUIC    *quiclistener.Stats `json:"quic,omitempty"` // nil: clients do not come over QUIC
 	Admin   admin.Stats         `json:"admin"`
+	History history.Stats       `json:"history"`
 	Memory  Memory              `json:"memory"`
 	Store   *Store              `json:"store,omitempty"` // nil: the node keeps nothing
 }

@@ -45,7 +45,7 @@ func rename(dir, to string) error {
 // of the file system at a mount point. If a crash interrupts the move, Open must find a damaged or a new directory. So
 // the state goes first, then what a new directory must not have, and the version last.
 var contents = []string{
-	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, IdentityFile, nameVersion,
+	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
 }
 
 // moveContents moves a store's files to a new directory within the data directory.

@@ -27,6 +27,12 @@ const (
 // IdentityFile is the file of package identity in a data directory, which says whose it is.
 const IdentityFile = "identity.toml"
 
+// HistoryDir is the directory of package history in a data directory. It is set aside and replaced with the state.
+const HistoryDir = "history"
+
+// Free returns the free bytes of the data directory's file system, or -1 if that is unknown.
+func (s *Store) Free() int64 { return diskFree(s.cfg.Dir) }
+
 // ErrInUse means that another process has the data directory open.
 var ErrInUse = errors.New("the data directory is in use by another process")
 

@@ -53,15 +53,20 @@ func BenchmarkTrieMatchDeep(b *testing.B) {
 	}
 }
 
-// BenchmarkTrieMatchManyWildcards has filters of many wildcards, one of which matches.
+// BenchmarkTrieMatchManyWildcards has a million filters, one of which matches.
 func BenchmarkTrieMatchManyWildcards(b *testing.B) {
-	var trie Trie[int, int]
-	for i := range 1000 {
-		trie.Subscribe(fmt.Sprintf("+/+/+/+/device%d", i), i, 0)
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		trie.Match("house/floor/room/wall/device42", func(int, int) {})
+	for _, plus := range []int{3, 4, 8} {
+		b.Run(fmt.Sprint(plus), func(b *testing.B) {
+			var trie Trie[int, int]
+			for i := range 1_000_000 {
+				trie.Subscribe(fmt.Sprint(strings.Repeat("+/", plus), "device", i), i, 0)
+			}
+			name := strings.Repeat("room/", plus) + "device500000"
+			b.ReportAllocs()
+			for b.Loop() {
+				trie.Match(name, func(int, int) {})
+			}
+		})
 	}
 }
 

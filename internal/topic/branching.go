@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A filter with more levels or wildcards is in branching instead of the tree. That limits a name to at most 3,213 nodes
-// of the tree for filters with +, however many there are: one for each way to put at most plusLevels wildcards into the
+// A filter with no more levels and wildcards than these is always in the tree. A name visits at most 3,213 nodes
+// for such filters with +, however many there are: one for each way to put at most plusLevels wildcards into the
 // beginnings of branchLevels levels.
 const (
 	branchLevels = 16
@@ -20,10 +20,11 @@ func branches(filter string) bool {
 	return plus > plusLevels || plus > 0 && strings.Count(filter, "/") >= branchLevels
 }
 
-// branching holds filters with many wildcards. For each position and each level that some filter has there, a bitmap
-// says which filters have it. So 64 filters at a time are compared with a level of a name. (Lakshman and Stiliadis
-// classify packets in this way, "High-speed policy-based packet forwarding using efficient multi-dimensional range
-// matching", SIGCOMM 1998.)
+// branching holds the filters for whose shapes the tree has no room.
+//
+// For each position and each level that some filter has there, a bitmap says which filters have it. So 64 filters
+// at a time are compared with a level of a name. (Lakshman and Stiliadis classify packets in this way, "High-speed
+// policy-based packet forwarding using efficient multi-dimensional range matching", SIGCOMM 1998.)
 //
 // Its zero value is empty and ready.
 type branching[K comparable, V any] struct {
@@ -43,6 +44,11 @@ type column struct {
 	plus  bitset              // filters with + here
 	all   bitset              // filters with # here
 	end   bitset              // filters that ended at the position before
+}
+
+func (b *branching[K, V]) has(filter string) bool {
+	_, known := b.numbers[filter]
+	return known
 }
 
 func (b *branching[K, V]) set(filter string, key K, value V) bool {
@@ -70,9 +76,10 @@ func (b *branching[K, V]) number() int {
 	return len(b.filters) - 1
 }
 
+// remove removes a key from a filter that b has.
 func (b *branching[K, V]) remove(filter string, key K) bool {
-	number, known := b.numbers[filter]
-	if !known || !b.filters[number].remove(key) {
+	number := b.numbers[filter]
+	if !b.filters[number].remove(key) {
 		return false
 	}
 	if b.filters[number].len() > 0 {

@@ -46,6 +46,10 @@ func TestTrieIsAListOfFilters(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var trie Trie[string, int]
 		all := model{} // filter and key, with a blank between them
+		release := func() {}
+		if rapid.Bool().Draw(t, "no room for shapes") {
+			release = trie.shapes.occupy()
+		}
 		t.Repeat(map[string]func(*rapid.T){
 			"subscribe": func(t *rapid.T) {
 				filter, key, value := drawFilter(t), drawKey(t), rapid.Int().Draw(t, "value")
@@ -78,12 +82,13 @@ func TestTrieIsAListOfFilters(t *testing.T) {
 			filter, key, _ := strings.Cut(both, " ")
 			trie.Unsubscribe(filter, key)
 		}
+		release()
 		checkEmpty(t, &trie)
 	})
 }
 
 func checkEmpty(t interface{ Fatal(...any) }, trie *Trie[string, int]) {
-	if !trie.root.empty() || trie.branching.columns != nil {
+	if !trie.root.empty() || trie.branching.columns != nil || len(trie.shapes) > 0 {
 		t.Fatal("something is left without subscriptions")
 	}
 }

@@ -6,10 +6,11 @@ import "strings"
 // empty and ready.
 //
 // It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however
-// long, needs at most two nodes. Filters with many wildcards, which could make a name visit very many nodes, are stored
-// separately.
+// long, needs at most two nodes. Filters with many wildcards in very many arrangements could make a name visit very many
+// nodes; those that exceed maxShapes are stored separately.
 type Trie[K comparable, V any] struct {
 	root      node[K, V]
+	shapes    shapes
 	branching branching[K, V]
 	size      int
 }
@@ -33,10 +34,15 @@ func (t *Trie[K, V]) Len() int { return t.size }
 // Subscribe sets the value of a key for a valid filter, and reports whether it is new.
 func (t *Trie[K, V]) Subscribe(filter string, key K, value V) bool {
 	var added bool
-	if branches(filter) {
-		added = t.branching.set(filter, key, value)
-	} else {
+	switch {
+	case !branches(filter):
 		added = t.root.at(filter).set(key, value)
+	case t.branching.has(filter) || !t.shapes.admits(shapeOf(filter)):
+		added = t.branching.set(filter, key, value)
+	default:
+		if added = t.root.at(filter).set(key, value); added {
+			t.shapes.add(shapeOf(filter))
+		}
 	}
 	if added {
 		t.size++
@@ -135,12 +141,14 @@ func (n *node[K, V]) split(at int) *node[K, V] {
 func (t *Trie[K, V]) Unsubscribe(filter string, key K) bool {
 	var removed bool
 	switch {
-	case branches(filter):
+	case t.branching.has(filter):
 		removed = t.branching.remove(filter, key)
 	case filter == "#":
 		removed = t.root.below.remove(key)
 	default:
-		removed = t.root.remove(filter, key)
+		if removed = t.root.remove(filter, key); removed && branches(filter) {
+			t.shapes.remove(shapeOf(filter))
+		}
 	}
 	if removed {
 		t.size--

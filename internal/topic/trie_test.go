@@ -45,7 +45,7 @@ func TestTrieManySubscribers(t *testing.T) {
 	checkEmpty(t, &trie)
 }
 
-// TestTrieManyWildcards adds and removes hundreds of overlapping filters.
+// TestTrieManyWildcards adds and removes hundreds of overlapping filters outside the tree.
 func TestTrieManyWildcards(t *testing.T) {
 	const rounds = 3000
 	random := rand.New(rand.NewPCG(5, 6))
@@ -58,6 +58,7 @@ func TestTrieManyWildcards(t *testing.T) {
 	}
 	var trie Trie[string, int]
 	all := model{}
+	release := trie.shapes.occupy()
 	for i := range rounds {
 		filter := draw("a", "+", "+", "+", "+", fmt.Sprint(i%20))
 		if random.IntN(4) == 0 {
@@ -89,6 +90,7 @@ func TestTrieManyWildcards(t *testing.T) {
 			t.Errorf("%q was not there", filter)
 		}
 	}
+	release()
 	checkEmpty(t, &trie)
 }
 

@@ -1,4 +1,4 @@
-// Package udp checks the buffers of quic-go's sockets. Its functions may be called from any goroutine.
+// Package udp tunes quic-go's sockets and checks their buffers. Its functions may be called from any goroutine.
 package udp
 
 import (

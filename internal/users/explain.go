@@ -24,6 +24,8 @@ func (q *Question) Check() error {
 		valid = topic.ValidName(q.Topic)
 	}
 	switch {
+	case q.Subscribe && topic.IsQueue(q.Topic) && strings.Count(q.Topic, "/") < 2:
+		return errors.New("a queue is checked as its filter: ask about $queue/<name>/<filter>")
 	case !valid && q.Subscribe:
 		return fmt.Errorf("%q is not a topic filter", q.Topic)
 	case !valid:
@@ -44,9 +46,12 @@ func (r *Rules) Explain(q *Question, name func(place int) string) (may bool, why
 			return false, "topics below $SYS are read-only"
 		}
 		c := r.publishing(who, q.Topic, caseOf(q.QoS, q.Retain))
+		if topic.IsDirect(q.Topic) && c == &r.otherwise {
+			return false, "from machine level 6 on, $to/ needs a rule that names it; " + name(c.origin)
+		}
 		return c.allow, name(c.origin)
 	}
-	group, filter, _ := topic.Parse(q.Topic)
+	group, filter, _ := topic.Parse(topic.AsShared(q.Topic))
 	switch allowed, denied := r.reading(who, filter, caseOf(q.QoS, false)); {
 	case denied == nil:
 		return true, name(allowed.origin)

@@ -63,6 +63,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 		rules := p.users[name]
 		if entry.Superuser {
 			rules.otherwise = check{allow: true, origin: lines[key+".superuser"]}
+			_ = rules.add(&AddressAll, rules.otherwise.origin) // its filter is valid
 			if len(entry.Topic) > 0 {
 				wrong.add(key+".superuser", fmt.Errorf("permissions of %q: a superuser may do everything; remove superuser or the topics", user))
 			}

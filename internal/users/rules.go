@@ -67,7 +67,7 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules checks the rules. What none matches is denied, or allowed if open is set: a superuser has no rules, and open is set.
+// NewRules checks the rules. What none matches is denied, or allowed if open is set: a superuser has only AddressAll, and open is set.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {

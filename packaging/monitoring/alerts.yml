@@ -178,6 +178,38 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets no answer from user source {{ $labels.source }}"
           description: Soon none of its users can log in.
+      - alert: FoxMQBridgeHalfFull
+        expr: max by (job, bridge) (foxmq_bridge_backlog_bytes / (foxmq_bridge_limit_bytes > 0)) > 0.5
+        labels: {severity: warning}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} has used half of its limit"
+          description: Bring the other side back, or raise the limit.
+      - alert: FoxMQBridgeLoses
+        expr: max by (job, bridge) (increase(foxmq_bridge_skipped_indexes_total[10m]) + foxmq_bridge_refusing) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} has skipped messages or refuses publishers"
+          description: foxmq bridge list has the indexes and the cause.
+      - alert: FoxMQBridgeCannotRun
+        expr: max by (job, bridge) (foxmq_bridge_owned) == 0 or foxmq_bridge_unfit == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} has no owner, or a node cannot take it"
+          description: foxmq bridge list says what each node lacks.
+      - alert: FoxMQBridgeBehind
+        expr: (foxmq_bridge_lag_seconds > 60 or foxmq_bridge_failing == 1) unless foxmq_bridge_paused == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} is behind or failing"
+          description: foxmq bridge list has the error.
+      - alert: FoxMQBridgeRefused
+        expr: foxmq_bridge_set_aside_messages > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} has set refused messages aside"
+          description: They are retained below $foxmq/refused/ for 7 days.
       - alert: FoxMQHandshakesFail
         expr: |
           rate(foxmq_tls_failed_handshakes_total[5m]) > 1

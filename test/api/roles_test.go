@@ -53,7 +53,7 @@ func TestEveryRouteKnowsItsRole(t *testing.T) {
 			n.expectNoOtherSite(request)
 		}
 		switch {
-		case op.method != http.MethodGet, op.path == "/v1/backup":
+		case op.method != http.MethodGet, op.path == "/v1/backup", op.path == "/v1/bridges/config":
 			n.as(viewer).expect(request, "", 403, "FORBIDDEN")
 		case op.path == "/v1/messages":
 			m := n.as(viewer).watch("retained=true")()

@@ -41,7 +41,14 @@ type Network struct {
 type link struct {
 	Link
 	rng     *rand.Rand
-	delayed int // datagrams under way
+	delayed int      // datagrams under way
+	line    []parcel // those of them without jitter, the oldest first
+}
+
+// parcel is a delayed datagram.
+type parcel struct {
+	datagram []byte
+	due      time.Time
 }
 
 // newNetwork opens a public address for each of n nodes and chooses private ones. It is closed when the test ends.
@@ -105,13 +112,17 @@ func (w *Network) carry(to int) {
 
 // pass does to one datagram what the link does.
 func (w *Network) pass(from, to int, datagram []byte) {
-	copies, delays := w.fate(from, to)
+	copies, delays, inOrder := w.fate(from, to)
 	for i := range copies {
 		if delays[i] == 0 {
 			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
 			continue
 		}
 		late := append([]byte(nil), datagram...)
+		if inOrder {
+			w.enqueue(from, to, parcel{late, time.Now().Add(delays[i])})
+			continue
+		}
 		w.group.Add(1)
 		time.AfterFunc(delays[i], func() {
 			defer w.group.Done()
@@ -123,13 +134,37 @@ func (w *Network) pass(from, to int, datagram []byte) {
 	}
 }
 
-// fate draws how often a datagram arrives and how late.
-func (w *Network) fate(from, to int) (copies int, delays [2]time.Duration) {
+// enqueue delays a datagram and keeps the order. A timer for each would reorder them, which QUIC takes for loss.
+func (w *Network) enqueue(from, to int, p parcel) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l := &w.links[from][to]
+	if l.line = append(l.line, p); len(l.line) == 1 {
+		w.group.Go(func() { w.drain(from, to) })
+	}
+}
+
+// drain sends the datagrams of a link's line when they are due, until it is empty.
+func (w *Network) drain(from, to int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for l := &w.links[from][to]; len(l.line) > 0; l.line = l.line[1:] {
+		p := l.line[0]
+		w.mu.Unlock()
+		time.Sleep(time.Until(p.due))
+		_, _ = w.public[from].WriteToUDP(p.datagram, w.private[to])
+		w.mu.Lock()
+		l.delayed--
+	}
+}
+
+// fate draws how often a datagram arrives and how late, and says whether the link keeps the order.
+func (w *Network) fate(from, to int) (copies int, delays [2]time.Duration, inOrder bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := &w.links[from][to]
 	if l.Cut || l.rng.Float64() < l.Loss || l.delayed >= maxDelayed {
-		return 0, delays
+		return 0, delays, false
 	}
 	copies = 1
 	if l.rng.Float64() < l.Duplicate {
@@ -144,7 +179,7 @@ func (w *Network) fate(from, to int) (copies int, delays [2]time.Duration) {
 			l.delayed++
 		}
 	}
-	return copies, delays
+	return copies, delays, l.Jitter == 0
 }
 
 // Set changes the link from one node to another.

@@ -57,6 +57,7 @@ func TestClients(t *testing.T) {
 		{"mosquitto request", testMosquittoRequest},
 		{"mosquitto lasting", testMosquittoLasting},
 		{"mosquitto shared", testMosquittoShared},
+		{"mosquitto queue", testMosquittoQueue},
 		{"mosquitto bridges", testMosquittoBridges},
 		{"paho-python", testPahoPython},
 		{"paho-python over WebSocket", testPahoPythonWeb},

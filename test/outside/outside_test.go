@@ -19,7 +19,7 @@ import (
 
 const module = "github.com/foxmq/foxmq"
 
-// TestExamples gets the module as `go get` does, but from a clone of this repository, and builds and runs two examples with it, and
+// TestExamples gets the module as `go get` does, but from a clone of this repository, and builds and runs the examples with it, and
 // `go install`s the command.
 func TestExamples(t *testing.T) {
 	if testing.Short() {
@@ -34,7 +34,7 @@ func TestExamples(t *testing.T) {
 	clone := filepath.Join(work, "clone")
 	run(t, root, nil, "git", "clone", "-q", "--bare", root, clone)
 	program := filepath.Join(work, "program")
-	for _, example := range []string{"embedded", "hooks"} {
+	for _, example := range []string{"embedded", "hooks", "disputed_bid"} {
 		if err := os.CopyFS(filepath.Join(program, example), os.DirFS(filepath.Join(root, "examples", example))); err != nil {
 			t.Fatal(err)
 		}
@@ -55,6 +55,12 @@ func TestExamples(t *testing.T) {
 	}
 	t.Run("embedded", func(t *testing.T) { testOrder(t, filepath.Join(program, "bin", "embedded")) })
 	t.Run("hooks", func(t *testing.T) { testHook(t, filepath.Join(program, "bin", "hooks")) })
+	t.Run("disputed_bid", func(t *testing.T) {
+		out := run(t, program, nil, "bin/disputed_bid")
+		if strings.Count(out, "proven in") != 2 || strings.Count(out, "rejected:") != 1 || !strings.Contains(out, "first:") {
+			t.Error(out)
+		}
+	})
 }
 
 func run(t *testing.T, dir string, env []string, name string, args ...string) string {

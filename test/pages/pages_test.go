@@ -40,6 +40,7 @@ func TestFourNodes(t *testing.T) {
 		b.step("retained", b.retained)
 		b.step("console", b.publishAndSubscribe, "400")
 		b.step("bans", b.bans, "400")
+		b.step("bridges", b.bridges)
 		b.step("graph", b.graph)
 		b.step("traces", b.traces)
 		b.step("cluster", b.overview)

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
@@ -27,6 +28,7 @@ type creator struct {
 	openAt     int64           // since when it could, in the driver's own time
 	lingerTill int64           // until when that event has to wait, in the driver's own time
 	vain       int             // own events since a round was decided
+	batch      int             // transactions in the last own event that had any
 	median     int64           // median delay to the connected peers, in ns
 	breath     int64           // average interval between any two own events, in ns
 	interval   int64           // interval before an own event that advances neither the round nor its echo, in ns
@@ -63,6 +65,9 @@ func (d *Driver) mayCreate() bool {
 // plan reports whether there is a reason to create an event: one of (a) to (d) in docs/consensus.md.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
+	if p, reason, taking := d.planTurn(); taking {
+		return p, reason
+	}
 	if d.time < d.breathes() {
 		return plan{}, false
 	}
@@ -219,6 +224,7 @@ func (d *Driver) makeEvent(p plan) bool {
 	c.err = nil
 	c.seq = e.Seq
 	c.vain++
+	c.batch = cmp.Or(e.Transactions(), c.batch)
 	c.made[e.Seq%uint64(len(c.made))] = d.time
 	for _, o := range p.others {
 		c.seen[o.event.Creator] = o
@@ -282,11 +288,13 @@ func claim(v *vertex) event.Parent {
 func (d *Driver) createDue() int64 {
 	c := &d.creator
 	work := d.window.unorderedEvents > 0
-	switch {
+	switch speaker := d.speaker(); {
 	case len(d.ready.Stale) > 0:
 		return d.time
 	case !d.mayCreate():
 		return never
+	case speaker != nil:
+		return d.turnDue(speaker)
 	case work && c.changed: // (a) or (b) may have been delayed by breathes
 		return max(d.breathes(), c.lingerTill)
 	case d.capped():

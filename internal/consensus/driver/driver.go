@@ -115,6 +115,8 @@ type Policy struct {
 	// Reunion is how many ns a node that is Unsure, or started with an empty disk, waits for all members before it
 	// starts without some; default 10 s.
 	Reunion int64
+	// Turn, unless it is 0, makes the node take turns with the other members, and wait so many ns for each (turns.go).
+	Turn int64
 }
 
 // Limits bounds a driver's memory and message sizes. Fields that are zero have their defaults.
@@ -252,6 +254,7 @@ type Driver struct {
 	keyInUse   bool   // another process has proved possession of this node's key
 
 	creator creator
+	turns   turns
 	boot    boot
 	ready   Ready
 }

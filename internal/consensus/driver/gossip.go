@@ -99,7 +99,7 @@ func (d *Driver) push(own *vertex) {
 // round trip ago. If there are too many, it returns none, and the peer has to request them.
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
-	old := d.time - 2*d.peers[peer].delay
+	old := d.time - 2*d.lateness(peer)
 	var missed []*vertex
 	visited := 0
 	d.walk(own.parents, func(v *vertex) bool {
@@ -107,7 +107,7 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 		if v.ancient || visited > limit || v.known.has(peer) || d.wasSent(v, peer) {
 			return false
 		}
-		if v.since <= old {
+		if v.since+transit(v.event) <= old {
 			missed = append(missed, v)
 		}
 		return true

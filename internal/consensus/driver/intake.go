@@ -215,6 +215,7 @@ func (d *Driver) accept(a arrival) {
 		}
 	}
 	d.window.mark(v, a.from)
+	d.noteTransit(a)
 	if a.event.Creator == d.self {
 		d.boot.grown = d.time
 		d.checkAuthor(v, a.from)
@@ -233,6 +234,7 @@ func (d *Driver) insert(e *event.Event) *vertex {
 
 // admit adds an event to the window.
 func (d *Driver) admit(e *event.Event) *vertex {
+	d.noteTurn(e.Creator)
 	v := d.window.add(e, d.self)
 	v.learned, v.since, d.flowing = d.wall, d.time, d.time
 	d.creator.changed = true

@@ -125,4 +125,14 @@ func (d *Driver) lively() int {
 }
 
 // spacing returns the minimum interval, in ns, before an event of kind (c) or (d).
-func (d *Driver) spacing() int64 { return max(d.creator.breath, d.creator.interval, d.creator.pace) }
+// A lone node only waits to sign once for many transactions, if they come in such numbers.
+func (d *Driver) spacing() int64 {
+	c := &d.creator
+	if len(d.peers) == 1 && c.batch < worthWaiting && c.err == nil {
+		return 0
+	}
+	return max(c.breath, c.interval, c.pace)
+}
+
+// worthWaiting is from how many transactions in its last payload on a lone node expects more.
+const worthWaiting = 4

@@ -38,6 +38,8 @@ type wants struct {
 	byID map[event.ID]*want
 	list []*want
 	due  int64 // the earliest due time, or before it
+
+	heavyTill int64 // see askAt
 }
 
 // want schedules a request for the event with this ID, to the given peer first. It leaves time for a push of the event
@@ -52,7 +54,7 @@ func (d *Driver) want(id event.ID, peer int, tip bool) {
 		return
 	}
 	d.peers[peer].wants++
-	due := d.time + min(d.peers[peer].delay, maxAskDelay)
+	due := d.time + min(d.lateness(peer), maxAskDelay)
 	w := &want{id: id, from: peer, tip: tip, next: peer, last: -1, due: due}
 	d.wants.byID[id] = w
 	d.wants.list = append(d.wants.list, w)
@@ -139,6 +141,10 @@ func (d *Driver) ask() {
 				delete(d.wants.byID, w.id)
 				d.peers[w.from].wants--
 				return true
+			}
+			if at := d.askAt(w); at > d.time {
+				d.wants.due = min(d.wants.due, at)
+				return false
 			}
 			if d.spares(w) {
 				late = true

@@ -12,6 +12,8 @@ import (
 type vertex struct {
 	event      *event.Event
 	index      uint64    // order of insertion; parents have a lower index
+	height     uint64    // more than that of its parents
+	passed     bool      // its creator has missed the turn after it
 	selfParent *vertex   // nil if absent, removed, or not what the event claims
 	parents    []*vertex // those held when the event was inserted
 	learned    int64     // when it was inserted, by this node's clock
@@ -118,6 +120,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 		v.gap = max(v.gap, p.gap)
 		v.parents = append(v.parents, p)
 		v.own = max(v.own, p.own)
+		v.height = max(v.height, p.height+1)
 		v.mine = v.mine || p.mine
 		if i == 0 && e.Seq > 1 && p.matches(&e.Parents[i]) {
 			v.selfParent = p
@@ -305,7 +308,20 @@ func (w *window) trim() {
 			w.retire(w.old.pop())
 		}
 	}
+	for len(w.older.list)+len(w.old.list) > spareEvents || w.older.bytes+w.old.bytes > spareBytes {
+		q := &w.older
+		if len(q.list) == 0 {
+			q = &w.old
+		}
+		if len(w.old.list) == 0 || w.old.list[0].known.count() < len(w.tips)-1 {
+			return
+		}
+		w.retire(q.pop())
+	}
 }
+
+// Of the ancient events that all peers have, only so many are kept, for a peer that loses the end of its log.
+const spareEvents, spareBytes = 8192, 8 << 20
 
 // retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its data requests its own
 // last event, however old.

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+func newQueue() *cobra.Command {
+	return newGroup("queue", "Manage the queues that clients join with $queue/NAME", newQueueList(), newQueueSet(), newQueueRemove())
+}
+
+func newQueueList() *cobra.Command {
+	var asJSON bool
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "list",
+		Short: "List the queues with their members and messages",
+		Args:  arguments(0, 0),
+	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/queues", nil)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			_, err := cmd.OutOrStdout().Write(answer)
+			return err
+		}
+		var list admin.QueueList
+		if err := json.Unmarshal(answer, &list); err != nil {
+			return fmt.Errorf("read the answer: %w", err)
+		}
+		return writeQueues(cmd.OutOrStdout(), list.Queues)
+	})
+	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON, with all settings")
+	return cmd
+}
+
+func writeQueues(w io.Writer, list []admin.Queue) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES")
+	for _, q := range list {
+		expires := "-"
+		if !q.ExpiresAt.IsZero() {
+			expires = q.ExpiresAt.Format(time.RFC3339)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\n",
+			printable(q.Name), printable(q.Filter), q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires)
+	}
+	return t.Flush()
+}
+
+type queueSettings struct {
+	Messages int    `flag:"max-messages" from:"1" to:"1048576" help:"limit on its messages, and on its dead letters (at first 100000)"`
+	Bytes    int    `flag:"max-bytes" is:"bytes" from:"1" to:"1GiB" help:"the same for their size (at first 64MiB)"`
+	Expiry   string `flag:"expiry" is:"time" help:"time without a member after which it is removed, or never (at first 7d)"`
+	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failures after which a message becomes a dead letter (at first 5)"`
+	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"unacknowledged messages of one member (at first 32)"`
+}
+
+func newQueueSet() *cobra.Command {
+	var s queueSettings
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "set NAME [FILTER]",
+		Short: "Create a queue, or change its settings",
+		Args:  arguments(1, 2),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		request := admin.QueueSettings{
+			Filter:      append(args, "")[1],
+			MaxMessages: uint32(s.Messages), MaxBytes: uint32(s.Bytes), MaxAttempts: uint32(s.Attempts), Prefetch: uint32(s.Prefetch),
+		}
+		if s.Expiry == "never" {
+			request.Expiry = replica.Never
+		} else if s.Expiry != "" {
+			expiry, err := config.ParseTime(s.Expiry, time.Second, 3650*24*time.Hour)
+			if err != nil {
+				return usagef("--expiry: %v, or never", err)
+			}
+			request.Expiry = uint32(expiry / time.Second)
+		}
+		_, err := node.ask(cmd.Context(), http.MethodPut, "/v1/queues/"+pathSegment(args[0]), request)
+		return err
+	})
+	config.Bind(cmd.Flags(), &s)
+	return cmd
+}
+
+func newQueueRemove() *cobra.Command {
+	return newAdminCommand(&cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a queue with its messages, or with NAME.dead only its dead letters",
+		Args:  arguments(1, 1),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil)
+		return err
+	})
+}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/mqttcli"
+	"github.com/foxmq/foxmq/internal/receipt"
+)
+
+const receiptLong = `Get and verify proofs that a supermajority of the members signed a message's place.
+
+A node that runs with --keep-stream gives a receipt to the message's publisher, and to clients that may subscribe to its topic.
+foxmq pub and sub print each message's index with --order. Anybody who has the address book can verify a receipt offline.
+
+    foxmq receipt get 4711 -o bid.receipt
+    foxmq receipt verify bid.receipt --address-book address-book.toml`
+
+func newReceipt() *cobra.Command {
+	group := newGroup("receipt", "Get and verify proofs of a message's place", newReceiptGet(), newReceiptVerify())
+	group.Long = receiptLong
+	return group
+}
+
+func newReceiptGet() *cobra.Command {
+	var connection mqttcli.Connection
+	var o struct {
+		Output   string        `flag:"output" short:"o" help:"file to write (default the standard output)"`
+		Detached bool          `flag:"detached" help:"leave the payload out; verify then needs --payload"`
+		Timeout  time.Duration `flag:"timeout" short:"W" default:"30s" from:"1ms" to:"3650d" help:"how long to wait, and then end with exit code 27"`
+	}
+	cmd := &cobra.Command{Use: "get INDEX[.NUMBER]", Short: "Get the receipt for the message at an index"}
+	config.Bind(cmd.Flags(), &o)
+	return withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		q, err := receipt.ParseTopic(receipt.Topics + strings.Join(args, " "))
+		if err != nil {
+			return usagef("want one place as foxmq sub --order prints it, such as 4711 or 4711.2")
+		}
+		if o.Output == "" && terminal(cmd.OutOrStdout()) {
+			return usagef("a receipt is binary: name a file with --output")
+		}
+		link, err := link(cmd, &connection, false)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := within(ctx, o.Timeout, "no receipt within")
+		defer cancel()
+		q.Detached = o.Detached
+		encoded, err := client.Fetch(ctx, link, q.Topic())
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			return connection.Explain(err)
+		case o.Output != "" && o.Output != "-":
+			return os.WriteFile(o.Output, encoded, 0o600)
+		}
+		_, err = cmd.OutOrStdout().Write(encoded)
+		return err
+	})
+}
+
+type verifySettings struct {
+	Book    string `flag:"address-book" default:"foxmq.d/address-book.toml" help:"file with the keys of the members"`
+	Payload string `flag:"payload" help:"file with the message's payload, for a detached receipt"`
+	JSON    bool   `flag:"json" help:"print JSON, with the payload in base64"`
+}
+
+func newReceiptVerify() *cobra.Command {
+	var o verifySettings
+	cmd := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Verify a receipt offline and print what it proves; - is the standard input",
+		Args:  arguments(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := o.verify(cmd.InOrStdin(), args[0])
+			if err != nil {
+				return err
+			}
+			return o.print(cmd.OutOrStdout(), p)
+		},
+	}
+	config.Bind(cmd.Flags(), &o)
+	return cmd
+}
+
+func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, error) {
+	book, err := addressbook.Load(o.Book)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = hint.With(err, "name the cluster's with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
+	}
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := readEvidence(stdin, path)
+	var payload []byte
+	if err == nil && o.Payload != "" {
+		payload, err = readEvidence(stdin, o.Payload)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p, err := receipt.Verify(encoded, payload, book)
+	if errors.Is(err, receipt.ErrDetached) {
+		err = hint.With(err, "name a file with the payload by --payload")
+	}
+	return p, err
+}
+
+// readEvidence reads a receipt or a payload. It stops where neither can be valid any more.
+func readEvidence(in io.Reader, path string) ([]byte, error) {
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	}
+	return io.ReadAll(io.LimitReader(in, receipt.MaxSize+1))
+}
+
+// placeTime is the layout of a message's consensus time.
+const placeTime = "2006-01-02T15:04:05.000000000Z"
+
+// provenText quotes what clients chose, so that it cannot pass for further lines.
+const provenText = `valid: signed by members %v of the %d in list %d
+index:    %d, number %d
+time:     %s
+topic:    %q
+client:   %q, user %q, at member %d
+payload:  %.1024q (%d bytes)
+`
+
+func (o *verifySettings) print(w io.Writer, p *receipt.Proven) error {
+	m, at := p.Message(), time.Unix(0, p.Entry.Time).UTC().Format(placeTime)
+	if o.JSON {
+		return json.NewEncoder(w).Encode(map[string]any{
+			"index": p.Index, "number": m.Number, "time": at, "event": hex.EncodeToString(p.Entry.Event[:]), "topic": m.Topic,
+			"qos": m.QoS, "retain": m.Retain, "payload": append([]byte{}, m.Payload...), "client_id": m.ClientID, "user": m.User,
+			"node": m.Node, "list": p.List.Number, "signers": p.Signers,
+		})
+	}
+	_, err := fmt.Fprintf(w, provenText, p.Signers, p.List.Size(), p.List.Number, p.Index, m.Number, at, m.Topic, m.ClientID, m.User, m.Node,
+		m.Payload, len(m.Payload))
+	return err
+}

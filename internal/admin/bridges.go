@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+// BridgeConfig is the configuration of all bridges.
+type BridgeConfig struct {
+	TOML   string `json:"toml" jsonschema:"the text of bridges.toml"`
+	Remove bool   `json:"remove,omitzero" jsonschema:"allows removing the bridges that the text lacks"`
+}
+
+type bridgeConfigBody struct {
+	Body BridgeConfig `to:"1048576"`
+}
+
+type bridgeName struct {
+	Name string `path:"name" jsonschema:"the bridge's name"`
+}
+
+type bridgeSkip struct {
+	bridgeName
+	To  uint64 `query:"to" from:"1" jsonschema:"skip everything before this index"`
+	All bool   `query:"all" jsonschema:"skip everything that waits"`
+}
+
+func (s *Server) bridgeRoutes() []route {
+	const role = tokens.Administrator
+	return when(s.cfg.Bridges != nil,
+		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with their owners and lags", s.listBridges),
+		operation("GET /v1/bridges/config", role, "Show the configuration of the bridges", s.bridgeConfig),
+		operation("PUT /v1/bridges/config", role, "Give all nodes a configuration of bridges", ordered(s.applyBridges)),
+		operation("PUT /v1/bridges/{name}/pause", role, "Pause a bridge", s.steerBridge(replica.Pause)),
+		operation("PUT /v1/bridges/{name}/resume", role, "Resume a bridge", s.steerBridge(replica.Resume)),
+		operation("POST /v1/bridges/{name}/skip", role, "Skip the oldest message that waits for a bridge, or more", ordered(s.skipBridge)),
+		operation("DELETE /v1/bridges/{name}/refused", role, "Remove the messages that a bridge has set aside", s.steerBridge(replica.Discard)),
+	)
+}
+
+func (s *Server) listBridges(ctx context.Context, _ *none) (bridge.Overview, error) {
+	return s.cfg.Bridges.List(ctx), nil
+}
+
+func (s *Server) bridgeConfig(context.Context, *none) (BridgeConfig, error) {
+	return BridgeConfig{TOML: s.cfg.Bridges.Config()}, nil
+}
+
+func (s *Server) applyBridges(ctx context.Context, in *bridgeConfigBody) (bridge.Applied, error) {
+	plans, err := plan.Parse(plan.File, []byte(strings.TrimPrefix(in.Body.TOML, "\ufeff")))
+	if err != nil {
+		return bridge.Applied{}, badRequest("%v", err)
+	}
+	applied, err := s.cfg.Bridges.Apply(ctx, plans, in.Body.Remove)
+	note(ctx, "bridges", fmt.Sprintf("added %v, changed %v, removed %v", applied.Added, applied.Changed, applied.Removed))
+	return applied, bridgeError(err)
+}
+
+func (s *Server) steerBridge(action replica.BridgeAction) func(context.Context, *bridgeName) (none, error) {
+	return ordered(func(ctx context.Context, in *bridgeName) (none, error) {
+		return none{}, bridgeError(s.cfg.Bridges.Steer(ctx, in.Name, action))
+	})
+}
+
+func (s *Server) skipBridge(ctx context.Context, in *bridgeSkip) (bridge.Loss, error) {
+	if in.All && in.To != 0 {
+		return bridge.Loss{}, badRequest("give to or all, not both")
+	}
+	if in.All {
+		in.To = bridge.PastAll
+	}
+	loss, err := s.cfg.Bridges.Skip(ctx, in.Name, in.To)
+	return loss, bridgeError(err)
+}
+
+func bridgeError(err error) error {
+	switch {
+	case errors.Is(err, bridge.ErrUnknown):
+		return notFound("%v", err)
+	case errors.Is(err, bridge.ErrRemoves), errors.Is(err, bridge.ErrSkip):
+		return conflict("%v", err)
+	case errors.Is(err, bridge.ErrLevel):
+		return fmt.Errorf("%w: %w", ErrLevel, err)
+	}
+	return err
+}

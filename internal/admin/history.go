@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+// ErrNoMessage is an error of History.Erase, beside ErrLevel.
+var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that place")
+
+// History is the stream that a node keeps. Its methods must be safe for concurrent use.
+type History interface {
+	Kept() Kept
+	// Erase erases a message's payload on all nodes. It returns when that is ordered.
+	Erase(ctx context.Context, p history.Place) error
+}
+
+// Kept is the answer to GET /v1/stream.
+type Kept struct {
+	Keep   string          `json:"keep" jsonschema:"the node's setting keep-stream"`
+	Bytes  int64           `json:"bytes"`
+	Ranges []history.Range `json:"ranges" jsonschema:"the indexes that the node has, ascending"`
+}
+
+type erasure struct {
+	Place string `path:"place" jsonschema:"an index, or an index, a dot and a number"`
+}
+
+func (s *Server) historyRoutes() []route {
+	return when(s.cfg.History != nil,
+		operation("GET /v1/stream", tokens.Viewer, "The part of the ordered stream that this node keeps",
+			func(context.Context, *none) (Kept, error) { return s.cfg.History.Kept(), nil }),
+		operation("DELETE /v1/stream/{place}", tokens.Administrator, "Erase a message's payload from the history of all nodes", ordered(s.erase)),
+	)
+}
+
+func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
+	p, ok := history.ParsePlace(in.Place)
+	if !ok || p.Index == 0 {
+		return none{}, badRequest("place: want an index such as 1234 or 1234.1")
+	}
+	return none{}, s.cfg.History.Erase(ctx, p)
+}

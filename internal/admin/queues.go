@@ -1,0 +1,118 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Queues manages the work queues of the cluster. Its methods must be safe for concurrent use.
+type Queues interface {
+	// List returns them by name, as this node has them.
+	List() ([]replica.QueueView, error)
+	// Order returns the outcome of a command when it is applied, or ErrLevel.
+	Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error)
+	// SystemTime converts a time of the machine.
+	SystemTime(at int64) time.Time
+}
+
+// QueueSettings are the settings of a queue. In a request, zero means the present value, or else the default.
+type QueueSettings struct {
+	Filter      string `json:"filter,omitzero" jsonschema:"the topics that it collects; cannot be changed"`
+	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"limit on its messages, and likewise on its dead letters"`
+	MaxBytes    uint32 `json:"max_bytes,omitzero" jsonschema:"the same for their size"`
+	Expiry      uint32 `json:"expiry,omitzero" jsonschema:"seconds without a member after which it is removed; 4294967295: never"`
+	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"failures after which a message becomes a dead letter"`
+	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"unacknowledged messages of one member"`
+}
+
+// Queue describes a queue.
+type Queue struct {
+	Name string `json:"name" jsonschema:"$queue/<name> joins it"`
+	QueueSettings
+	Members   int       `json:"members" jsonschema:"connected or not"`
+	Waiting   int       `json:"waiting" jsonschema:"messages that no member has"`
+	InFlight  int       `json:"in_flight" jsonschema:"messages that members have yet to acknowledge"`
+	Bytes     int       `json:"bytes" jsonschema:"size of both"`
+	Dead      int       `json:"dead" jsonschema:"dead letters, which $queue/<name>.dead reads"`
+	Dropped   uint64    `json:"dropped" jsonschema:"messages and dead letters for which it had no room"`
+	ExpiresAt time.Time `json:"expires_at,omitzero" jsonschema:"when it is removed, unless a member joins"`
+}
+
+// QueueList has all queues.
+type QueueList struct {
+	Queues []Queue `json:"queues" jsonschema:"by name"`
+}
+
+type queueName struct {
+	Name string `path:"name" jsonschema:"the queue's name"`
+}
+
+type queueChange struct {
+	queueName
+	Body QueueSettings `to:"131072"`
+}
+
+func (s *Server) queueRoutes() []route {
+	return when(s.cfg.Queues != nil,
+		operation("GET /v1/queues", tokens.Viewer, "List the queues", s.listQueues),
+		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(s.setQueue)),
+		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or with NAME.dead its dead letters", ordered(s.removeQueue)),
+	)
+}
+
+func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
+	views, err := s.cfg.Queues.List()
+	list := make([]Queue, len(views))
+	for i, v := range views {
+		list[i] = Queue{
+			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch},
+			Members: v.Live.Members, Waiting: v.Live.Waiting, InFlight: v.Live.Assigned, Bytes: v.Live.Bytes,
+			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped,
+		}
+		if v.Ends != math.MaxInt64 {
+			list[i].ExpiresAt = s.cfg.Queues.SystemTime(v.Ends)
+		}
+	}
+	return QueueList{list}, err
+}
+
+func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
+	b, most := &in.Body, replica.MaxQueueSettings
+	set := replica.QueueSettings{Messages: b.MaxMessages, Bytes: b.MaxBytes, Expiry: b.Expiry, Attempts: b.MaxAttempts, Prefetch: b.Prefetch}
+	switch {
+	case !topic.ValidQueueName(in.Name):
+		return none{}, badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
+	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter):
+		return none{}, badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
+	case !set.Valid():
+		return none{}, badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
+			most.Messages, most.Bytes, most.Attempts, most.Prefetch)
+	}
+	note(ctx, "settings", fmt.Sprintf("%+v", set))
+	switch outcome, err := s.cfg.Queues.Order(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set}); outcome {
+	case replica.Unknown:
+		return none{}, notFound("there is no such queue; give a filter to create it")
+	case replica.Stale:
+		return none{}, conflict("the queue has another filter; remove it first")
+	case replica.Full:
+		return none{}, conflict("queue limit reached; remove another queue first")
+	default:
+		return none{}, err
+	}
+}
+
+func (s *Server) removeQueue(ctx context.Context, in *queueName) (none, error) {
+	if topic.ValidQueueName(strings.TrimSuffix(in.Name, topic.DeadSuffix)) {
+		if outcome, err := s.cfg.Queues.Order(ctx, &replica.RemoveQueue{Name: in.Name}); outcome != replica.Unknown {
+			return none{}, err
+		}
+	}
+	return none{}, notFound("there is no such queue")
+}

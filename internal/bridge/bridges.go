@@ -1,0 +1,153 @@
+package bridge
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Config connects the bridges to their node.
+type Config struct {
+	Cluster     string // identifies the cluster to other systems
+	SecretsDir  string
+	NodeTimeout time.Duration
+
+	Stream  Stream
+	Node    Node
+	History *history.Store
+	Members *ask.Members
+	Log     *zap.Logger
+}
+
+// Stream is the way into the ordered stream.
+type Stream interface {
+	// Order submits commands in their order, and returns their outcomes when all have been applied on this node.
+	Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error)
+	// Check returns an error if the node's limits would refuse the message from a client.
+	Check(*replica.Message) error
+}
+
+// Node is the node that applies the stream.
+type Node interface {
+	Do(func(*replica.Machine)) error
+	Ready() (ready bool, reason string)
+}
+
+// Bridges are the bridges as one node runs them.
+type Bridges struct {
+	cfg     Config
+	status  *ask.Question[struct{}, []Status]
+	view    atomic.Pointer[replica.Bridges]
+	changed signal                    // the view has changed
+	runners atomic.Pointer[[]*runner] // by name
+	leave   signal
+	left    chan struct{} // closed when Run has returned
+}
+
+// New returns bridges that do nothing before Run.
+func New(cfg Config) *Bridges {
+	b := &Bridges{cfg: cfg, changed: newSignal(), leave: newSignal(), left: make(chan struct{})}
+	b.view.Store(&replica.Bridges{})
+	b.runners.Store(new([]*runner))
+	b.status = ask.Define(cfg.Members, "bridges", func(context.Context, *struct{}) ([]Status, error) { return b.Status(), nil })
+	return b
+}
+
+// Observe takes the state after each transaction. It returns the first index that a bridge needs, or 0.
+func (b *Bridges) Observe(m *replica.Machine) uint64 {
+	view := m.Bridges()
+	if view != b.view.Load() {
+		b.view.Store(view)
+		b.changed.raise()
+	}
+	return view.Held
+}
+
+// Run keeps a runner for each bridge until Leave is called or ctx ends.
+func (b *Bridges) Run(ctx context.Context) {
+	defer close(b.left)
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		select {
+		case <-b.changed:
+			b.reconcile(ctx, &running)
+		case <-b.leave:
+			for _, r := range *b.runners.Load() {
+				r.stop()
+			}
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Leave gives up this node's bridges, so that other nodes continue at once and repeat nothing. It returns when Run has.
+func (b *Bridges) Leave() {
+	b.leave.raise()
+	<-b.left
+}
+
+// reconcile starts and stops runners so that they match the view.
+func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
+	old := map[string]*runner{}
+	for _, r := range *b.runners.Load() {
+		old[r.spec.Name] = r
+	}
+	var next []*runner
+	for _, s := range b.view.Load().All {
+		previous := old[s.Name]
+		if previous != nil && previous.spec.Config == s.Config {
+			delete(old, s.Name)
+			next = append(next, previous)
+			continue
+		}
+		r := b.newRunner(&s)
+		working, stop := context.WithCancel(ctx)
+		r.stop, next = stop, append(next, r)
+		running.Go(func() {
+			if previous != nil {
+				<-previous.done
+			}
+			r.run(working, ctx)
+		})
+	}
+	b.runners.Store(&next)
+	for _, r := range old {
+		r.stop()
+	}
+}
+
+// state returns a bridge as the cluster has it. Its name is empty if there is none.
+func (b *Bridges) state(name string) *replica.Bridge {
+	all := b.view.Load().All
+	if i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) }); ok {
+		return &all[i]
+	}
+	return &replica.Bridge{}
+}
+
+// order orders one command, which does not wait behind the messages of clients or bridges.
+func (b *Bridges) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
+	outcomes, err := b.cfg.Stream.Order(ctx, fair.Key{}, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return outcomes[0], nil
+}
+
+func (b *Bridges) ready() bool {
+	ready, _ := b.cfg.Node.Ready()
+	return ready
+}

@@ -1,0 +1,194 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+)
+
+// siftTime is how long a transaction's search goes on once it has a refusal to report, which a broken connection would lose.
+const siftTime = 2 * time.Second
+
+// entry is a record on its way to Kafka.
+type entry struct {
+	kgo.Record
+	outcome *error
+}
+
+func (c *conn) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
+	outcomes, batch := side.Unsent(len(records)), make([]entry, len(records))
+	for i := range records {
+		batch[i] = entry{c.encode(&records[i]), &outcomes[i]}
+		if err := c.check(&batch[i].Record); err != nil {
+			outcomes[i] = &side.Refusal{Reason: err.Error()}
+		}
+	}
+	if len(records) == 0 || slices.ContainsFunc(outcomes, side.Refused) {
+		return outcomes, nil
+	}
+	if c.id == "" {
+		return outcomes, c.sift(ctx, batch, func() bool { return false })
+	}
+	return outcomes, c.sendTransaction(ctx, batch, outcomes, through)
+}
+
+func (c *conn) encode(r *side.Record) kgo.Record {
+	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Timestamp: r.Time, Headers: make([]kgo.RecordHeader, 0, 8)}
+	if c.settings.Format == "json" {
+		k.Value = r.JSON(c.bridge, r.Topic)
+	} else if k.Value = r.Body(c.bridge); k.Value == nil {
+		k.Value = []byte{} // nil would be a tombstone
+	}
+	text := make([]byte, 0, 160) // one allocation for all values
+	r.Headers(c.bridge.Cluster, func(name, value string) {
+		text = append(text, value...)
+		k.Headers = append(k.Headers, kgo.RecordHeader{Key: name, Value: text[len(text)-len(value):]})
+	})
+	return k
+}
+
+// check finds the refusals that need no broker, and so no aborted transaction.
+func (c *conn) check(k *kgo.Record) error {
+	const recordOverhead, headerOverhead = 96, 6 // upper bounds, with the frame of a batch
+	size := recordOverhead + len(k.Key) + len(k.Value)
+	for _, h := range k.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	if most := int(c.settings.maxBytes()); size > most {
+		return fmt.Errorf("the record has %d bytes, and max-message-bytes is %d", size, most)
+	}
+	return checkTopic(k.Topic)
+}
+
+// rejected reports whether Kafka objects to the content of a batch. It does not say which record is to blame, or whether
+// they are only too large together.
+func rejected(err error) bool {
+	code, _ := errors.AsType[*kerr.Error](err)
+	return slices.Contains([]*kerr.Error{
+		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException,
+	}, code)
+}
+
+// sendTransaction commits the batch with its place, or finds records that prevent it. After an error, the next connection
+// aborts the transaction.
+func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through side.Place) error {
+	if err := c.client.BeginTransaction(); err != nil {
+		return err
+	}
+	began := time.Now()
+	enough := func() bool { return time.Since(began) > siftTime && slices.ContainsFunc(outcomes, side.Refused) }
+	for rest, step := batch, len(batch); len(rest) > 0; {
+		part := rest[:min(step, len(rest))]
+		suspects, err := c.produce(ctx, part)
+		if err != nil {
+			return err
+		}
+		if rest = rest[len(part):]; suspects == nil {
+			continue
+		}
+		if err := c.siftHalves(ctx, suspects, enough); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(outcomes, side.Refused) {
+			return c.abort(ctx)
+		}
+		if err := c.restart(ctx); err != nil {
+			return err
+		}
+		rest, step = batch, max(step/4, 1) // they were only too large together
+	}
+	err := c.within(ctx, func(ctx context.Context) error {
+		if err := retry(ctx, func() error { return c.storePlace(ctx, batch[0].Topic, through) }); err != nil {
+			return fmt.Errorf("store the place in group %s: %w", c.id, err)
+		}
+		return c.client.EndTransaction(ctx, kgo.TryCommit)
+	})
+	if err == nil {
+		clear(outcomes)
+	}
+	return err
+}
+
+// sift writes entries, and those that are rejected again by halves, until each is written or refused.
+func (c *conn) sift(ctx context.Context, batch []entry, enough func() bool) error {
+	if len(batch) == 0 || side.Refused(*batch[0].outcome) || enough() {
+		return nil
+	}
+	suspects, err := c.produce(ctx, batch)
+	if err != nil {
+		return err
+	}
+	return c.siftHalves(ctx, suspects, enough)
+}
+
+func (c *conn) siftHalves(ctx context.Context, suspects []entry, enough func() bool) error {
+	half := len(suspects) / 2
+	if err := c.sift(ctx, suspects[:half], enough); err != nil {
+		return err
+	}
+	return c.sift(ctx, suspects[half:], enough)
+}
+
+// restart replaces the open transaction with an empty one.
+func (c *conn) restart(ctx context.Context) error {
+	if err := c.abort(ctx); err != nil {
+		return err
+	}
+	return c.client.BeginTransaction()
+}
+
+func (c *conn) abort(ctx context.Context) error {
+	return c.within(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
+}
+
+// produce writes entries and returns those that were rejected; one that is rejected alone is refused. A transaction cannot go
+// on after a rejection, so it is restarted.
+func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ error) {
+	results, err := c.flush(ctx, batch)
+	for i, result := range results {
+		switch {
+		case rejected(result):
+			if suspects = append(suspects, batch[i]); len(batch) == 1 {
+				*batch[i].outcome = &side.Refusal{Reason: result.Error()}
+			}
+		case result != nil:
+			err = cmp.Or(err, result)
+		case c.id == "":
+			*batch[i].outcome = nil
+		}
+	}
+	if err == nil && suspects != nil && c.id != "" {
+		err = c.restart(ctx)
+	}
+	return suspects, err
+}
+
+// flush returns Kafka's answer to each entry, or none after an error.
+func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
+	batch = slices.Clone(batch) // the client writes to the records
+	results := make([]error, len(batch))
+	var answered sync.WaitGroup
+	answered.Add(len(batch))
+	for i := range batch {
+		c.client.Produce(ctx, &batch[i].Record, func(k *kgo.Record, err error) {
+			if err != nil {
+				results[i] = fmt.Errorf("topic %s: %w", k.Topic, err)
+			}
+			answered.Done()
+		})
+	}
+	if err := c.within(ctx, c.client.Flush); err != nil {
+		return nil, err
+	}
+	answered.Wait()
+	return results, nil
+}

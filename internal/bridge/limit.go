@@ -1,0 +1,96 @@
+package bridge
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Admit decides about a client's message before it is ordered. If it is not to be ordered, the code is the client's answer.
+func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
+	switch {
+	case len(*b.runners.Load()) == 0:
+	case side.Passed(m.Properties, b.cfg.Cluster): // another cluster's bridge brings back what has left here
+		return mqtt.Success, false
+	case b.refuses(m.Topic, nil):
+		return mqtt.QuotaExceeded, false
+	}
+	return mqtt.Success, true
+}
+
+// refuses reports whether a bridge that would send a message has no room for it.
+func (b *Bridges) refuses(topic string, except *runner) bool {
+	return slices.ContainsFunc(*b.runners.Load(), func(r *runner) bool { return r.refusing.Load() && r != except && r.plan.Match(topic) != nil })
+}
+
+// backlog returns how much of this node's disk a bridge holds, in bytes.
+func (b *Bridges) backlog(s *replica.Bridge) int64 {
+	if !s.Sends {
+		return 0
+	}
+	return b.cfg.History.Bytes(s.Place)
+}
+
+// watchBacklog enforces the limit and logs losses. Every node does that, since a bridge may have no owner.
+func (r *runner) watchBacklog(ctx context.Context) {
+	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
+	for r.spec.Sends && sleep(ctx, tick) {
+		s := r.state()
+		bytes := r.bridges.backlog(s)
+		if s.Lost > lost {
+			l := lossOf(s.Losses[len(s.Losses)-1])
+			r.log.Warn("bridge skipped part of the stream", zap.Uint64("first", l.First), zap.Uint64("last", l.Last), zap.String("cause", l.Cause))
+		}
+		if bytes > limit/2 && !warned {
+			r.log.Warn("bridge's backlog exceeds half of its limit", zap.Int64("bytes", bytes), zap.Int64("limit", limit))
+		}
+		lost, warned = s.Lost, bytes > limit/2 || warned && bytes > limit/4
+		switch full := bytes > limit; {
+		case r.plan.AtLimit == plan.Refuse:
+			if was := r.refusing.Swap(full); full && !was {
+				r.log.Warn("bridge's backlog is at its limit; refusing its topics", zap.Int64("limit", limit))
+			}
+		case full && r.bridges.ready():
+			r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: r.cfg.History.Within(limit - limit/16), Cause: replica.AtLimit})
+		}
+	}
+}
+
+// watchGaps skips what all members say they lack, as after a restore from a backup. Otherwise nobody could claim the bridge.
+func (r *runner) watchGaps(ctx context.Context) {
+	for r.spec.Sends && sleep(ctx, time.Second) {
+		s := r.state()
+		to := r.available(s.Place)
+		if s.Term != 0 || to == s.Place {
+			continue
+		}
+		answers, silent := r.bridges.status.All(ctx, &struct{}{})
+		for _, a := range answers {
+			theirs := find(a.Value, s.Name)
+			if to = min(to, theirs.Available); theirs.Place != s.Place {
+				to = 0
+			}
+		}
+		if len(silent) == 0 && to > s.Place {
+			r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: to, Cause: replica.Gone})
+		}
+	}
+}
+
+// available returns the first index from a place on that this node has, or is about to get.
+func (r *runner) available(place uint64) uint64 {
+	next := r.cfg.History.Last() + 1
+	for _, have := range r.cfg.History.Ranges() {
+		if have.Last >= place {
+			return max(place, have.First)
+		}
+	}
+	return max(place, next)
+}

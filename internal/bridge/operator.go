@@ -1,0 +1,143 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Errors of an operator's commands.
+var (
+	ErrLevel   = errors.New("bridges need machine level 6; `foxmq level` says which nodes hold the cluster back")
+	ErrUnknown = errors.New("there is no such bridge; `foxmq bridge list` has their names")
+	ErrRemoves = errors.New("the file lacks bridges of the cluster, which would lose their places")
+	ErrSkip    = errors.New("nothing skipped")
+)
+
+// Applied says what a configuration has changed, by names of bridges.
+type Applied struct {
+	Added     []string `json:"added"`
+	Changed   []string `json:"changed"`
+	Unchanged []string `json:"unchanged"`
+	Removed   []string `json:"removed"`
+}
+
+// Apply makes the plans the cluster's bridges. It removes others only if that is allowed.
+func (b *Bridges) Apply(ctx context.Context, plans []*plan.Plan, remove bool) (Applied, error) {
+	if err := b.catchUp(ctx); err != nil {
+		return Applied{}, err
+	}
+	a, cmd := Applied{[]string{}, []string{}, []string{}, []string{}}, &replica.SetBridges{}
+	for _, p := range plans {
+		switch cmd.Specs = append(cmd.Specs, p.Spec); b.state(p.Name).Config {
+		case "":
+			a.Added = append(a.Added, p.Name)
+		case p.Spec.Config:
+			a.Unchanged = append(a.Unchanged, p.Name)
+		default:
+			a.Changed = append(a.Changed, p.Name)
+		}
+	}
+	for _, s := range b.view.Load().All {
+		if !slices.ContainsFunc(plans, func(p *plan.Plan) bool { return p.Name == s.Name }) {
+			a.Removed = append(a.Removed, s.Name)
+		}
+	}
+	if len(a.Removed) > 0 && !remove {
+		return Applied{}, fmt.Errorf("%w: %s; add them, or allow that with --remove", ErrRemoves, strings.Join(a.Removed, ", "))
+	}
+	_, err := b.order(ctx, cmd)
+	return a, err
+}
+
+// catchUp returns when this node has applied what was ordered before the call, and has the level for bridges.
+func (b *Bridges) catchUp(ctx context.Context) error {
+	supported := false
+	_, err := b.order(ctx, &replica.Tick{})
+	if err == nil {
+		err = b.cfg.Node.Do(func(m *replica.Machine) { supported = m.KeepsBridges() })
+	}
+	if err == nil && !supported {
+		return ErrLevel
+	}
+	return err
+}
+
+// Config returns the cluster's bridges as a bridges.toml.
+func (b *Bridges) Config() string {
+	var tables []string
+	for _, s := range b.view.Load().All {
+		tables = append(tables, s.Config)
+	}
+	return strings.Join(tables, "\n")
+}
+
+// lookUp returns the present state of a bridge.
+func (b *Bridges) lookUp(ctx context.Context, name string) (*replica.Bridge, error) {
+	if err := b.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	if s := b.state(name); s.Name != "" {
+		return s, nil
+	}
+	return nil, ErrUnknown
+}
+
+// Steer orders replica.Pause, Resume or Discard.
+func (b *Bridges) Steer(ctx context.Context, name string, action replica.BridgeAction) error {
+	_, err := b.lookUp(ctx, name)
+	if err == nil {
+		_, err = b.order(ctx, &replica.SteerBridge{Name: name, Action: action})
+	}
+	return err
+}
+
+// Special targets of Skip.
+const (
+	PastOldest uint64 = 0              // the index after that of the oldest message that waits
+	PastAll    uint64 = math.MaxUint64 // the end of the stream
+)
+
+// Skip has a bridge continue at a later index, and returns what it has passed over.
+func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error) {
+	s, err := b.lookUp(ctx, name)
+	switch end := b.cfg.History.Last() + 1; {
+	case err != nil:
+	case !s.Sends:
+		err = fmt.Errorf("%w: the bridge only receives", ErrSkip)
+	case to == PastOldest:
+		to, err = b.pastOldest(ctx, s)
+	case to > end && to != PastAll:
+		err = fmt.Errorf("%w: the stream ends before index %d", ErrSkip, end)
+	}
+	if err != nil {
+		return Loss{}, err
+	}
+	outcome, err := b.order(ctx, &replica.SteerBridge{Name: name, Action: replica.Skip, Index: to, Cause: replica.ByOperator})
+	after := b.state(name)
+	if err != nil || outcome != replica.Applied || after.Lost == 0 {
+		return Loss{}, cmp.Or(err, fmt.Errorf("%w: the bridge is already at index %d", ErrSkip, after.Place))
+	}
+	loss := lossOf(after.Losses[len(after.Losses)-1])
+	loss.First = max(loss.First, s.Place)
+	return loss, nil
+}
+
+func (b *Bridges) pastOldest(ctx context.Context, s *replica.Bridge) (uint64, error) {
+	answer, _ := b.status.One(ctx, s.Owner, &struct{}{}) // without one, the status is zero
+	switch status := find(answer, s.Name); {
+	case !status.Running:
+		return 0, fmt.Errorf("%w: no owner says which message waits; give an index", ErrSkip)
+	case status.Oldest == 0:
+		return 0, fmt.Errorf("%w: no message waits", ErrSkip)
+	default:
+		return status.Oldest + 1, nil
+	}
+}

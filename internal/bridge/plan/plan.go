@@ -1,0 +1,132 @@
+// Package plan reads bridges.toml: which bridges there are, what each sends and receives, and under which names. It does no I/O,
+// so a file means the same on every node.
+package plan
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/kafka"
+	"github.com/foxmq/foxmq/internal/bridge/redis"
+	"github.com/foxmq/foxmq/internal/bridge/remote"
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/webhook"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Plan is a bridge whose table has been checked and completed with defaults. It does not change, and may be shared.
+type Plan struct {
+	Table
+	Spec   replica.BridgeSpec // what the cluster stores of it
+	Kind   string             // the name of its side's table
+	Side   side.Settings
+	Traits side.Traits
+
+	mu      sync.Mutex
+	filters topic.Trie[int, struct{}] // positions in Out; guarded by mu
+}
+
+// Table is a [[bridge]]. docs/bridges.md explains the keys.
+type Table struct {
+	Name      string   `toml:"name"`
+	Key       string   `toml:"key"`
+	Events    []string `toml:"events"`
+	BatchSize *int     `toml:"batch-size"`
+	RetryMin  Delay    `toml:"retry-min"`
+	RetryMax  Delay    `toml:"retry-max"`
+	Limit     Size     `toml:"limit"`
+	AtLimit   string   `toml:"at-limit"`
+	Out       []Out    `toml:"out"`
+	In        []In     `toml:"in"`
+
+	Kafka   *kafka.Settings   `toml:"kafka"`
+	Webhook *webhook.Settings `toml:"webhook"`
+	MQTT    *remote.Settings  `toml:"mqtt"`
+	Redis   *redis.Settings   `toml:"redis"`
+}
+
+// Values of Key and AtLimit.
+const (
+	ByTopic    = "topic"
+	ByClient   = "client"
+	DropOldest = "drop-oldest"
+	Refuse     = "refuse"
+)
+
+// Out is a rule for messages that leave.
+type Out struct {
+	Filter string `toml:"filter"`
+	Mapping
+}
+
+// In is a rule for messages that arrive.
+type In struct {
+	From string `toml:"from"`
+	Mapping
+}
+
+// Mapping says what becomes of a message.
+type Mapping struct {
+	To  string `toml:"to"`
+	QoS *int   `toml:"qos"` // nil: the message keeps its own
+
+	template template
+}
+
+// Bridge returns what the side has to know, in a cluster whose secrets are in dir.
+func (p *Plan) Bridge(cluster, dir string) side.Bridge {
+	b := side.Bridge{Name: p.Name, Cluster: cluster, Dir: dir, Out: len(p.Out)+len(p.Events) > 0}
+	for i := range p.In {
+		b.In = append(b.In, side.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})
+	}
+	return b
+}
+
+// Match returns the first rule whose filter matches a topic, or nil.
+func (p *Plan) Match(name string) *Out {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first := len(p.Out)
+	p.filters.Match(name, func(i int, _ struct{}) { first = min(first, i) })
+	if first == len(p.Out) {
+		return nil
+	}
+	return &p.Out[first]
+}
+
+// QoSOf returns the QoS at which a message is passed on.
+func (m *Mapping) QoSOf(own byte) byte {
+	if m.QoS == nil {
+		return own
+	}
+	return byte(*m.QoS)
+}
+
+// Delay is a time between two attempts, such as "500ms".
+type Delay struct{ duration time.Duration }
+
+// Duration returns the delay.
+func (d Delay) Duration() time.Duration { return d.duration }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Delay) UnmarshalText(text []byte) (err error) {
+	d.duration, err = config.ParseTime(string(text), 10*time.Millisecond, time.Hour)
+	return err
+}
+
+// Size is a limit on disk space, such as "1GiB".
+type Size struct{ bytes int64 }
+
+// Bytes returns the size.
+func (s Size) Bytes() int64 { return s.bytes }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *Size) UnmarshalText(text []byte) (err error) {
+	if s.bytes, err = config.ParseSize(string(text)); err != nil || s.bytes < minLimit {
+		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/ledger"
+)
+
+// cursor reads the history, and seeks only if it is not where it is wanted.
+type cursor struct {
+	store  *history.Store
+	reader *history.Reader
+}
+
+// scan waits for an index, calls f with the entries from there on, and returns the index after them.
+func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *ledger.Entry)) (next uint64, err error) {
+	if c.reader == nil || c.reader.Index() != from {
+		c.reader = c.store.Read(from)
+	}
+	if err = c.reader.Wait(ctx); err == nil {
+		err = c.reader.Scan(f)
+	}
+	return c.reader.Index(), err
+}
+
+// read fills the window from the history. It does not depend on a connection, so the place passes what the bridge does not send.
+func (o *owner) read(ctx context.Context) error {
+	c := cursor{store: o.cfg.History}
+	for ctx.Err() == nil {
+		from, full := o.window.unread()
+		if full {
+			o.window.freed.wait(ctx, time.Second)
+			continue
+		}
+		var records []*side.Record
+		next, err := c.scan(ctx, from, func(index uint64, e *ledger.Entry) { records = o.appendRecords(records, index, e) })
+		switch s := o.state(); {
+		case s.Config != o.spec.Config: // the next runner reads on with the new rules
+			return errChanged
+		case err == nil:
+			o.window.add(records, next)
+		case s.Place > from:
+			o.window.skip(side.Place{Index: s.Place})
+		case ctx.Err() == nil:
+			return fmt.Errorf("read the stream: %w", err)
+		}
+	}
+	return nil
+}
+
+// count counts the records that do not fit into the window, for the lag.
+func (o *owner) count(ctx context.Context) {
+	c := cursor{store: o.cfg.History}
+	var found []uint64
+	for ctx.Err() == nil {
+		from, behind := o.window.uncounted()
+		if !behind {
+			sleep(ctx, 5*tick)
+			continue
+		}
+		found = found[:0]
+		next, err := c.scan(ctx, from, func(index uint64, e *ledger.Entry) {
+			for i := range e.Items {
+				if _, wanted := o.wants(&e.Items[i]); wanted {
+					found = append(found, index)
+				}
+			}
+		})
+		if o.window.tally(found, next); err != nil || next > o.cfg.History.Last() { // read reports errors when it gets there
+			sleep(ctx, tick)
+		}
+	}
+}
+
+// clientEvents has EMQX's names for events and their reasons.
+var clientEvents = map[ledger.Kind]struct{ name, reason string }{
+	ledger.Connected:  {side.Connected, ""},
+	ledger.Ended:      {side.Disconnected, "closed"},
+	ledger.Superseded: {side.Disconnected, "takenover"},
+	ledger.Dismissed:  {side.Disconnected, "kicked"},
+}
+
+// wants reports whether the bridge sends an item, and by which rule if it is a message.
+func (o *owner) wants(item *ledger.Item) (*plan.Out, bool) {
+	if item.Kind != ledger.Message {
+		return nil, slices.Contains(o.plan.Events, clientEvents[item.Kind].name)
+	}
+	if item.Erased || item.ClientID == o.client { // No Local
+		return nil, false
+	}
+	rule := o.plan.Match(item.Topic)
+	return rule, rule != nil
+}
+
+// appendRecords appends what the bridge sends of an index, by ascending numbers.
+func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.Entry) []*side.Record {
+	first := len(records)
+	for i := range e.Items {
+		item := &e.Items[i]
+		rule, wanted := o.wants(item)
+		if !wanted {
+			continue
+		}
+		r := &side.Record{
+			Place: side.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, e.Time),
+			Key: item.ClientID, Node: strconv.Itoa(item.Node), ClientID: item.ClientID, Username: item.User,
+		}
+		if rule == nil {
+			event := clientEvents[item.Kind]
+			r.Event, r.Reason, r.Place.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
+		} else {
+			r.Message = outward(history.Message(item))
+			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(plan.Fields{Topic: item.Topic, Client: item.ClientID})
+			if o.plan.Key == plan.ByTopic {
+				r.Key = item.Topic
+			}
+		}
+		records = append(records, r)
+	}
+	slices.SortFunc(records[first:], func(a, b *side.Record) int { return cmp.Compare(a.Place.Number, b.Place.Number) })
+	return records
+}

@@ -1,0 +1,125 @@
+package redis
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// The names that mqttd's workers know.
+const (
+	requestPrefix   = "mqttd:request:"
+	requestChannel  = "mqttd:mcp:requests"
+	responseChannel = "mqttd:mcp:responses"
+)
+
+var errNoWorker = errors.New("no worker has subscribed to " + requestChannel)
+
+// response is what a worker publishes.
+type response struct {
+	ID      string `json:"correlation_id"`
+	Payload []byte `json:"payload_b64"`
+}
+
+// request is what workers get. Its ID is its place, since two clients may choose the same correlation data.
+type request struct {
+	response
+	Topic         string `json:"topic"`
+	ResponseTopic string `json:"response_topic"`
+}
+
+// openRequest is kept in Redis until the response comes, so that any owner of the bridge can deliver that.
+type openRequest struct {
+	request
+	Bridge          string `json:"bridge"`
+	CorrelationData []byte `json:"correlation_data_b64,omitempty"`
+	QoS             byte   `json:"qos"`
+}
+
+// requests hands messages that have a response topic to workers, and publishes their responses.
+type requests struct{ *conn }
+
+func openRequests(ctx context.Context, c *conn) (side.Conn, error) {
+	return requests{c}, c.subscribe(ctx, c.client.Subscribe(ctx, responseChannel))
+}
+
+func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
+	defer c.closeOnCancel(ctx)()
+	pipe := c.client.TxPipeline() // a worker hears all of them or none, so none overtakes another
+	heard := map[int]*redis.IntCmd{}
+	for i, r := range records {
+		f, _ := r.Forwarded(c.bridge.Cluster)
+		if f.ResponseTopic == "" {
+			continue
+		}
+		q := request{response{r.Place.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil would be null
+		sent, _ := json.Marshal(q)
+		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
+		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))
+		heard[i] = pipe.Publish(ctx, requestChannel, sent)
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		return side.Unsent(len(records)), err
+	}
+	outcomes := make([]error, len(records))
+	for i, workers := range heard {
+		if workers.Val() == 0 {
+			outcomes[i] = errNoWorker
+		}
+	}
+	return outcomes, nil
+}
+
+func (c requests) Receive(ctx context.Context, inbox side.Inbox) error {
+	return c.listen(ctx, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
+}
+
+// respond publishes the first response to each open request of this bridge, and ignores everything else.
+func (c requests) respond(ctx context.Context, inbox side.Inbox, batch []*redis.Message) error {
+	keys, payloads := firstResponses(batch)
+	if keys == nil {
+		return nil
+	}
+	kept, err := c.client.MGet(ctx, keys...).Result()
+	if err != nil {
+		return err
+	}
+	var messages []side.Incoming
+	var answered []string
+	for _, value := range kept {
+		var q openRequest
+		if json.Unmarshal([]byte(text(value)), &q) != nil || q.Bridge != c.bridge.ID() {
+			continue
+		}
+		f := mqtt.Forwarded{CorrelationData: q.CorrelationData}
+		m := side.Message{Topic: q.ResponseTopic, Payload: payloads[q.ID], Properties: f.Append(nil), QoS: q.QoS}
+		messages = append(messages, side.Incoming{Message: m, From: -1, Name: responseChannel})
+		answered = append(answered, requestPrefix+q.ID)
+	}
+	if messages == nil {
+		return nil
+	}
+	if err := inbox.Take(ctx, messages); err != nil {
+		return err
+	}
+	return c.client.Del(ctx, answered...).Err()
+}
+
+// firstResponses returns the keys of the requests that are answered, and the first payload for each ID.
+func firstResponses(batch []*redis.Message) (keys []string, payloads map[string][]byte) {
+	payloads = map[string][]byte{}
+	for _, m := range batch {
+		var r response
+		err := json.Unmarshal([]byte(m.Payload), &r)
+		if _, repeated := payloads[r.ID]; err == nil && !repeated {
+			keys, payloads[r.ID] = append(keys, requestPrefix+r.ID), r.Payload
+		}
+	}
+	return keys, payloads
+}

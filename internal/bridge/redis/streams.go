@@ -1,0 +1,110 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+)
+
+// The fields of the bridge's hash, whose key is the bridge's ID.
+const (
+	ownerField = "owner" // the token of the newest connection, which alone may write
+	placeField = "place"
+)
+
+var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")
+
+// streams adds entries and the bridge's place in one transaction, and reads entries by their IDs.
+type streams struct {
+	*conn
+	token string
+}
+
+func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
+	c := &streams{base, rand.Text()}
+	if !c.bridge.Out {
+		return c, nil
+	}
+	if err := c.client.HSet(ctx, c.bridge.ID(), ownerField, c.token).Err(); err != nil {
+		return nil, fmt.Errorf("key %s: %w", c.bridge.ID(), err)
+	}
+	place, err := c.client.HGet(ctx, c.bridge.ID(), placeField).Result()
+	if errors.Is(err, redis.Nil) {
+		return c, nil
+	}
+	if err == nil {
+		c.committed, err = side.ParsePlace(place)
+	}
+	return c, err
+}
+
+func (c *streams) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
+	defer c.closeOnCancel(ctx)()
+	outcomes := side.Unsent(len(records))
+	err := c.client.Watch(ctx, func(tx *redis.Tx) error {
+		if err := c.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, side.Refused) {
+			return err
+		}
+		return c.commit(ctx, tx, records, outcomes, through)
+	}, c.bridge.ID())
+	if errors.Is(err, redis.TxFailedErr) {
+		err = errFenced
+	}
+	return outcomes, err
+}
+
+// check makes sure that this is the newest connection, and refuses records whose target cannot be a stream. It has to
+// come first because Redis does not roll a transaction back.
+func (c *streams) check(ctx context.Context, tx *redis.Tx, records []side.Record, outcomes []error) error {
+	pipe := tx.Pipeline()
+	owner := pipe.HGet(ctx, c.bridge.ID(), ownerField)
+	probes := map[string]*redis.IntCmd{}
+	for i := range records {
+		if target := records[i].Target; probes[target] == nil {
+			probes[target] = pipe.XLen(ctx, target)
+		}
+	}
+	_, _ = pipe.Exec(ctx) // each command has its error
+	if err := owner.Err(); err != nil && !errors.Is(err, redis.Nil) {
+		return err
+	}
+	if owner.Val() != c.token {
+		return errFenced
+	}
+	for i := range records {
+		if err := outcome(probes[records[i].Target].Err()); side.Refused(err) {
+			outcomes[i] = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []side.Record, outcomes []error, through side.Place) error {
+	pipe := tx.TxPipeline()
+	for i := range records {
+		r := &records[i]
+		fields := []any{side.PayloadField, r.Body(c.bridge)}
+		r.Headers(c.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
+		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
+	}
+	stored := pipe.Do(ctx, "HSET", c.bridge.ID(), placeField, through.String())
+	added, err := pipe.Exec(ctx)
+	if err != nil && stored.Val() == nil {
+		return cmp.Or(added[0].Err(), err) // EXECABORT does not say why
+	}
+	for i := range records {
+		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the place has moved on
+			outcomes[i] = &side.Refusal{Reason: outcomes[i].Error()}
+		}
+	}
+	return nil
+}

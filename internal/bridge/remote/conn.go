@@ -1,0 +1,81 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+var errTimeout = errors.New("no answer from the broker within the timeout")
+
+// conn is a connection to the broker. All owners use the same client ID, so the broker closes that of the previous one.
+type conn struct {
+	settings *Settings
+	bridge   side.Bridge
+	client   *client.Client
+	session  session
+	replay   replay
+	queue    *side.Queue[delivery]
+	stop     context.CancelFunc // releases the client's reader from a full queue
+	pinging  sync.Mutex
+
+	arrived, acknowledged atomic.Uint64 // messages
+}
+
+func open(ctx context.Context, s *Settings, b side.Bridge, socket net.Conn, o client.Options) (side.Conn, error) {
+	life, stop := context.WithCancel(context.Background())
+	c := &conn{settings: s, bridge: b, queue: side.NewQueue[delivery](), stop: stop}
+	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }
+	if err := c.connect(ctx, socket, o); err != nil {
+		stop()
+		socket.Close()
+		refusal, refused := errors.AsType[*client.RefusedError](err)
+		if refused && refusal.Code == mqtt.UnsupportedProtocolVersion || errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w; check url, version and bridge-bit", err)
+		}
+		return nil, err
+	}
+	// A session with a backlog leaves subscribing to Receive: the SUBACK may come behind more than the queue holds.
+	if len(b.In) == 0 || !c.client.Connack().SessionPresent {
+		if err := c.subscribe(ctx); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *conn) Committed() side.Place { return side.Place{} }
+
+func (c *conn) Close() {
+	c.stop()
+	// DISCONNECT flushes the last acknowledgements, unless the broker has stopped reading.
+	defer time.AfterFunc(time.Second, c.client.Close).Stop()
+	c.client.Disconnect()
+}
+
+// ping returns when the broker has read what was sent before.
+func (c *conn) ping(ctx context.Context) error {
+	c.pinging.Lock()
+	defer c.pinging.Unlock()
+	ctx, cancel := c.settings.limit(ctx)
+	defer cancel()
+	return c.client.Ping(ctx)
+}
+
+// lost returns why the connection has ended, or nil.
+func (c *conn) lost() error {
+	if err := c.client.Err(); err != nil {
+		return fmt.Errorf("connection to the broker lost: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Send publishes in waves. A wave has up to a window of records of each key, and a key drops out when one has to be repeated.
+func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
+	outcomes, window := side.Unsent(len(records)), c.settings.window()
+	failed := func(i int) bool { return !side.Settled(outcomes[i]) }
+	for groups := side.ByKey(records); len(groups) > 0; {
+		var wave []int
+		for _, group := range groups {
+			wave = append(wave, group[:min(window, len(group))]...)
+		}
+		slices.Sort(wave)
+		if err := c.publish(ctx, records, wave, outcomes); err != nil {
+			return outcomes, err
+		}
+		rest := groups[:0]
+		for _, group := range groups {
+			if len(group) > window && !slices.ContainsFunc(group[:window], failed) {
+				rest = append(rest, group[window:])
+			}
+		}
+		groups = rest
+	}
+	return outcomes, nil
+}
+
+// publish sends the records at the positions of a wave, and waits for their outcomes.
+func (c *conn) publish(ctx context.Context, records []side.Record, wave []int, outcomes []error) error {
+	ctx, cancel := c.settings.limit(ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, c.client.Close)() // which fails everything that waits for an answer
+	var answered sync.WaitGroup
+	var unconfirmed []int // sent at QoS 0
+	for _, i := range wave {
+		p := c.packet(&records[i])
+		if !topic.ValidName(p.Topic) { // the broker would close the connection
+			outcomes[i] = &side.Refusal{Reason: fmt.Sprintf("%.60q is not a topic name", p.Topic)}
+			continue
+		}
+		answered.Add(1)
+		done := func(err error) {
+			if err == nil && p.QoS == 0 { // called at once, on this goroutine
+				unconfirmed = append(unconfirmed, i)
+			} else {
+				outcomes[i] = outcome(err)
+			}
+			answered.Done()
+		}
+		if err := c.client.Send(p, done); err != nil {
+			done(err)
+		}
+	}
+	answered.Wait()
+	if err := cmp.Or(context.Cause(ctx), c.lost()); err != nil || unconfirmed == nil {
+		return err
+	}
+	if err := c.ping(ctx); err != nil {
+		return err
+	}
+	for _, i := range unconfirmed {
+		outcomes[i] = nil
+	}
+	return nil
+}
+
+// packet never has QoS 2. The next owner does not know which packet IDs the session still holds, and the broker would drop
+// a new message under such an ID as a duplicate.
+func (c *conn) packet(r *side.Record) *mqtt.Publish {
+	broker := c.client.Connack()
+	p := &mqtt.Publish{Topic: r.Target, Payload: r.Payload, QoS: min(r.QoS, 1), Retain: r.Retain && !broker.RetainUnavailable}
+	if broker.HasMaximumQoS {
+		p.QoS = min(p.QoS, broker.MaximumQoS)
+	}
+	if c.settings.v5() {
+		f, via := r.Forwarded(c.bridge.Cluster)
+		f.UserProperties = f.UserProperties.Add(side.IDMark, r.Place.String()).Add(side.ViaMark, via)
+		p.Forward, p.Expiry, p.HasExpiry = f.Append(nil), r.Expiry, r.HasExpiry
+	}
+	return p
+}
+
+// final are the reason codes that another try does not change.
+var final = []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
+
+func outcome(err error) error {
+	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && slices.Contains(final, refusal.Code) {
+		return &side.Refusal{Reason: refusal.Code.String()}
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/history"
+)
+
+// settledAfter is how long an idle connection has to last until the bridge counts as working.
+const settledAfter = time.Second
+
+// send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
+func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
+	o.resume(conn.Committed())
+	for connected := time.Now(); await(ctx, o.leased); {
+		s := o.state()
+		if s.Paused {
+			return errPaused
+		}
+		o.window.skip(side.Place{Index: s.Place})
+		batch := o.window.take(time.Now(), o.batchSize)
+		if len(batch) == 0 {
+			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration()))
+		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
+			return err
+		}
+		if len(batch) > 0 || time.Since(connected) > settledAfter {
+			if o.redial.reset(); !o.window.delayed() {
+				o.report(nil)
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// resume skips what the other side has committed. Its place counts only if it lies in this stream: indexes are given anew after
+// a restore, or a power loss of all machines.
+func (o *owner) resume(committed side.Place) {
+	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
+		committed.Number++
+		o.window.skip(committed)
+	}
+}
+
+// sendBatch sends a batch, sets aside what is refused, and settles it. The error is that of the connection.
+func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Record) error {
+	outcomes := make([]error, len(batch))
+	defer func() { o.window.settle(time.Now(), outcomes) }()
+	records, positions := o.sendable(batch)
+	if len(records) == 0 {
+		return nil
+	}
+	answers, err := conn.Send(ctx, records, records[len(records)-1].Place)
+	if err != nil { // a slow side may never finish a large batch in time
+		o.batchSize = max(1, len(batch)/2)
+	} else {
+		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
+	}
+	var refused []int
+	var failure error
+	for i, at := range positions {
+		switch outcomes[at] = answers[i]; {
+		case answers[i] == nil:
+			o.sent.Add(1)
+		case side.Refused(answers[i]):
+			refused = append(refused, at)
+		case err != nil || errors.Is(answers[i], side.ErrUnsent):
+			outcomes[at] = side.ErrUnsent
+		default:
+			o.retried.Add(1)
+			failure = answers[i]
+		}
+	}
+	if failure = cmp.Or(o.setAside(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
+		o.report(failure)
+	}
+	return err
+}
+
+// sendable returns the records to send, with the expiry interval that is left, and their positions in the batch. Brokers and
+// workers get no expired messages [MQTT-3.3.2-5]. The other sides keep a record of what was published, and get all.
+func (o *owner) sendable(batch []*side.Record) (records []side.Record, positions []int) {
+	records, positions = make([]side.Record, 0, len(batch)), make([]int, 0, len(batch))
+	for i := range batch {
+		r := *batch[i]
+		if o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // since it was read
+			continue
+		}
+		if r.HasExpiry {
+			waited := uint32(max(0, time.Since(r.Time)/time.Second))
+			if waited > 0 && waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies) {
+				o.expired.Add(1)
+				continue
+			}
+			r.Expiry -= min(waited, r.Expiry)
+		}
+		records, positions = append(records, r), append(positions, i)
+	}
+	return records, positions
+}

@@ -1,0 +1,184 @@
+package bridge
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Status is what one node knows about a bridge. The counters begin with the node's start or the bridge's last change.
+type Status struct {
+	Name      string `json:"name"`
+	Owned     bool   `json:"owned"` // by any node
+	Paused    bool   `json:"paused"`
+	Place     uint64 `json:"place"`
+	Lost      uint64 `json:"skipped_indexes"`
+	LostFirst uint64 `json:"skipped_first"` // of the latest loss
+	LostLast  uint64 `json:"skipped_last"`
+
+	Available uint64 `json:"available"` // the first index from the place on that this node has
+	Bytes     int64  `json:"backlog_bytes"`
+	Limit     int64  `json:"limit_bytes"`
+	Refusing  bool   `json:"refusing"`
+	Unfit     bool   `json:"unfit"`
+	Problem   string `json:"problem,omitempty"` // why it is unfit or failing
+
+	Sent     uint64 `json:"sent"`
+	Received uint64 `json:"received"`
+	Retried  uint64 `json:"retried"`
+	Refused  uint64 `json:"refused"`
+	Expired  uint64 `json:"expired"`
+
+	// Only the owner knows the rest.
+	Running     bool    `json:"running"`
+	Failing     bool    `json:"failing"`
+	Oldest      uint64  `json:"oldest"` // the index of the first record that waits; 0: none does
+	LagMessages int     `json:"lag_messages"`
+	LagSeconds  float64 `json:"lag_seconds"`
+	Aside       int     `json:"set_aside"`
+}
+
+// Status returns what this node knows, by name. It does not wait for the node.
+func (b *Bridges) Status() []Status {
+	all := []Status{}
+	for _, r := range *b.runners.Load() {
+		all = append(all, r.status())
+	}
+	return all
+}
+
+func (r *runner) status() Status {
+	state := r.state()
+	s := Status{
+		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: state.Place, Lost: state.Lost,
+		Available: r.available(state.Place), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
+		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
+	}
+	if s.Unfit = s.Problem != ""; r.plan != nil {
+		s.Limit = r.plan.Limit.Bytes()
+	}
+	if n := len(state.Losses); n > 0 {
+		s.LostFirst, s.LostLast = state.Losses[n-1].First, state.Losses[n-1].Last
+	}
+	if o := r.owner.Load(); o != nil {
+		o.describe(&s)
+	}
+	return s
+}
+
+func (o *owner) describe(s *Status) {
+	if !s.Paused {
+		s.Problem = o.problem.get()
+	}
+	if !o.leased() {
+		s.Problem = "the owner's lease has expired, because its commands are not ordered"
+	}
+	s.Running, s.Failing, s.Aside = true, s.Problem != "", o.aside.len()
+	records, oldest := o.window.lag()
+	if s.LagMessages = records; oldest != nil {
+		s.Oldest, s.LagSeconds = oldest.Place.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
+	}
+}
+
+// find returns the status of a bridge, which is zero if there is none.
+func find(all []Status, name string) Status {
+	for i := range all {
+		if all[i].Name == name {
+			return all[i]
+		}
+	}
+	return Status{}
+}
+
+// Overview is what all nodes know about the bridges.
+type Overview struct {
+	Bridges []Bridge     `json:"bridges"`
+	Silent  []ask.Silent `json:"silent" jsonschema:"the members that did not answer"`
+}
+
+// Bridge is a bridge in an Overview.
+type Bridge struct {
+	Name        string  `json:"name"`
+	Kind        string  `json:"kind" jsonschema:"kafka, webhook, mqtt or redis"`
+	State       string  `json:"state" jsonschema:"running, failing, paused or unowned"`
+	Owner       *int    `json:"owner,omitzero" jsonschema:"the node that runs it"`
+	Problem     string  `json:"problem,omitzero" jsonschema:"why it is failing"`
+	Place       uint64  `json:"place" jsonschema:"the first index that it has not finished; 0 if it only receives"`
+	LagMessages int     `json:"lag_messages" jsonschema:"messages and events that wait to be sent, as its owner counts them"`
+	LagSeconds  float64 `json:"lag_seconds" jsonschema:"the age of the oldest of them"`
+	Bytes       int64   `json:"backlog_bytes" jsonschema:"what the stream takes on a node's disk from the place on"`
+	Limit       int64   `json:"limit_bytes" jsonschema:"the limit on that"`
+	Refusing    bool    `json:"refusing" jsonschema:"whether publishers are refused because of the limit"`
+	Sent        uint64  `json:"sent" jsonschema:"messages sent since the nodes started or the bridge was changed"`
+	Received    uint64  `json:"received" jsonschema:"messages received since then"`
+	Refused     int     `json:"refused" jsonschema:"messages that are retained below $foxmq/refused/NAME/"`
+	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
+	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot take it"`
+}
+
+// Loss is a range of indexes that a bridge has skipped.
+type Loss struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	Cause string `json:"cause" jsonschema:"operator, limit, or gone if no node had them"`
+}
+
+func lossOf(l replica.Loss) Loss {
+	return Loss{l.First, l.Last, [...]string{replica.ByOperator: "operator", replica.AtLimit: "limit", replica.Gone: "gone"}[l.Cause]}
+}
+
+// Unfit is a node that cannot take a bridge.
+type Unfit struct {
+	Node   int    `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// List asks all nodes.
+func (b *Bridges) List(ctx context.Context) Overview {
+	list := Overview{Bridges: []Bridge{}, Silent: []ask.Silent{}}
+	if len(b.view.Load().All) == 0 {
+		return list
+	}
+	answers, silent := b.status.All(ctx, &struct{}{})
+	for _, s := range b.view.Load().All {
+		list.Bridges = append(list.Bridges, b.combine(&s, answers))
+	}
+	list.Silent = silent
+	return list
+}
+
+func (b *Bridges) combine(state *replica.Bridge, answers []ask.Answer[[]Status]) Bridge {
+	v := Bridge{Name: state.Name, Place: state.Place, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
+	if p, err := plan.Of(&state.BridgeSpec); err == nil {
+		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
+	}
+	for _, l := range state.Losses {
+		v.Skipped = append(v.Skipped, lossOf(l))
+	}
+	if state.Term != 0 {
+		v.Owner, v.Problem = &state.Owner, "its owner does not answer"
+	}
+	for _, a := range answers {
+		s := find(a.Value, state.Name)
+		v.Sent, v.Received, v.Refusing = v.Sent+s.Sent, v.Received+s.Received, v.Refusing || s.Refusing
+		if state.OwnedBy(a.Node) {
+			v.Problem, v.LagMessages, v.LagSeconds, v.Refused = printable(s.Problem), s.LagMessages, s.LagSeconds, s.Aside
+		} else if s.Unfit {
+			v.Unfit = append(v.Unfit, Unfit{a.Node, printable(s.Problem)})
+		}
+	}
+	switch {
+	case state.Paused:
+		v.State = "paused"
+	case v.Owner == nil:
+		v.State = "unowned"
+	case v.Problem != "":
+		v.State = "failing"
+	default:
+		v.State = "running"
+	}
+	return v
+}

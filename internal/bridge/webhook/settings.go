@@ -1,0 +1,105 @@
+// Package webhook is the side of a bridge that posts messages and client events to an HTTP server.
+package webhook
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+)
+
+// Settings are the keys of a webhook.
+type Settings struct {
+	side.Network
+	URL           string                  `toml:"url"`
+	Secret        *side.Secret            `toml:"secret"` // signs the requests
+	Headers       map[string]string       `toml:"headers"`
+	SecretHeaders map[string]*side.Secret `toml:"secret-headers"`
+	Batch         bool                    `toml:"batch"`        // a request has an array of objects
+	MaxRequests   int                     `toml:"max-requests"` // at a time, each for another key
+}
+
+// credentials are headers whose values must not be in the settings, which all nodes store.
+var credentials = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
+
+// Check implements side.Settings.
+func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
+	u, err := url.Parse(s.URL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return side.Traits{}, errors.New("url: want an address such as https://example.org/path")
+	}
+	return side.Traits{EndsLoops: true, Events: true}, cmp.Or(
+		side.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
+		side.Want(len(b.In) == 0, "in: a webhook only sends"),
+		side.Want(s.MaxRequests >= 0 && s.MaxRequests <= 256, "max-requests: want 1 to 256"),
+		s.CheckTLS(u.Scheme == "https"),
+		s.Secret.Check("secret"),
+		s.checkHeaders(),
+	)
+}
+
+func (s *Settings) checkHeaders() error {
+	for _, name := range slices.Sorted(maps.Keys(s.Headers)) {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(s.Headers[name]) {
+			return fmt.Errorf("headers: %q is not a valid header", name)
+		}
+		if slices.Contains(credentials, http.CanonicalHeaderKey(name)) {
+			return fmt.Errorf(`headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.SecretHeaders)) {
+		if !httpguts.ValidHeaderFieldName(name) {
+			return fmt.Errorf("secret-headers: %q is not a valid header", name)
+		}
+		if err := s.SecretHeaders[name].Check("secret-headers." + name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Load implements side.Settings.
+func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
+	encryption, err := s.LoadTLS(b.Dir, true)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := s.Secret.Read(b.Dir, "secret")
+	if err != nil {
+		return nil, err
+	}
+	header := http.Header{"Content-Type": {"application/json"}, "User-Agent": {"FoxMQ"}}
+	for name, value := range s.Headers {
+		header.Set(name, value)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.SecretHeaders)) {
+		value, err := s.SecretHeaders[name].Read(b.Dir, "secret-headers."+name)
+		if err != nil {
+			return nil, err
+		}
+		header.Set(name, value)
+	}
+	return func(_ context.Context, lease side.Lease) (side.Conn, error) {
+		return &conn{settings: s, bridge: b, secret: []byte(secret), header: header, client: &http.Client{
+			Timeout: s.Patience(),
+			// Following a redirect could turn the POST into a GET, whose success would lose the message.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+			Transport: &http.Transport{
+				DialContext: s.Dialer(lease, nil), TLSClientConfig: encryption, TLSHandshakeTimeout: s.Patience(),
+				MaxIdleConnsPerHost: s.maxRequests(), IdleConnTimeout: 30 * time.Second,
+				MaxResponseHeaderBytes: maxAnswerBytes, DisableCompression: true,
+			},
+		}}, nil
+	}, nil
+}
+
+func (s *Settings) maxRequests() int { return cmp.Or(s.MaxRequests, 16) }

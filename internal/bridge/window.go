@@ -1,0 +1,221 @@
+package bridge
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/queues"
+)
+
+// Bounds in bytes, each of which one read or record may exceed.
+const (
+	windowBytes    = 16 << 20
+	batchBytes     = 4 << 20
+	recordOverhead = 256
+)
+
+// window holds the records that have been read and are not finished, and decides which are sent next. The records of a key leave
+// in their order. A key that has failed waits in a lane of its own while others pass. It is safe for concurrent use.
+type window struct {
+	retry         backoff
+	serial        bool // all records count as one key
+	filled, freed signal
+
+	mu       sync.Mutex
+	next     uint64     // the first index that has not been read
+	floor    side.Place // records before it are not wanted
+	fresh    queues.FIFO[*side.Record]
+	lanes    map[string]*lane // by key; their records precede the fresh ones
+	flight   []*side.Record   // taken and not settled
+	count    int              // of all three
+	bytes    int
+	finished uint64
+	beyond   tally // of the records from next on
+}
+
+// lane holds the records of a key from one that has failed on.
+type lane struct {
+	records []*side.Record
+	backoff backoff
+	due     time.Time
+}
+
+func newWindow(place uint64, retry backoff, serial bool) *window {
+	return &window{retry: retry, serial: serial, filled: newSignal(), freed: newSignal(), next: place, lanes: map[string]*lane{}}
+}
+
+func sizeOf(r *side.Record) int {
+	return recordOverhead + len(r.Topic) + len(r.Target) + len(r.ClientID) + len(r.Username) + len(r.Properties) + len(r.Payload)
+}
+
+func before(a, b side.Place) bool {
+	return a.Index < b.Index || a.Index == b.Index && a.Number < b.Number
+}
+
+func (w *window) key(r *side.Record) string {
+	if w.serial {
+		return ""
+	}
+	return r.Key
+}
+
+// unread returns the index to read next, and whether that has to wait.
+func (w *window) unread() (from uint64, full bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.next, w.bytes >= windowBytes
+}
+
+// add takes the records up to the index before next.
+func (w *window) add(records []*side.Record, next uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range records {
+		if !before(r.Place, w.floor) {
+			w.beyond.remove(r.Place.Index)
+			w.fresh.Push(r)
+			w.count, w.bytes = w.count+1, w.bytes+sizeOf(r)
+		}
+	}
+	w.next = max(w.next, next)
+	w.beyond.trim(w.next)
+	if len(records) > 0 {
+		w.filled.raise()
+	}
+}
+
+// take returns the next batch of at most size records. Unless it is empty, it has to be settled before the next call.
+func (w *window) take(now time.Time, size int) []*side.Record {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	bytes := 0
+	fits := func() bool { return len(w.flight) < size && bytes < batchBytes }
+	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
+	for key, l := range w.lanes {
+		// A key that is failing tries one record, so that it does not crowd the others out of the batch.
+		for more := !now.Before(l.due); more && len(l.records) > 0 && fits(); more = l.due.IsZero() {
+			board(l.records[0])
+			l.records[0], l.records = nil, l.records[1:]
+		}
+		if len(l.records) == 0 && l.due.IsZero() {
+			delete(w.lanes, key)
+		}
+		if !fits() {
+			break
+		}
+	}
+	for ; w.fresh.Len() > 0 && fits(); w.fresh.Pop() {
+		r := *w.fresh.First()
+		if l := w.lanes[w.key(r)]; l != nil {
+			l.records = append(l.records, r)
+		} else {
+			board(r)
+		}
+	}
+	return w.flight
+}
+
+// settle takes the outcomes of the batch. Nil finishes a record, side.ErrUnsent returns it, and any other error also delays its key.
+func (w *window) settle(now time.Time, outcomes []error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	returned := map[*lane][]*side.Record{}
+	for i, r := range w.flight {
+		l := w.lanes[w.key(r)]
+		if outcomes[i] == nil || before(r.Place, w.floor) {
+			if w.finish(r); l != nil && returned[l] == nil {
+				l.release()
+			}
+			continue
+		}
+		if l == nil {
+			l = &lane{backoff: w.retry}
+			w.lanes[w.key(r)] = l
+		}
+		if !errors.Is(outcomes[i], side.ErrUnsent) && !l.due.After(now) {
+			l.due = now.Add(l.backoff.next())
+		}
+		returned[l] = append(returned[l], r)
+	}
+	for l, records := range returned {
+		l.records = slices.Concat(records, l.records)
+	}
+	w.flight = nil
+	w.freed.raise()
+}
+
+// release ends the delay of a lane whose first record is gone.
+func (l *lane) release() {
+	l.due = time.Time{}
+	l.backoff.reset()
+}
+
+func (w *window) finish(r *side.Record) {
+	w.count, w.bytes, w.finished = w.count-1, w.bytes-sizeOf(r), w.finished+1
+}
+
+// skip forgets the records before a place.
+func (w *window) skip(to side.Place) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !before(w.floor, to) {
+		return
+	}
+	w.floor, w.next = to, max(w.next, to.Index)
+	w.beyond.trim(w.next)
+	for ; w.fresh.Len() > 0 && before((*w.fresh.First()).Place, to); w.fresh.Pop() {
+		w.finish(*w.fresh.First())
+	}
+	for _, l := range w.lanes {
+		for len(l.records) > 0 && before(l.records[0].Place, to) {
+			w.finish(l.records[0])
+			l.records[0], l.records = nil, l.records[1:]
+			l.release()
+		}
+	}
+	w.freed.raise()
+}
+
+// oldest returns the first record that is not finished, or nil. The caller holds mu.
+func (w *window) oldest() (first *side.Record) {
+	consider := func(records ...*side.Record) {
+		for _, r := range records {
+			if first == nil || r.Place.Index < first.Place.Index {
+				first = r
+			}
+		}
+	}
+	consider(w.flight...)
+	for _, l := range w.lanes {
+		consider(l.records[:min(1, len(l.records))]...)
+	}
+	if w.fresh.Len() > 0 {
+		consider(*w.fresh.First())
+	}
+	return first
+}
+
+// progress returns the first index that is not finished, and how many records have been.
+func (w *window) progress() (place, finished uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if r := w.oldest(); r != nil {
+		return r.Place.Index, w.finished
+	}
+	return w.next, w.finished
+}
+
+// delayed reports whether some key waits because it has failed.
+func (w *window) delayed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.lanes {
+		if !l.due.IsZero() {
+			return true
+		}
+	}
+	return false
+}

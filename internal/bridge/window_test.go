@@ -1,0 +1,118 @@
+package bridge
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+var (
+	errLater  = errors.New("later")
+	testRetry = backoff{least: time.Second, most: 4 * time.Second}
+)
+
+func record(index uint64, key string) *side.Record {
+	return &side.Record{Place: side.Place{Index: index}, Key: key}
+}
+
+// The model is the list of records that are neither sent nor skipped.
+func TestWindowKeepsOrderAndPlace(t *testing.T) {
+	for seed := range uint64(300) {
+		random, now, next := rand.New(rand.NewPCG(seed, 0)), time.Unix(1, 0), uint64(1)
+		w := newWindow(next, testRetry, seed%3 == 0)
+		var open []*side.Record
+		for step := 0; step < 100 || len(open) > 0; step++ {
+			for ; step < 100 && random.IntN(4) > 0; next++ {
+				open = append(open, record(next, strconv.Itoa(random.IntN(4))))
+				w.add(open[len(open)-1:], next+1)
+			}
+			now = now.Add(time.Second / 2)
+			var outcomes []error
+			held := map[string]error{}
+			for _, r := range w.take(now, 1+random.IntN(8)) {
+				outcome := held[w.key(r)]
+				if outcome == nil {
+					first := slices.IndexFunc(open, func(o *side.Record) bool { return w.key(o) == w.key(r) })
+					if first < 0 || open[first] != r {
+						t.Fatalf("seed %d: index %d is not the next of its key", seed, r.Place.Index)
+					}
+					if outcome = []error{errLater, side.ErrUnsent, 7: nil}[random.IntN(8)]; outcome == nil {
+						open = slices.Delete(open, first, first+1)
+					} else {
+						held[w.key(r)] = side.ErrUnsent
+					}
+				}
+				outcomes = append(outcomes, outcome)
+			}
+			if to := random.Uint64N(next); random.IntN(5) == 0 && step < 100 {
+				w.skip(side.Place{Index: to})
+				open = slices.DeleteFunc(open, func(r *side.Record) bool { return r.Place.Index < to })
+			}
+			w.settle(now, outcomes)
+			place, _ := w.progress()
+			if lag, _ := w.lag(); lag != len(open) || place != append(open, record(next, ""))[0].Place.Index || step > 5000 {
+				t.Fatalf("seed %d, step %d: place %d and lag %d with %d open", seed, step, place, lag, len(open))
+			}
+		}
+		if w.take(now, 1); w.bytes != 0 || len(w.lanes) != 0 {
+			t.Fatalf("seed %d: %d bytes and %d lanes are left", seed, w.bytes, len(w.lanes))
+		}
+	}
+}
+
+func TestFailingKeyBacksOff(t *testing.T) {
+	w, now := newWindow(1, testRetry, false), time.Unix(1, 0)
+	w.add([]*side.Record{record(1, "a")}, 2)
+	for _, delay := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second} {
+		if len(w.take(now, 9)) != 1 {
+			t.Fatalf("no attempt before the delay of %v", delay)
+		}
+		if w.settle(now, []error{errLater}); len(w.take(now.Add(delay*3/4), 9)) != 0 {
+			t.Fatalf("an attempt well within the delay of %v", delay)
+		}
+		now = now.Add(delay)
+	}
+}
+
+func TestLagCountsEachRecordOnce(t *testing.T) {
+	w := newWindow(1, testRetry, false)
+	expect := func(want int) {
+		t.Helper()
+		if got, _ := w.lag(); got != want {
+			t.Errorf("lag %d, want %d", got, want)
+		}
+	}
+	w.add([]*side.Record{record(1, "")}, 2)
+	w.tally([]uint64{1, 2, 2, 3, 5000, 9000}, 9001)
+	expect(6)
+	w.add([]*side.Record{record(2, ""), record(2, "")}, 3)
+	expect(6)
+	w.skip(side.Place{Index: 5000})
+	expect(2)
+	w.add([]*side.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
+	expect(3)
+}
+
+func TestLeaseEndsWithItsTimeOrItsTerm(t *testing.T) {
+	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis.server = "localhost" }]`}
+	b := &Bridges{cfg: Config{NodeTimeout: time.Hour, Log: zap.NewNop()}}
+	for _, c := range []struct {
+		term uint64
+		age  time.Duration
+		want bool
+	}{{7, 20 * time.Minute, true}, {7, 30 * time.Minute, false}, {8, 0, false}} {
+		claimed := &replica.Bridge{BridgeSpec: spec, Term: 7}
+		b.view.Store(&replica.Bridges{All: []replica.Bridge{{BridgeSpec: spec, Term: c.term}}})
+		if b.newRunner(claimed).newOwner(claimed, time.Now().Add(-c.age)).leased() != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}

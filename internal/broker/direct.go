@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// hasQueues reports whether $to/ and $queue/ have their meaning yet (docs/queues.md).
+func (b *Broker) hasQueues() bool {
+	return b.config.Level != nil && b.config.Level() >= replica.LevelWithQueues
+}
+
+func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
+
+func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
+
+// warnReserved logs that the client uses a topic or filter whose meaning will change.
+func (c *client) warnReserved(s string) {
+	c.broker.refusals.Warn("topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
+		zap.String("client_id", c.id), zap.String("user", c.user), zap.String("topic", s))
+}
+
+// takesName reports whether a message may have the topic, whoever publishes it.
+func (c *client) takesName(name string) bool {
+	switch {
+	case !isReserved(name):
+	case !c.broker.hasQueues():
+		c.warnReserved(name)
+	case topic.IsQueue(name):
+		c.tellRefusal("publish refused: to fill a queue, publish to a topic that its filter matches", zap.String("topic", name))
+		return false
+	case topic.Recipient(name) == "":
+		c.tellRefusal("publish refused: want $to/<client id>, with / + # % written as %2F %2B %23 %25", zap.String("topic", name))
+		return false
+	}
+	return c.broker.takesTopic(name)
+}
+
+// isAddressed reports whether the topic is that of a direct message to the client, which needs no permission to read it.
+func (c *client) isAddressed(name string) bool {
+	return c.broker.isDirect(name) && topic.Recipient(name) == c.id
+}
+
+// ownEffect returns the index of the first effect that a publish has itself. Earlier ones are those of timers, such as wills.
+func ownEffect(r *replica.Result) int {
+	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied; i-- {
+		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
+			return i
+		}
+	}
+	return len(r.Effects)
+}
+
+// acceptance returns the reason code for a publish that was applied or repeated.
+func acceptance(r *replica.Result) mqtt.ReasonCode {
+	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied {
+		return mqtt.NoMatchingSubscribers
+	}
+	return mqtt.Success
+}

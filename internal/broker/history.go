@@ -1,0 +1,169 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// User properties for reading the history (docs/history.md).
+const (
+	fromProperty  = "foxmq-from"  // of SUBSCRIBE: where to begin. SUBACK repeats it
+	firstProperty = "foxmq-first" // of a refusal: the first index after the one that is missing
+)
+
+// lookWithin is how long SUBACK waits to learn whether other members have the first index.
+const lookWithin = 2 * time.Second
+
+// Why a client cannot read the history.
+var (
+	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
+	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
+	errNoHistory = errors.New("foxmq-from is not for shared subscriptions and $SYS topics")
+	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
+	errReaders   = errors.New("too many clients read the history of this node")
+)
+
+// parseStart reads the value of fromProperty.
+func parseStart(text string) (*replica.Start, error) {
+	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+		return &replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))}, nil // Sub saturates
+	}
+	p, ok := history.ParsePlace(text)
+	if !ok {
+		return nil, errStart
+	}
+	return &replica.Start{Index: p.Index, Number: p.Number}, nil
+}
+
+// wantHistory handles the fromProperty of a SUBSCRIBE, if it has one. It may refuse subscriptions that were granted so far.
+func (q *request) wantHistory(p *mqtt.Subscribe) {
+	text, found := "", false
+	for name, value := range p.UserProperties.All() {
+		if name == fromProperty {
+			text, found = value, true
+		}
+	}
+	if !found {
+		return
+	}
+	c := q.client
+	c.source.pause()
+	from, failure := parseStart(text)
+	known := make([]bool, len(p.Subscriptions))
+	if failure == nil {
+		if failure = c.findKnown(p.Subscriptions, known); failure == nil && slices.Contains(known, false) {
+			failure = c.lookFor(from)
+		}
+	}
+	q.from, q.told.properties = from, q.told.properties.Add(fromProperty, text)
+	for i := range p.Subscriptions {
+		s, err := &p.Subscriptions[i], failure
+		if s.RetainHandling = 2; isShared(s.Filter) || isSystem(s.Filter) {
+			err = errNoHistory
+		} else if known[i] {
+			err = nil
+		}
+		if q.codes[i].Failed() {
+			continue
+		}
+		if err != nil {
+			q.codes[i], q.told = mqtt.ImplementationSpecificError, explain(err)
+			c.broker.counters.refusedFilters.Add(1)
+			c.tellRefusal("subscription to the history refused", zap.Error(err))
+		} else {
+			c.gapless.Store(true)
+		}
+	}
+}
+
+// findKnown marks the subscriptions that the session has. They go on where they are, wherever they are asked to begin.
+func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
+	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
+		err := c.broker.config.State.Do(func(m *replica.Machine) {
+			if c.lasting && !m.Recalls() {
+				failure = errNoRecalls
+				return
+			}
+			for i := done; i < min(len(wanted), done+chunkFilters); i++ {
+				_, live := c.routes.subscriptions[wanted[i].Filter]
+				known[i] = live || c.routes.reading.Find(wanted[i].Filter) >= 0 || m.Subscribed(c.id, wanted[i].Filter)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return failure
+}
+
+// lookFor returns why the client cannot begin to read at a place, if that is known soon.
+func (c *client) lookFor(from *replica.Start) error {
+	store := c.broker.config.History
+	switch {
+	case store == nil || !store.Keeps():
+		return errNotKept
+	case c.broker.readers.count.Load() >= maxReaders:
+		return errReaders
+	}
+	index := max(from.Index, store.Before(from.Time))
+	if from.Index == 0 || index > store.Last() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, lookWithin)
+	defer cancel()
+	if gap := (*history.GapError)(nil); errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
+		return gap
+	}
+	return nil
+}
+
+// explanation is what SUBACK or DISCONNECT tell beside a reason code.
+type explanation struct {
+	reason     string
+	properties mqtt.UserProperties
+}
+
+func explain(err error) explanation {
+	e := explanation{reason: err.Error()}
+	if gap := (*history.GapError)(nil); errors.As(err, &gap) {
+		e.properties = e.properties.Add(firstProperty, strconv.FormatUint(gap.Next, 10))
+	}
+	return e
+}
+
+// suback returns the answer to a SUBSCRIBE, with the explanation if the client takes it [MQTT-3.1.2-29] [MQTT-3.9.2-1].
+func (q *request) suback() *mqtt.Suback {
+	p := &mqtt.Suback{PacketID: q.packetID, Codes: q.codes, ReasonString: q.told.reason, UserProperties: q.told.properties}
+	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
+		p.ReasonString, p.UserProperties = "", nil
+	}
+	return p
+}
+
+// subscribeBehind makes or replaces a local subscription that reads the history, and reports whether the subscription is one.
+func (d *dispatcher) subscribeBehind(q *request, p *mqtt.Subscribe, place int) bool {
+	c, s := q.client, &p.Subscriptions[place]
+	r, b := &c.routes, replica.Behind{Subscription: wanted(s, q.order), ID: p.SubscriptionID}
+	switch _, live := r.subscriptions[s.Filter]; {
+	case r.reading.Find(s.Filter) >= 0:
+	case live || q.from == nil:
+		return false
+	case len(r.reading) == replica.MaxBehind || len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
+		d.broker.counters.refusedFilters.Add(1)
+		q.codes[place] = mqtt.QuotaExceeded
+		return true
+	default:
+		b.From = *q.from
+	}
+	r.reading = r.reading.With(b)
+	return true
+}

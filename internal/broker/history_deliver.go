@@ -1,0 +1,127 @@
+package broker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/session"
+)
+
+// nearIndexes is the distance from the end of the stream at which a lasting session begins to join it.
+const nearIndexes = 4096
+
+// queue delivers the next messages to a local session.
+func (h *historian) queue() {
+	messages, to := h.take()
+	entries := h.entries(messages)
+	_ = h.client.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+		if r := &h.client.routes; slices.Equal(r.reading, h.reading) {
+			h.push(messages, entries)
+			h.reading = h.reading.Moved(to)
+			r.reading = h.reading
+		} else {
+			h.forget()
+		}
+	})
+}
+
+// entries makes the queue entries of messages, as far as that can be done outside the apply goroutine.
+func (h *historian) entries(messages []replica.Past) []session.Entry[outgoing] {
+	entries := make([]session.Entry[outgoing], len(messages))
+	for i := range messages {
+		d, _ := h.reading.Match(h.client.id, &messages[i])
+		var properties []byte
+		if d.Order {
+			properties = placeOfDelivery(&d).properties(d.Message)
+		}
+		entries[i] = entry(outgoing{message: d.Message, rare: extras(d.IDs, properties)}, d.QoS, 0)
+		entries[i].Retain, entries[i].Free = d.Retain, true
+	}
+	return entries
+}
+
+// push queues the entries of messages, on the apply goroutine.
+func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoing]) {
+	c, now := h.client, h.client.broker.elapsed()
+	for i, p := range messages {
+		e := &entries[i]
+		if p.Message.HasExpiry {
+			e.Expires = now + int64(p.Message.Expiry)*second - c.broker.clock.age(p.Time, now)
+		}
+		if c.outbox.takes(e, p.Index) {
+			c.outbox.push(*e)
+		}
+	}
+	clear(messages)
+	c.outbox.wake()
+}
+
+// join makes the subscriptions of a local session live if little is left to read. It runs on the apply goroutine, so no message comes
+// between the last one from the history and the first live one.
+func (h *historian) join() {
+	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
+		return
+	}
+	if h.reader.Batch = joinBytes; !h.reader.Near() {
+		return
+	}
+	if h.scan(); h.failed != nil {
+		return
+	}
+	c := h.client
+	h.push(h.batch, h.entries(h.batch))
+	for _, b := range h.reading {
+		if !c.outbox.isConnected() { // the dispatcher may have forgotten the client
+			break
+		}
+		live := subscription{id: b.ID, qos: b.QoS, noLocal: b.NoLocal, retainAsPublished: b.RetainAsPublished, order: b.Order}
+		if _, ok := c.broker.add(c, b.Filter, live); !ok {
+			c.close(mqtt.QuotaExceeded)
+		}
+	}
+	h.reading, c.routes.reading = nil, nil
+}
+
+// recall submits the next messages of a lasting session, and waits until they are queued. Without any, it only moves the bookmark now
+// and then.
+func (h *historian) recall() {
+	c := h.client
+	messages, to := h.take()
+	near := h.begun && h.failed == nil && to.Index+nearIndexes > h.store.Last()
+	if len(messages) == 0 && !near && h.anchored() && time.Since(h.recalled) < idleRecall {
+		return
+	}
+	h.recalled = time.Now()
+	cmd := &replica.Recall{Connection: c.number, Version: h.version, To: to, Near: near, Messages: messages}
+	if c.broker.config.Stream.Submit(c.ctx, c.from, cmd, replica.Token{Owner: h}) != nil {
+		return // the connection or the node ends
+	}
+	clear(messages)
+	select {
+	case sent := <-h.ordered:
+		if h.reading = h.reading.Moved(to); sent < len(messages) { // the queue is full, or the subscriptions have changed
+			sleep(c.ctx, h.rest)
+			h.rest = min(2*h.rest+reportDelay, grace)
+		} else {
+			h.rest = 0
+		}
+	case <-c.ctx.Done():
+	}
+}
+
+// idleRecall is how often a bookmark moves while nothing matches.
+const idleRecall = 10 * time.Second
+
+func (h *historian) applied(d *dispatcher, r *replica.Result) {
+	own := len(r.Effects) // where those of the Recall begin
+	for own > 0 && r.Effects[own-1].Kind == replica.Send && r.Effects[own-1].ClientID == h.client.id {
+		own--
+	}
+	d.effects(r, r.Effects[:own])
+	d.replay = true
+	d.effects(r, r.Effects[own:])
+	d.replay = false
+	h.ordered <- len(r.Effects) - own
+}

@@ -1,0 +1,254 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// lookAgain is how often a historian that waits looks whether the subscriptions have changed.
+	lookAgain = 250 * time.Millisecond
+	// grace is how long a lasting session has to unsubscribe from history that is gone, before it is disconnected again.
+	grace = 2 * time.Second
+	// batchBytes is how much of the history is queued at once.
+	batchBytes = 512 << 10
+)
+
+// historian is the goroutine that serves a client's subscriptions from the history until they have caught up. It reads a batch
+// whenever the client's queue is empty, so a slow client holds one batch and nothing else.
+type historian struct {
+	client  *client
+	store   *history.Store
+	reading replica.Reading // the subscriptions for which batch was read
+	version uint64          // of a lasting session's
+	begun   bool            // none of them starts in the future
+	now     int64           // on the clock of the messages
+
+	reader *history.Reader // nil: it begins anew
+	oldest uint64          // the index at which subscriptions to the oldest message begin
+	batch  []replica.Past  // read and not delivered
+	bytes  int             // of batch
+	failed error           // why nothing follows batch
+	held   int             // its part of readers.bytes
+
+	recalled time.Time     // when the last Recall was submitted
+	ordered  chan int      // capacity 1: it was applied, and has sent so many messages
+	rest     time.Duration // after one that did not send all
+}
+
+// startHistorian starts the client's historian unless it runs. It is called on the apply goroutine.
+func (c *client) startHistorian() {
+	if !c.routes.historian {
+		c.routes.historian = true
+		h := &historian{client: c, store: c.broker.config.History, ordered: make(chan int, 1)}
+		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
+	}
+}
+
+func (h *historian) run() {
+	c, all := h.client, &h.client.broker.readers
+	crowded := all.count.Add(1) > maxReaders
+	defer all.count.Add(-1)
+	defer h.hold(0)
+	for began := time.Now(); h.awaitRoom() && h.look(); {
+		var err error
+		switch {
+		case h.store == nil || !h.store.Keeps():
+			err = errNotKept
+		case crowded:
+			err = errReaders
+		default:
+			err = h.step()
+		}
+		if err != nil && c.lasting && time.Since(began) < grace {
+			sleep(c.ctx, lookAgain)
+		} else if err != nil {
+			h.dismiss(err)
+		}
+	}
+}
+
+// hold sets how many bytes the historian counts.
+func (h *historian) hold(bytes int) {
+	h.client.broker.readers.bytes.Add(int64(bytes - h.held))
+	h.held = bytes
+}
+
+// awaitRoom waits until the client's queue is empty and the readers have memory left. It returns false if the connection has ended.
+func (h *historian) awaitRoom() bool {
+	c := h.client
+	for c.ctx.Err() == nil {
+		if c.outbox.awaitEmpty(time.Second) {
+			if h.hold(0); c.broker.readers.bytes.Load() < c.broker.queued.most/2 {
+				return true
+			}
+			sleep(c.ctx, lookAgain)
+		}
+		h.forget()
+	}
+	return false
+}
+
+// forget drops what was read ahead.
+func (h *historian) forget() { h.reader, h.batch, h.bytes, h.failed = nil, nil, 0, nil }
+
+// look takes the present subscriptions, and reports whether some are still behind.
+func (h *historian) look() bool {
+	c := h.client
+	err := c.broker.config.State.Do(func(m *replica.Machine) {
+		reading := c.routes.reading
+		if c.lasting {
+			reading, h.version = m.Reading(c.id)
+		}
+		if !slices.Equal(reading, h.reading) {
+			h.reading = reading
+			h.forget()
+		}
+		h.begun, h.now = reading.Begun(m), m.Time()-m.Gaps()
+		if !c.lasting && h.begun && len(reading) > 0 {
+			h.join()
+		}
+		c.routes.historian = len(h.reading) > 0
+	})
+	return err == nil && len(h.reading) > 0
+}
+
+// first returns the lowest index that a subscription needs.
+func (h *historian) first() uint64 {
+	first := uint64(math.MaxUint64)
+	for _, b := range h.reading {
+		if b.From.Index == 0 {
+			b.From.Index = h.oldest
+		}
+		first = min(first, max(b.From.Index, h.store.Before(b.From.Time)))
+	}
+	return first
+}
+
+// step reads and delivers a batch.
+func (h *historian) step() error {
+	if first := h.first(); h.reader == nil || h.reader.Index() < first {
+		h.reader = h.store.Read(first)
+	}
+	from := h.reader.Index()
+	if len(h.batch) == 0 && h.failed == nil {
+		h.read()
+	}
+	switch {
+	case len(h.batch) == 0 && h.failed != nil:
+		return h.failed
+	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last(): // it is being fetched
+		return nil
+	}
+	if h.hold(h.bytes); h.client.lasting {
+		h.recall()
+	} else {
+		h.queue()
+	}
+	return nil
+}
+
+// read fills the batch. A lasting session gets a larger one, since each has to be ordered.
+func (h *historian) read() {
+	c := h.client
+	ctx, cancel := context.WithTimeout(c.ctx, lookAgain)
+	defer cancel()
+	for more := !h.begun || h.reader.Index() <= h.store.Last(); more; {
+		err := h.reader.Wait(ctx)
+		gap, missing := errors.AsType[*history.GapError](err)
+		switch {
+		case missing:
+			if h.oldest = gap.Next; h.first() > gap.From { // no subscription insists on it
+				h.reader = h.store.Read(h.first())
+				continue
+			}
+			h.failed = gap
+		case err == nil:
+			h.reader.Batch = turnBytes
+			c.broker.readers.turn(c.ctx, h.store.Last(), h.scan)
+		case ctx.Err() == nil:
+			h.fail(err)
+		}
+		more = err == nil && c.lasting && h.failed == nil && h.bytes < batchBytes*3/4 && h.reader.Index() <= h.store.Last() && h.anchored()
+	}
+}
+
+// anchored reports whether all subscriptions have an index to go on from.
+func (h *historian) anchored() bool {
+	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
+}
+
+func (h *historian) fail(err error) {
+	h.client.tellRefusal("cannot read the history", zap.Error(err))
+	h.failed = errors.New("this node cannot read its history")
+}
+
+// scan adds the next messages that the client gets to the batch.
+func (h *historian) scan() {
+	c := h.client
+	var envelope replica.Message
+	err := h.reader.Scan(func(index uint64, e *ledger.Entry) {
+		for i := range e.Items {
+			item := &e.Items[i]
+			if item.Kind != ledger.Message || h.failed != nil {
+				continue
+			}
+			envelope.Topic = item.Topic
+			p := replica.Past{
+				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
+			}
+			switch _, matches := h.reading.Match(c.id, &p); {
+			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now, !c.mayReceive(item.Topic):
+			case !item.Erased:
+				p.Message = history.Message(item)
+				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
+			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // it was left out by earlier settings
+				h.failed = &history.GapError{From: index, Next: index + 1}
+			}
+		}
+	})
+	if err != nil {
+		h.fail(err)
+	}
+}
+
+func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.ClientID) + entryOverhead }
+
+// take removes the first messages from the batch, and returns them with the place that follows them.
+func (h *historian) take() (messages []replica.Past, to replica.Start) {
+	n, bytes := 0, 0
+	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= batchBytes) {
+		bytes += pastSize(&h.batch[n])
+		n++
+	}
+	messages, h.batch, h.bytes = h.batch[:n], h.batch[n:], h.bytes-bytes
+	if len(h.batch) > 0 || h.failed != nil {
+		to = messages[n-1].Start()
+		to.Number++
+		return messages, to
+	}
+	h.batch = messages[:0] // its memory is used again when these are delivered
+	return messages, replica.Start{Index: min(h.reader.Index(), h.store.Last()+1)}
+}
+
+// dismiss disconnects the client and tells it why.
+func (h *historian) dismiss(err error) {
+	c, why := h.client, explain(err)
+	last := mqtt.Disconnect{Code: mqtt.ImplementationSpecificError, ReasonString: why.reason, UserProperties: why.properties}
+	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.14.2-3]
+		last = mqtt.Disconnect{Code: last.Code}
+	}
+	if c.outbox.disconnect(last) {
+		c.tellRefusal("reader of the history disconnected", zap.Error(err))
+	}
+}

@@ -1,0 +1,111 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
+
+// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt.
+func wantsReceipt(p *mqtt.Subscribe) bool {
+	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
+}
+
+// sendReceipt answers such a request with SUBACK and one message, and makes no subscription. The reader waits meanwhile, so a
+// client has one request at a time.
+func (c *client) sendReceipt(p *mqtt.Subscribe) error {
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	message, code, err := c.receipt(p)
+	if errors.Is(err, errHook) {
+		return err
+	}
+	answer := &mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{code}}
+	if err != nil {
+		c.tellRefusal("receipt refused", zap.Error(err))
+		if answer.ReasonString = err.Error(); c.terse || !c.outbox.fits(len(answer.Append(nil, c.version))) { // [MQTT-3.9.2-1]
+			answer.ReasonString = ""
+		}
+	}
+	c.outbox.sendControl(answer)
+	if err == nil {
+		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
+		c.outbox.push(entry(outgoing{message: m, rare: extras(message.SubscriptionIDs, nil)}, 0, 0))
+		c.outbox.wake()
+	}
+	return nil
+}
+
+// receipt returns the message with the receipt, and the reason code for SUBACK.
+func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, error) {
+	message := &mqtt.Publish{Topic: p.Subscriptions[0].Filter}
+	if p.SubscriptionID != 0 {
+		message.SubscriptionIDs = []uint32{p.SubscriptionID}
+	}
+	q, err := receipt.ParseTopic(message.Topic)
+	if err != nil {
+		return nil, mqtt.TopicFilterInvalid, err
+	}
+	issuer := c.broker.config.Receipts
+	if issuer == nil {
+		return nil, mqtt.ImplementationSpecificError, errors.New("this node keeps no history; receipts need --keep-stream")
+	}
+	c.source.pause()
+	switch message.Payload, err = issuer.Issue(c.ctx, q, c.permitReceipt); {
+	case errors.Is(err, errReceiptDenied):
+		c.broker.counters.deniedSubscriptions.Add(1)
+		return nil, mqtt.NotAuthorized, err
+	case errors.Is(err, receipt.ErrTimeout):
+		return nil, mqtt.UnspecifiedError, err
+	case err != nil:
+		return nil, mqtt.ImplementationSpecificError, err
+	case !c.outbox.fits(message.Size(c.version)):
+		return nil, mqtt.QuotaExceeded, errors.New("the receipt exceeds the client's Maximum Packet Size; ask for a detached one")
+	}
+	return message, mqtt.Success, nil
+}
+
+// permitReceipt returns nil if the client published the message, or may subscribe to its topic.
+func (c *client) permitReceipt(m *ledger.Item) error {
+	if c.program != nil || c.published(m) {
+		return nil
+	}
+	qos := slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
+		_, all := c.may.MayRead(c.user, c.id, m.Topic, qos)
+		return all
+	})
+	if qos < 0 || !c.may.MayReceive(c.user, c.id, m.Topic) || strings.HasPrefix(m.Topic, "$to/") { // no subscription matches these
+		return errReceiptDenied
+	}
+	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
+	c.source.takeTurn() // hooks run in the reader's turn
+	err := c.askSubscribe(&s)
+	c.source.pause()
+	if !errors.Is(err, errHook) && (err != nil || !topic.Match(s.Filter, m.Topic)) {
+		return errReceiptDenied
+	}
+	return err
+}
+
+// published reports whether the client counts as a message's publisher. Anybody can take a client ID, so the user must be the
+// same. Devices that share a user may be told apart by their permissions, so another client ID must be allowed the topic.
+func (c *client) published(m *ledger.Item) bool {
+	if m.User != c.user {
+		return false
+	}
+	if m.User == "" { // the message may also be a bridge's, a program's, or that of a user who connected below ledger.Level
+		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain)
+	}
+	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain)
+}

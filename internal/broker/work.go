@@ -1,0 +1,177 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// The machine keeps the work queues and assigns their jobs (replica/work.go). A node checks who may join, sends the jobs, and
+// reports which of them have failed.
+
+// settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
+const settingPrefix = "foxmq-queue-"
+
+// Why a client cannot join a queue.
+var (
+	errQueueForm    = errors.New("want $queue/<name>/<filter> or $queue/<name>, without No Local")
+	errQueueUnknown = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
+	errQueueFilter  = errors.New("the queue has another filter; $queue/<name> joins it")
+	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
+)
+
+// joins reports whether one of the request's filters names a queue.
+func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
+
+// judge is client.judge, but also for queues. It adds the filter to a subscription that has only the name.
+func (q *request) judge(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+	c := q.client
+	if !q.queues && isReserved(s.Filter) {
+		c.warnReserved(s.Filter)
+	}
+	if !q.joins(s.Filter) {
+		return c.judge(s)
+	}
+	if q.readTerms(p); q.badTerms != nil {
+		return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
+	}
+	if err := q.complete(s); err != nil {
+		return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
+	}
+	shared := *s
+	shared.Filter = topic.AsShared(s.Filter)
+	return c.judge(&shared)
+}
+
+func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
+	q.client.broker.counters.refusedFilters.Add(1)
+	q.client.tellRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))
+	q.told = explain(why)
+	return code
+}
+
+// complete checks a subscription against its queue, and gives it the queue's filter.
+func (q *request) complete(s *mqtt.Subscription) error {
+	name, filter, ok := topic.ParseQueue(s.Filter)
+	if s.NoLocal = s.NoLocal && !q.client.bridge; !ok || s.NoLocal {
+		return errQueueForm
+	}
+	err := q.client.fitQueue(s, name, filter)
+	if err != nil && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
+		q.caughtUp = true
+		c := q.client
+		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
+		defer cancel()
+		_, _ = c.broker.Order(ctx, c.from, &replica.Tick{}) // without a quorum, the present state decides
+		return c.fitQueue(s, name, filter)
+	}
+	return err
+}
+
+func (c *client) fitQueue(s *mqtt.Subscription, name, filter string) error {
+	c.source.pause()
+	var queue replica.QueueView
+	var exists bool
+	switch err := c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	case err != nil:
+		return err
+	case !exists && (filter == "" || !topic.ValidQueueName(name)):
+		return errQueueUnknown
+	case filter == "":
+		s.Filter += "/" + queue.Filter
+	case exists && filter != queue.Filter:
+		return errQueueFilter
+	}
+	return nil
+}
+
+// readTerms returns the terms on which the request joins queues, and sets badTerms if a property is not valid.
+func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
+	if q.terms != nil {
+		return q.terms
+	}
+	q.terms = &replica.QueueTerms{Window: uint16(q.client.limits.Send)}
+	for name, value := range p.UserProperties.All() {
+		if name == fromProperty {
+			q.badTerms = errQueueHistory
+		} else if key, ok := strings.CutPrefix(name, settingPrefix); ok && q.badTerms == nil {
+			q.badTerms = q.client.setQueue(&q.terms.Settings, key, value)
+		}
+	}
+	return q.terms
+}
+
+// setQueue takes one setting from a user property. A client's queue may last as long as its session, or else the default.
+func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
+	limits := replica.MaxQueueSettings
+	var field *uint32
+	var most uint32
+	switch key {
+	case "max-messages":
+		field, most = &s.Messages, limits.Messages
+	case "max-bytes":
+		field, most = &s.Bytes, limits.Bytes
+	case "expiry":
+		field, most = &s.Expiry, max(replica.DefaultQueueSettings.Expiry, uint32(c.terms.MaxSessionExpiry/time.Second))
+	case "max-attempts":
+		field, most = &s.Attempts, limits.Attempts
+	case "prefetch":
+		field, most = &s.Prefetch, limits.Prefetch
+	default:
+		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch", settingPrefix+key)
+	}
+	n, err := strconv.ParseUint(value, 10, 32)
+	if err != nil || n == 0 || n > uint64(most) {
+		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
+	}
+	*field = uint32(n)
+	return nil
+}
+
+// withoutJobs returns the effects of a result without the Assigns, which come last.
+func withoutJobs(effects []replica.Effect) []replica.Effect {
+	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
+		effects = effects[:len(effects)-1]
+	}
+	return effects
+}
+
+// sendJobs queues the jobs for this node's clients. It follows all else that a result causes, such as CONNACK and SUBACK.
+func (d *dispatcher) sendJobs(assigns []replica.Effect) {
+	for i := range assigns {
+		c, job := d.holder(&assigns[i]), assigns[i].Delivery
+		if c == nil {
+			continue
+		}
+		if !c.works.Swap(true) {
+			c.outbox.whileConnected(func() { c.outbox.session.Work() })
+		}
+		e := d.addressed(job, d.now)
+		e.Numbered, e.Free, e.Message.applied = true, true, d.now
+		e.Withheld = !c.outbox.takes(&e, job.Place.Index)
+		c.outbox.push(e)
+		d.work++
+		d.wakeLater(c)
+	}
+}
+
+// failedItself reports whether the connection of a queue's member has ended because of the client, not of its node or an operator.
+func (c *client) failedItself() bool {
+	if !c.works.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
+		return false
+	}
+	switch c.outbox.reason() {
+	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer, mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
+		return false
+	}
+	return true
+}

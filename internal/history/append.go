@@ -1,0 +1,144 @@
+package history
+
+import (
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// A segment is sealed at maxSegment bytes, or when it has a share of the limit on size or age.
+	maxSegment = 1 << 20
+	shares     = 16
+	// maxUnsaved is how many bytes may wait for the disk.
+	maxUnsaved = 128 << 20
+)
+
+func (s *Store) segmentSize() int64 {
+	if s.cfg.Size == 0 {
+		return maxSegment
+	}
+	return min(maxSegment, s.cfg.Size/shares)
+}
+
+// Resume cuts the history back to the state that the node starts with. It is called once, before Append.
+func (s *Store) Resume(m *replica.Machine) {
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	for _, g := range slices.Backward(slices.Clone(s.segments[s.search(m.Index()+1):])) {
+		if g.first > m.Index() {
+			s.drop(g)
+		} else if err := s.rewrite(g, m.Index(), unchanged); err != nil {
+			s.lose(g, err)
+		}
+	}
+	s.join(m.Index()+1, m.Tree())
+	m.Entries(s.noteErasure)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resumed = true
+	s.advance(m, s.cfg.Held(m))
+}
+
+// join removes everything before an index if the segment that ends there does not lead to the tree's edge. That happens when the
+// cluster has gone back and given indexes anew. The caller holds disk.
+func (s *Store) join(index uint64, edge merkle.Edge) {
+	s.mu.Lock()
+	i := s.search(index - 1)
+	if i == len(s.segments) || s.segments[i].last != index-1 {
+		s.mu.Unlock()
+		return
+	}
+	older, before := slices.Clone(s.segments[:i+1]), *s.segments[i]
+	s.mu.Unlock()
+	if s.read(&before) != nil || before.leadsTo(edge) {
+		return
+	}
+	s.cfg.Log.Warn("older history is of another stream; removed it", zap.Uint64("last", before.last))
+	for _, g := range older {
+		s.drop(g)
+	}
+}
+
+// Append records the transaction that the machine has just applied.
+func (s *Store) Append(m *replica.Machine, r *replica.Result) {
+	if n := len(r.Effects); n > 0 && r.Effects[n-1].Kind == replica.Changed {
+		s.noteErasure(r.Effects[n-1].Entry)
+	}
+	held := s.cfg.Held(m)
+	if !s.recording && held == 0 {
+		s.last.Store(r.Index)
+		return
+	}
+	r.Entry(&s.entry)
+	for i := range s.entry.Items {
+		if item := &s.entry.Items[i]; item.Kind == ledger.Message && !s.needs(m, item.Topic) {
+			item.Erase()
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.recording {
+		if !s.open.inTree() && r.Leaf != (merkle.Hash{}) {
+			s.begin(newSegment(r.Index, max(s.open.after, s.open.until), true, &merkle.Edge{}))
+		}
+		s.open.add(&s.entry, m.Tree)
+	}
+	clear(s.entry.Items)
+	s.advance(m, held)
+}
+
+// advance prepares for the index after the machine's. The caller holds mu.
+func (s *Store) advance(m *replica.Machine, held uint64) {
+	s.last.Store(m.Index())
+	s.held.Store(held)
+	if s.recording = s.Keeps() || held > 0; !s.recording {
+		s.seal()
+	} else if s.open == nil || s.open.size >= s.segmentSize() {
+		edge := m.Tree()
+		s.begin(newSegment(m.Index()+1, m.Time(), edge.Size > 0, &edge))
+	}
+	s.notify()
+}
+
+// begin seals the open segment and opens another. The caller holds mu.
+func (s *Store) begin(g *segment) {
+	if s.open != nil {
+		g.data = slices.Grow(g.data, min(len(s.open.data), maxSegment)+4096)
+	}
+	s.seal()
+	s.open, s.segments = g, append(s.segments, g)
+}
+
+// rotate begins a new segment without waiting for a transaction. The caller holds mu.
+func (s *Store) rotate() {
+	g := s.open
+	edge, _ := g.tree(g.last+1, nil) // its data never left the memory
+	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
+}
+
+// seal hands the open segment to Run. If too much waits for the disk, it becomes a gap instead. The caller holds mu.
+func (s *Store) seal() {
+	g := s.open
+	if g == nil {
+		return
+	}
+	s.open = nil
+	var waiting int64
+	for _, u := range s.unsaved {
+		waiting += u.size
+	}
+	if !g.empty() && (waiting < maxUnsaved || g.file != "") {
+		s.unsaved, s.sealed = append(s.unsaved, g), s.sealed+g.size
+		s.wake()
+		return
+	}
+	s.segments = s.segments[:len(s.segments)-1]
+	if !g.empty() {
+		s.counts.Lost++
+	}
+}

@@ -1,0 +1,110 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// An erasure is an entry of the replicated state, so that it also reaches nodes that are down, and a member cannot pass off a
+// message as erased.
+const (
+	erasureSpace = "erased/"
+	erasureKey   = erasureSpace + "%d.%d"
+)
+
+// Erasure returns the command that erases the payload and properties of a message on all nodes.
+func Erasure(p Place) *replica.Put {
+	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
+}
+
+// noteErasure takes an entry of the state, which may be an erasure.
+func (s *Store) noteErasure(e *replica.Entry) {
+	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
+		return
+	}
+	var p Place
+	if _, err := fmt.Sscanf(e.Key, erasureKey, &p.Index, &p.Number); err != nil || p.Index >= e.Index {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.erased[p], s.erasing = true, append(s.erasing, p.Index)
+	s.erasures.Store(true)
+	s.wake()
+}
+
+// Erased reports whether an operator has erased a message.
+func (s *Store) Erased(p Place) bool {
+	if !s.erasures.Load() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.erased[p]
+}
+
+// redact applies the erasures to an entry, and reports whether that changed it.
+func (s *Store) redact(index uint64, e *ledger.Entry) (changed bool) {
+	for i := range e.Items {
+		if item := &e.Items[i]; item.Kind == ledger.Message && !item.Erased && s.Erased(Place{index, item.Number}) {
+			item.Erase()
+			changed = true
+		}
+	}
+	return changed
+}
+
+// erase removes erased payloads from one segment, so that many erasures do not hold up the writing.
+func (s *Store) erase() {
+	s.mu.Lock()
+	if !s.resumed || len(s.erasing) == 0 {
+		s.mu.Unlock()
+		return
+	}
+	due := s.erasing
+	s.erasing = nil
+	s.mu.Unlock()
+	done, err := s.scrub(due[0])
+	if err == nil {
+		due = slices.DeleteFunc(due, func(index uint64) bool { return index >= done.First && index <= done.Last })
+		s.wake()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.erasing = append(due, s.erasing...)
+}
+
+// scrub applies the erasures to the segment of an index, and returns the range that is now free of erased payloads.
+func (s *Store) scrub(index uint64) (Range, error) {
+	snapshot, err := s.load(index)
+	if gap := (*GapError)(nil); errors.As(err, &gap) {
+		return Range{gap.From, gap.Next - 1}, nil
+	} else if err != nil {
+		return Range{}, err
+	}
+	done, dirty := Range{snapshot.first, snapshot.last}, false
+	var e ledger.Entry
+	for c := snapshot.seek(done.First); !dirty && c.next(&e); {
+		dirty = s.redact(c.index-1, &e)
+	}
+	if !dirty {
+		return done, nil
+	}
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	s.mu.Lock()
+	g, err := s.find(index)
+	if err == nil && g == s.open {
+		s.rotate()
+	}
+	s.mu.Unlock()
+	if err != nil {
+		return done, err
+	}
+	return done, s.rewrite(g, g.last, func(index uint64, e *ledger.Entry) { s.redact(index, e) })
+}

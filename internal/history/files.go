@@ -1,0 +1,165 @@
+package history
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/atomicfile"
+)
+
+// A segment's file has its data and a checksum. It is written as a whole, and its name has all that a start needs to know.
+const (
+	nameFormat   = "%020d-%020d-%d-%d.seg"
+	checksumSize = 4
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (g *segment) name() string { return fmt.Sprintf(nameFormat, g.first, g.last, g.after, g.until) }
+
+func (g *segment) checksum() uint32 {
+	return crc32.Update(crc32.Checksum([]byte(g.name()), castagnoli), castagnoli, g.data)
+}
+
+// onDisk returns the space that a file takes.
+func onDisk(bytes int64) int64 {
+	const block = 4096
+	return (bytes + block - 1) / block * block
+}
+
+// scan lists the segments, and removes what a crash has left: temporary files, and the shorter of two versions of a segment.
+func (s *Store) scan() {
+	files, err := os.ReadDir(s.cfg.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.cfg.Log.Error("cannot list the history; continuing without it", zap.Error(err))
+	}
+	for _, f := range slices.Backward(files) {
+		g := &segment{file: f.Name()}
+		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until) // the name is compared below
+		info, err := f.Info()
+		switch n := len(s.segments); {
+		case strings.HasPrefix(g.file, ".") && strings.Contains(g.file, ".seg."):
+			s.unlink(g.file)
+		case err != nil || g.name() != g.file || g.first == 0 || g.empty():
+		case n > 0 && g.last >= s.segments[n-1].first:
+			s.unlink(g.file)
+		default:
+			g.size = onDisk(info.Size())
+			s.segments, s.sealed = append(s.segments, g), s.sealed+g.size
+		}
+	}
+	slices.Reverse(s.segments)
+}
+
+// write writes the file of a segment that nobody else uses, in place of the one that it had. The caller holds disk.
+func (s *Store) write(g *segment) error {
+	err := os.MkdirAll(s.cfg.Dir, 0o700)
+	if err == nil {
+		err = atomicfile.WriteStream(filepath.Join(s.cfg.Dir, g.name()), 0o600, func(to io.Writer) error {
+			_, err := to.Write(g.data)
+			return errors.Join(err, binary.Write(to, binary.BigEndian, g.checksum()))
+		})
+	}
+	if err != nil && !s.failed {
+		s.cfg.Log.Error("cannot write the history; retrying", zap.Error(err))
+	}
+	if s.failed = err != nil; err == nil && g.file != g.name() {
+		s.unlink(g.file)
+		g.file = g.name()
+	}
+	return err
+}
+
+func (s *Store) unlink(file string) {
+	if file == "" {
+		return
+	}
+	if err := os.Remove(filepath.Join(s.cfg.Dir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.cfg.Log.Warn("cannot remove a file of the history", zap.Error(err))
+	}
+}
+
+// read reads the data into a copy of a segment.
+func (s *Store) read(g *segment) error {
+	if g.data != nil {
+		return nil
+	}
+	data, err := os.ReadFile(filepath.Join(s.cfg.Dir, g.file))
+	if err != nil {
+		return err
+	}
+	end := max(0, len(data)-checksumSize)
+	if g.data = data[:end]; end == 0 || g.checksum() != binary.BigEndian.Uint32(data[end:]) {
+		return errMalformed
+	}
+	return nil
+}
+
+// find returns the segment of an index. The caller holds mu.
+func (s *Store) find(index uint64) (*segment, error) {
+	switch i := s.search(index); {
+	case !s.resumed || index > s.Last():
+		return nil, ErrNotYet
+	case i == len(s.segments):
+		return nil, &GapError{index, s.Last() + 1}
+	case s.segments[i].first > index:
+		return nil, &GapError{index, s.segments[i].first}
+	default:
+		return s.segments[i], nil
+	}
+}
+
+// load returns a snapshot of the segment of an index, with its data. A damaged segment becomes a gap.
+func (s *Store) load(index uint64) (*segment, error) {
+	for {
+		s.mu.Lock()
+		g, err := s.find(index)
+		if err != nil {
+			s.mu.Unlock()
+			return nil, err
+		}
+		snapshot := *g
+		s.mu.Unlock()
+		if err = s.read(&snapshot); !errors.Is(err, errMalformed) && !errors.Is(err, fs.ErrNotExist) {
+			return &snapshot, err
+		}
+		s.disk.Lock()
+		s.lose(g, err)
+		s.disk.Unlock()
+	}
+}
+
+// drop removes a sealed segment with its file, and reports whether it was there. The caller holds disk.
+func (s *Store) drop(g *segment) bool {
+	s.mu.Lock()
+	found := s.remove(g)
+	s.mu.Unlock()
+	if found {
+		s.unlink(g.file)
+	}
+	return found
+}
+
+// lose drops a segment because of an error. The caller holds disk.
+func (s *Store) lose(g *segment, err error) {
+	if s.drop(g) {
+		s.cfg.Log.Warn("segment of the history is unusable; removed it", zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))
+		s.count(&s.counts.Lost, 1)
+	}
+}
+
+func (s *Store) count(counter *uint64, n uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	*counter += n
+}

@@ -1,0 +1,289 @@
+package history
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// patience is how long readers wait for a gap while some member does not answer.
+	patience = 20 * time.Second
+	// retryHopeless is how often the members are asked again for a gap that none could fill.
+	retryHopeless = 15 * time.Second
+)
+
+// Filler fetches what a Store lacks from the other members, and answers theirs.
+//
+// It fills a gap from its end. The edge of the tree there comes from this node's own state, on which the members vote. A fetched
+// segment must lead to that edge, which proves its entries and the edge before it, and so on backwards.
+type Filler struct {
+	store    *Store
+	members  *ask.Members
+	do       func(func(*replica.Machine)) error
+	question *ask.Question[wish, piece]
+	source   int // the member that is asked first: the last one that helped
+}
+
+// wish asks for the segment of an index.
+type wish struct {
+	Index uint64 `json:"index"`
+}
+
+// piece is a member's segment. It is zero if the member has none.
+type piece struct {
+	First uint64 `json:"first"`
+	Data  []byte `json:"data"`
+}
+
+// NewFiller returns the Filler of a store. Do runs a function on the apply goroutine.
+func NewFiller(s *Store, members *ask.Members, do func(func(*replica.Machine)) error) *Filler {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fetches = true
+	return &Filler{store: s, members: members, do: do, question: ask.Define(members, "segment", s.serve), source: -1}
+}
+
+func (s *Store) serve(_ context.Context, w *wish) (piece, error) {
+	g, err := s.load(w.Index)
+	if gap := (*GapError)(nil); errors.As(err, &gap) {
+		return piece{}, nil
+	} else if err != nil {
+		return piece{}, err
+	}
+	return piece{g.first, g.data}, nil
+}
+
+// wants reports whether an index would be kept. The caller holds mu.
+func (s *Store) wants(index uint64) bool {
+	held := s.held.Load()
+	return index > s.floor && (s.Keeps() || held > 0 && index >= held)
+}
+
+// fetching reports whether a missing index is worth waiting for. The caller holds mu.
+func (s *Store) fetching(index uint64) bool {
+	i := s.search(index)
+	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].hopeless
+}
+
+// nextGap returns the newest gap that is due to be fetched, and the segment after it with a snapshot; nil if there is none.
+func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, g := range slices.Backward(s.segments) {
+		if gap = (Range{1, g.first - 1}); i > 0 {
+			gap.First = s.segments[i-1].last + 1
+		}
+		if s.resumed && gap.First <= gap.Last && s.wants(gap.Last) && time.Now().After(g.retry) {
+			return gap, g, new(*g)
+		}
+	}
+	return Range{}, nil, nil
+}
+
+// Run fills gaps until ctx is done.
+func (f *Filler) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		gap, above, snapshot := f.store.nextGap()
+		if above == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(tick):
+			}
+		} else if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
+			f.store.postpone(gap, above, err)
+		}
+	}
+}
+
+var errNobody = errors.New("no member has it")
+
+// postpone notes a failed attempt to fill the gap before a segment.
+func (s *Store) postpone(gap Range, g *segment, err error) {
+	s.mu.Lock()
+	was, now := g.hopeless, time.Now()
+	if g.sought.IsZero() {
+		g.sought = now
+	}
+	hopeless := was || errors.Is(err, errNobody) || now.Sub(g.sought) > patience
+	if g.hopeless, g.retry = hopeless, now.Add(tick/2); hopeless {
+		g.retry = now.Add(retryHopeless)
+	}
+	s.notify()
+	s.mu.Unlock()
+	if hopeless && !was && gap.First > 1 {
+		s.cfg.Log.Warn("cannot fill a gap in the history", zap.Uint64("first", gap.First), zap.Uint64("last", gap.Last), zap.Error(err))
+	}
+}
+
+// fill fetches the end of a gap.
+func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
+	if err := f.store.read(above); err != nil {
+		_, _ = f.store.load(above.first) // removes it if it is damaged
+		return err
+	}
+	edge, err := above.tree(above.first, nil)
+	if err != nil {
+		return err
+	}
+	failure := errNobody
+	var unproven []*segment
+	for _, member := range f.peers() {
+		p, err := f.question.One(ctx, member, &wish{gap.Last})
+		if err != nil {
+			failure = err
+		}
+		if err != nil || p.First == 0 {
+			continue
+		}
+		g, err := f.check(&p, gap, edge)
+		if err != nil {
+			f.store.count(&f.store.counts.Refused, 1)
+			if above.sought.IsZero() {
+				f.store.cfg.Log.Warn("history from a member is refused", zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
+			}
+			continue
+		}
+		if !g.inTree() {
+			unproven = append(unproven, g)
+			g = agreed(unproven, (len(f.members.Numbers())-1)/3+1)
+		}
+		if g != nil {
+			f.source = member
+			return f.store.adopt(g)
+		}
+	}
+	return failure
+}
+
+// peers returns the other members in the order in which they are asked.
+func (f *Filler) peers() []int {
+	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(shares) > 0 { // not always: it may be slow on purpose
+		peers[0], peers[i] = peers[i], peers[0]
+	}
+	return peers
+}
+
+// check returns the part of a piece that lies in the gap, as this node would have stored it.
+func (f *Filler) check(p *piece, gap Range, edge merkle.Edge) (*segment, error) {
+	theirs := &segment{first: p.First, last: gap.Last, data: p.Data}
+	if theirs.empty() || theirs.inTree() != (edge.Size > 0) {
+		return nil, errMalformed
+	}
+	gap.First = max(gap.First, p.First)
+	needed, err := f.needed(theirs)
+	if err != nil {
+		return nil, err
+	}
+	withheld := false
+	g, err := theirs.rebuild(gap, func(index uint64, e *ledger.Entry) {
+		for i := range e.Items {
+			switch item := &e.Items[i]; {
+			case item.Kind != ledger.Message:
+			case needed[item.Topic] && !f.store.Erased(Place{index, item.Number}):
+				withheld = withheld || item.Erased
+			case !item.Erased:
+				item.Erase()
+			}
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case !g.leadsTo(edge):
+		return nil, errors.New("it differs from what the members voted on")
+	case withheld:
+		return nil, errors.New("it lacks payloads that this node keeps")
+	}
+	return g, nil
+}
+
+// needed tells for each topic of a segment whether this node stores its payloads.
+func (f *Filler) needed(g *segment) (map[string]bool, error) {
+	needed := map[string]bool{}
+	var doubtful []string
+	var e ledger.Entry
+	for c := g.seek(g.first); c.next(&e); {
+		for i := range e.Items {
+			name := e.Items[i].Topic
+			if _, known := needed[name]; !known && name != "" {
+				if needed[name] = !f.store.LeavesOut(name); !needed[name] {
+					doubtful = append(doubtful, name)
+				}
+			}
+		}
+	}
+	for some := range slices.Chunk(doubtful, 1024) {
+		err := f.do(func(m *replica.Machine) {
+			for _, name := range some {
+				needed[name] = f.store.cfg.Bridged(m, name)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return needed, nil
+}
+
+// agreed returns the entries that enough of the segments have in common with the last one, or nil. It is for what was ordered before
+// there was a tree. All segments end at the same index.
+func agreed(segments []*segment, enough int) *segment {
+	common := Range{0, segments[0].last}
+	for _, g := range segments {
+		common.First = max(common.First, g.first)
+	}
+	var last *segment
+	for _, g := range slices.Backward(segments) {
+		part, _ := g.rebuild(common, unchanged) // check has built it
+		if last == nil {
+			last = part
+		}
+		if bytes.Equal(part.data, last.data) {
+			enough--
+		}
+	}
+	if enough > 0 {
+		return nil
+	}
+	return last
+}
+
+// adopt adds a fetched segment.
+func (s *Store) adopt(g *segment) error {
+	edge, err := g.tree(g.first, nil)
+	if err != nil {
+		return err
+	}
+	var first ledger.Entry
+	g.seek(g.first).next(&first)
+	g.after = first.Time - 1
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	s.join(g.first, edge)
+	s.mu.Lock()
+	s.insert(g)
+	s.counts.Fetched += g.last - g.first + 1
+	s.unsaved = slices.Insert(s.unsaved, 0, g)
+	if s.erasures.Load() { // one may have come since the check
+		s.erasing = append(s.erasing, g.first)
+	}
+	s.mu.Unlock()
+	if s.trim(); !s.save(g) {
+		s.drop(g)
+		return errors.New("cannot write it")
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package history
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// fillFrom runs a store, whose other members are these, until the test ends.
+func (s *stream) fillFrom(store *Store, others ...*Store) {
+	var members []*ask.Members
+	var numbers []int
+	var own *Filler
+	for i, each := range append(others, store) {
+		numbers = append(numbers, i)
+		members = append(members, ask.New(ask.Config{
+			Self: i, Numbers: func() []int { return numbers },
+			Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+				var answer bytes.Buffer
+				return io.NopCloser(&answer), members[peer].Serve(ctx, i, request, &answer)
+			},
+		}))
+		own = NewFiller(each, members[i], func(f func(*replica.Machine)) error { f(s.m); return nil })
+	}
+	var running sync.WaitGroup
+	running.Go(func() { own.Run(s.t.Context()) })
+	running.Go(func() { store.Run(s.t.Context()) })
+	s.t.Cleanup(running.Wait)
+}
+
+func TestGapsAndDamageAreFilled(t *testing.T) {
+	s := newStream(t, small, Config{Size: 1 << 30}, small)
+	s.until(1400)
+	away := s.stores[2]
+	away.flush(true)
+	s.stores = s.stores[:2]
+	must(t, os.Remove(filepath.Join(away.cfg.Dir, away.segments[0].file)))
+	must(t, os.Truncate(filepath.Join(away.cfg.Dir, away.segments[2].file), 1000))
+	s.until(3000)
+	s.apply(Erasure(Place{Index: 2000}))
+	s.stores[0].flush(true)
+	liar := newStream(t, small)
+	liar.text = "forged"
+	liar.until(3100)
+	back := s.open(away.cfg)
+	s.fillFrom(back, s.stores[0], s.stores[1], liar.stores[0])
+	s.until(3500)
+	if erased := s.expect(back, 1); erased != 1 || !back.Has(1) {
+		t.Errorf("%d erased, ranges %v", erased, back.Ranges())
+	}
+}
+
+func TestWhatCannotBeProvenIsAGap(t *testing.T) {
+	s := newStream(t, Config{Size: 1 << 20, Except: []string{"t/1"}})
+	s.until(1000)
+	late := s.open(small)
+	s.until(2000)
+	liar := newStream(t, small)
+	liar.text = "forged"
+	liar.until(2000)
+	store := s.open(small)
+	s.fillFrom(store, s.stores[0], late, liar.stores[0])
+	if first := gapAt(t, store, 500); first != 1001 || s.expect(store, first) > 0 || store.Stats().Refused < 2 {
+		t.Errorf("the first index is %d; %+v", first, store.Stats())
+	}
+}
+
+func TestOneMemberCannotVouchForWhatHasNoTree(t *testing.T) {
+	s := newStream(t, small, Config{}, Config{})
+	s.until(100)
+	store := s.open(small)
+	s.fillFrom(store, s.stores[0], s.stores[1], s.stores[2])
+	if first := gapAt(t, store, 1); first != plain+1 {
+		t.Errorf("the first index is %d", first)
+	}
+}
+
+func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
+	s := newStream(t)
+	s.until(20)
+	store := s.open(small)
+	s.until(24)
+	p, err := store.serve(t.Context(), &wish{24})
+	must(t, err)
+	check := func(first uint64, data []byte) error {
+		_, err := (&Filler{store: store}).check(&piece{first, data}, Range{1, 24}, s.m.Tree())
+		return err
+	}
+	must(t, check(p.First, p.Data))
+	for i := range p.Data {
+		altered := bytes.Clone(p.Data)
+		altered[i] ^= 1
+		if check(p.First, altered) == nil || check(p.First, p.Data[:i]) == nil || uint64(i+1) != p.First && check(uint64(i+1), p.Data) == nil {
+			t.Errorf("byte %d", i)
+		}
+	}
+}

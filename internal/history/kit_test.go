@@ -1,0 +1,138 @@
+package history
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// stream is a machine with one client, whose transactions are a second apart.
+type stream struct {
+	t      *testing.T
+	m      *replica.Machine
+	text   string // in every payload
+	stores []*Store
+	leaves []merkle.Hash // by index
+}
+
+// plain is the last index before the tree.
+const plain = 6
+
+// newStream returns a stream that has just got its tree, recorded by stores with these configurations.
+func newStream(t *testing.T, configs ...Config) *stream {
+	s := &stream{t: t, m: replica.New(1, replica.DefaultLimits), leaves: make([]merkle.Hash, 1)}
+	for _, cfg := range configs {
+		s.open(cfg)
+	}
+	s.m.Trust(func(*event.Word) bool { return true })
+	s.apply(&replica.Connect{Connection: 1, ClientID: "c"})
+	s.until(plain - 1)
+	s.apply(&replica.Rise{Level: level.Highest, Words: []event.Word{{Level: level.Highest, Time: at(plain)}}})
+	return s
+}
+
+// open starts a store at the present index.
+func (s *stream) open(cfg Config) *Store {
+	if cfg.Dir == "" {
+		cfg.Dir = s.t.TempDir()
+	}
+	store := Open(cfg)
+	store.Resume(s.m)
+	s.stores = append(s.stores, store)
+	return store
+}
+
+func (s *stream) apply(cmd replica.Command) {
+	var r replica.Result
+	s.m.Apply(at(s.m.Index()+1), 0, cmd.Append(replica.Header{Incarnation: 1, Number: s.m.Index()}.Append(nil)), &r)
+	if r.Outcome != replica.Applied {
+		s.t.Fatalf("%T: outcome %d", cmd, r.Outcome)
+	}
+	s.leaves = append(s.leaves, r.Leaf)
+	for _, store := range s.stores {
+		store.Append(s.m, &r)
+	}
+}
+
+func at(index uint64) int64 { return int64(index) * int64(time.Second) }
+
+func (s *stream) payload(index uint64) []byte {
+	return fmt.Appendf(nil, "<%s%d>%60s", s.text, index, "")
+}
+
+// until publishes up to an index, on the topics t/0 and t/1 in turn.
+func (s *stream) until(last uint64) {
+	for i := s.m.Index() + 1; i <= last; i++ {
+		s.apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", i%2), Payload: s.payload(i)}})
+	}
+}
+
+// expect reads everything from an index on, checks it, and returns the number of messages without a payload.
+func (s *stream) expect(store *Store, from uint64) (erased int) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	for r := store.Read(from); from <= s.m.Index(); {
+		must(s.t, r.Wait(ctx))
+		must(s.t, r.Scan(func(index uint64, e *ledger.Entry) {
+			if index != from || e.Time != at(index) || index > plain && new(ledger.Hasher).Leaf(e) != s.leaves[index] {
+				s.t.Fatalf("index %d: got %d, %+v", from, index, e)
+			}
+			for _, item := range e.Items {
+				if item.Erased {
+					erased++
+				} else if item.Kind == ledger.Message && index <= plain && !bytes.HasPrefix(item.Payload, fmt.Appendf(nil, "<%d>", index)) {
+					s.t.Fatalf("index %d: payload %q", index, item.Payload)
+				}
+			}
+			from++
+		}))
+	}
+	return erased
+}
+
+// gapAt returns the index that a reader is told after the gap at an index.
+func gapAt(t *testing.T, s *Store, index uint64) uint64 {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := s.Read(index).Wait(ctx)
+	gap, ok := errors.AsType[*GapError](err)
+	if !ok {
+		t.Fatalf("index %d: %v, want a gap", index, err)
+	}
+	return gap.Next
+}
+
+// stored returns the contents of all files.
+func stored(t *testing.T, s *Store) (all []byte) {
+	files, err := os.ReadDir(s.cfg.Dir)
+	must(t, err)
+	for _, f := range files {
+		data, err := os.ReadFile(filepath.Join(s.cfg.Dir, f.Name()))
+		must(t, err)
+		all = append(all, data...)
+	}
+	return all
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// small has segments of about 500 messages, and room for 7,000.
+var small = Config{Size: 1 << 20}

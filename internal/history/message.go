@@ -1,0 +1,49 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Place names a message.
+type Place struct {
+	Index  uint64
+	Number uint32 // within the index
+}
+
+// ParsePlace reads an index, which a dot and a number may follow.
+func ParsePlace(text string) (p Place, ok bool) {
+	whole, part, dotted := strings.Cut(text, ".")
+	index, err := strconv.ParseUint(whole, 10, 63)
+	var number uint64
+	if dotted && err == nil {
+		number, err = strconv.ParseUint(part, 10, 32)
+	}
+	return Place{index, uint32(number)}, err == nil
+}
+
+// MayExist reports whether a message was ordered at a place, or this node cannot tell because it lacks the index.
+func (s *Store) MayExist(p Place) bool {
+	e, err := s.Entry(p.Index)
+	if err != nil {
+		return !errors.Is(err, ErrNotYet)
+	}
+	return slices.ContainsFunc(e.Items, func(i ledger.Item) bool { return i.Kind == ledger.Message && i.Number == p.Number })
+}
+
+// Message returns a copy of an item's message, or nil if it was erased or left out.
+func Message(item *ledger.Item) *replica.Message {
+	if item.Erased {
+		return nil
+	}
+	return &replica.Message{
+		Topic: item.Topic, Payload: bytes.Clone(item.Payload), Properties: bytes.Clone(item.Properties),
+		Expiry: item.Expiry, HasExpiry: item.HasExpiry, QoS: item.QoS, Retain: item.Retain,
+	}
+}

@@ -1,0 +1,61 @@
+package history
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/merkle"
+)
+
+// ErrNoTree means that an index was ordered before the stream had a Merkle tree.
+var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
+
+// Prove returns the proof for the indexes in [from, to) in the tree that ends with the index last.
+func (s *Store) Prove(from, to, last uint64) ([]merkle.Hash, error) {
+	g, err := s.load(from)
+	if err != nil {
+		return nil, err
+	}
+	if !g.inTree() {
+		return nil, ErrNoTree
+	}
+	p := prover{store: s, segment: g, known: map[merkle.Node]merkle.Hash{}}
+	before := p.edge(from)
+	p.first, p.edges = from-before.Size, []merkle.Edge{before, p.edge(last + 1)}
+	proof, err := merkle.Prove(p.node, from-p.first, to-p.first, last+1-p.first)
+	return proof, cmp.Or(p.err, err)
+}
+
+// prover computes hashes of the tree. After an error they are meaningless.
+type prover struct {
+	store   *Store
+	first   uint64        // the index of the tree's first leaf
+	edges   []merkle.Edge // these also have nodes whose entries are gone
+	known   map[merkle.Node]merkle.Hash
+	segment *segment // loaded last
+	err     error
+}
+
+// edge returns the edge before an index, and learns the nodes that end there.
+func (p *prover) edge(index uint64) (edge merkle.Edge) {
+	if p.err == nil && (index < p.segment.first || index > p.segment.last+1 || index == p.segment.first && p.edges != nil) {
+		p.segment, p.err = p.store.load(index - 1)
+	}
+	if p.err == nil {
+		edge, p.err = p.segment.tree(index, func(n merkle.Node, h merkle.Hash) { p.known[n] = h })
+	}
+	return edge
+}
+
+// node is a merkle.Source.
+func (p *prover) node(n merkle.Node) (merkle.Hash, bool) {
+	for i := range p.edges {
+		if h, ok := p.edges[i].Lookup(n); ok {
+			return h, true
+		}
+	}
+	if _, ok := p.known[n]; !ok {
+		p.edge(p.first + (n.Number+1)<<n.Height)
+	}
+	return p.known[n], true
+}

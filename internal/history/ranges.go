@@ -1,0 +1,120 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+)
+
+// Range is a range of indexes.
+type Range struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+}
+
+// GapError means that this node lacks the indexes from From up to the one before Next.
+type GapError struct{ From, Next uint64 }
+
+func (e *GapError) Error() string {
+	return fmt.Sprintf("index %d is not in the history; the first index after it is %d", e.From, e.Next)
+}
+
+// Ranges returns the ranges that this node has, ascending.
+func (s *Store) Ranges() []Range {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := []Range{}
+	for _, g := range s.segments {
+		if n := len(all); n > 0 && all[n-1].Last+1 == g.first {
+			all[n-1].Last = g.last
+		} else if !g.empty() {
+			all = append(all, Range{g.first, g.last})
+		}
+	}
+	return all
+}
+
+// Has reports whether this node has everything from the index up to Last.
+func (s *Store) Has(from uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.segments[s.search(from):] {
+		if g.first > from {
+			return false
+		}
+		from = g.last + 1
+	}
+	return s.resumed && from > s.Last()
+}
+
+// Bytes returns the size of the segments from that of the index on.
+func (s *Store) Bytes(from uint64) (bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.segments[s.search(from):] {
+		bytes += g.size
+	}
+	return bytes
+}
+
+// Within returns the lowest index for which Bytes is at most as given.
+func (s *Store) Within(bytes int64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range slices.Backward(s.segments) {
+		if bytes -= g.size; bytes < 0 {
+			return g.last + 1
+		}
+	}
+	return 1
+}
+
+// Before returns an index below which everything was ordered before a consensus time, as high as the segments tell.
+func (s *Store) Before(time int64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := sort.Search(len(s.segments), func(i int) bool { return s.segments[i].empty() || s.segments[i].until >= time })
+	switch {
+	case i < len(s.segments) && s.segments[i].after < time:
+		return s.segments[i].first
+	case i > 0:
+		return s.segments[i-1].last + 1
+	}
+	return 1
+}
+
+// Stats are the figures of a Store.
+type Stats struct {
+	Bytes   int64  `json:"bytes"`
+	First   uint64 `json:"first"`   // the lowest index; 0: none
+	Missing uint64 `json:"missing"` // indexes between the ranges
+	Low     bool   `json:"disk_low"`
+	Fetched uint64 `json:"fetched"` // indexes taken from other members
+	Refused uint64 `json:"refused"` // answers of members that failed the check
+	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
+}
+
+// Stats returns the figures.
+func (s *Store) Stats() Stats {
+	ranges := s.Ranges()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stats := s.counts
+	stats.Bytes, stats.Low = s.size(), s.low
+	for i, r := range ranges {
+		if i == 0 {
+			stats.First = r.First
+		} else {
+			stats.Missing += r.First - ranges[i-1].Last - 1
+		}
+	}
+	return stats
+}
+
+// size returns the size of all segments. The caller holds mu.
+func (s *Store) size() int64 {
+	if s.open == nil {
+		return s.sealed
+	}
+	return s.sealed + s.open.size
+}

@@ -1,0 +1,110 @@
+package history
+
+import (
+	"context"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+)
+
+// Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
+type Reader struct {
+	Batch int // how many bytes Scan reads, and up to one entry more
+
+	store *Store
+	next  uint64
+	at    *scanner // before next; nil: not known
+	entry ledger.Entry
+}
+
+// Read returns a Reader that begins with an index.
+func (s *Store) Read(from uint64) *Reader {
+	return &Reader{Batch: 128 << 10, store: s, next: max(from, 1)}
+}
+
+// Index returns the index that is read next.
+func (r *Reader) Index() uint64 { return r.next }
+
+// Wait returns when there is something to scan. It waits for the next index to be applied or fetched. The error is a *GapError if
+// the index cannot be had.
+func (r *Reader) Wait(ctx context.Context) error {
+	for ctx.Err() == nil {
+		if r.at != nil && r.next <= r.at.last {
+			return nil
+		}
+		if changed := r.store.expect(r.next); changed != nil {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		g, err := r.store.load(r.next)
+		if err == nil {
+			r.enter(g)
+		} else if gap := (*GapError)(nil); !errors.As(err, &gap) || r.store.expect(r.next) == nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// expect returns a channel to wait on if the index is not here, but may come.
+func (s *Store) expect(index uint64) <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, err := s.find(index); err == nil || !errors.Is(err, ErrNotYet) && !s.fetching(index) {
+		return nil
+	}
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	return s.changed
+}
+
+// enter continues in a snapshot of the segment that has the next index.
+func (r *Reader) enter(g *segment) {
+	if r.at != nil && &r.at.data[0] == &g.data[0] { // the same one has grown
+		r.at.segment = *g
+	} else {
+		r.at = g.seek(r.next)
+	}
+}
+
+// Scan calls f with the next entries after Wait has succeeded. An entry is valid during the call. Its payloads may be kept, but they
+// keep the whole segment in memory.
+func (r *Reader) Scan(f func(index uint64, e *ledger.Entry)) error {
+	for end := r.at.offset + r.Batch; r.at.offset < end && r.at.next(&r.entry); r.next++ {
+		r.store.redact(r.next, &r.entry)
+		f(r.next, &r.entry)
+	}
+	return r.at.err
+}
+
+// Near reports whether one Scan reads all that was applied, and prepares for it as Wait does. It never waits, not even for the disk.
+func (r *Reader) Near() bool {
+	s := r.store
+	s.mu.Lock()
+	if s.open == nil || r.next < s.open.first || r.next > s.open.last+1 {
+		s.mu.Unlock()
+		return false
+	}
+	g := *s.open
+	s.mu.Unlock()
+	r.enter(&g)
+	return len(g.data)-r.at.offset <= r.Batch
+}
+
+// Entry returns the entry of an index. The error is ErrNotYet or a *GapError if this node does not have it.
+func (s *Store) Entry(index uint64) (*ledger.Entry, error) {
+	g, err := s.load(index)
+	if err != nil {
+		return nil, err
+	}
+	var e ledger.Entry
+	if c := g.seek(index); !c.next(&e) {
+		return nil, c.err
+	}
+	s.redact(index, &e)
+	return &e, nil
+}

@@ -1,0 +1,166 @@
+package history
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+)
+
+// stride is the number of entries between two stored edges of the Merkle tree. Any hash of the tree can be computed from one edge and
+// the entries behind it, so no other hash is stored.
+const stride = 256
+
+// The data of a segment begin with one of these. Frames follow, each after its length: an edge, stride entries, an edge, and so on.
+const (
+	magicPlain = "FoxMQhis\x01\x00" // ordered before there was a tree; the edges are empty
+	magicTree  = "FoxMQhis\x01\x01"
+)
+
+var errMalformed = errors.New("malformed segment")
+
+// segment has the entries of consecutive indexes. Its data are only appended to, so a copy of it is a snapshot.
+type segment struct {
+	first, last  uint64
+	after, until int64  // consensus times: no earlier entry is later than after, and none of these later than until
+	data         []byte // nil: only in the file
+	size         int64  // on the disk
+	file         string // that has it, or its beginning; "": none
+
+	// Of the gap before it, if there is one.
+	sought, retry time.Time // the first failed attempt to fetch its end, and the next one
+	hopeless      bool      // readers do not wait for it
+}
+
+func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {
+	g := &segment{first: first, last: first - 1, after: after, data: []byte(magicPlain)}
+	if inTree {
+		g.data = []byte(magicTree)
+	}
+	g.frame(edge.Append)
+	return g
+}
+
+func (g *segment) empty() bool  { return g.last < g.first }
+func (g *segment) inTree() bool { return bytes.HasPrefix(g.data, []byte(magicTree)) }
+
+// frame appends a frame.
+func (g *segment) frame(encode func([]byte) []byte) {
+	start := len(g.data)
+	g.data = encode(append(g.data, 0, 0, 0, 0))
+	binary.BigEndian.PutUint32(g.data[start:], uint32(len(g.data)-start-4))
+}
+
+// add appends the next entry. Edge returns the tree's edge after it.
+func (g *segment) add(e *ledger.Entry, edge func() merkle.Edge) {
+	g.frame(e.Append)
+	g.last, g.until = g.last+1, max(g.until, e.Time)
+	if (g.last+1-g.first)%stride == 0 {
+		g.frame(new(edge()).Append)
+	}
+	g.size = onDisk(int64(len(g.data)) + checksumSize)
+}
+
+// scanner reads the frames of a segment. After an error it reads nothing.
+type scanner struct {
+	segment
+	index  uint64 // of the next entry
+	offset int
+	edge   []byte // the last one that was passed
+	err    error
+}
+
+// seek returns a scanner before the entry of an index, which is at most one above the last.
+func (g *segment) seek(index uint64) *scanner {
+	c := &scanner{segment: *g, index: g.first, offset: len(magicTree)}
+	if !g.inTree() && !bytes.HasPrefix(g.data, []byte(magicPlain)) {
+		c.err = errMalformed
+	}
+	for c.edge = c.take(); c.index < index && c.err == nil; {
+		c.skip()
+	}
+	return c
+}
+
+// take returns the next frame.
+func (c *scanner) take() []byte {
+	if c.err != nil {
+		return nil
+	}
+	rest := c.data[c.offset:]
+	if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {
+		c.err = errMalformed
+		return nil
+	}
+	end := 4 + int(binary.BigEndian.Uint32(rest))
+	c.offset += end
+	return rest[4:end:end]
+}
+
+// skip returns the next entry without decoding it.
+func (c *scanner) skip() []byte {
+	frame := c.take()
+	if c.index++; (c.index-c.first)%stride == 0 {
+		c.edge = c.take()
+	}
+	return frame
+}
+
+// next decodes the next entry, and reports whether there was one. Its payloads are part of the segment's data.
+func (c *scanner) next(e *ledger.Entry) bool {
+	if c.index > c.last {
+		return false
+	}
+	if frame := c.skip(); c.err == nil {
+		_, c.err = e.Decode(frame)
+	}
+	return c.err == nil
+}
+
+// tree returns the edge before an index, which is at most one above the last. Seen, which may be nil, gets the hashes that are
+// computed on the way.
+func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge merkle.Edge, err error) {
+	c := g.seek(g.first + (max(index-g.first, 1)-1)/stride*stride)
+	if c.err == nil {
+		_, c.err = edge.Decode(c.edge)
+	}
+	var e ledger.Entry
+	var hasher ledger.Hasher
+	for g.inTree() && c.index < index && c.next(&e) {
+		leaf := hasher.Leaf(&e)
+		if seen != nil {
+			seen(merkle.Node{Number: edge.Size}, leaf)
+		}
+		edge.Add(leaf, seen)
+	}
+	return edge, c.err
+}
+
+// rebuild returns a new segment with a range of the entries, after edit has seen them. All edges but the first are computed anew.
+func (g *segment) rebuild(r Range, edit func(index uint64, e *ledger.Entry)) (*segment, error) {
+	edge, err := g.tree(r.First, nil)
+	if err != nil {
+		return nil, err
+	}
+	made, c := newSegment(r.First, g.after, g.inTree(), &edge), g.seek(r.First)
+	var e ledger.Entry
+	var hasher ledger.Hasher
+	for c.index <= r.Last && c.next(&e) {
+		if edit(c.index-1, &e); g.inTree() {
+			edge.Add(hasher.Leaf(&e), nil)
+		}
+		made.add(&e, func() merkle.Edge { return edge })
+	}
+	return made, c.err
+}
+
+func unchanged(uint64, *ledger.Entry) {}
+
+// leadsTo reports whether the tree has the given edge after the segment's last entry.
+func (g *segment) leadsTo(want merkle.Edge) bool {
+	edge, err := g.tree(g.last+1, nil)
+	return err == nil && edge == want
+}

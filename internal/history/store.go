@@ -1,0 +1,163 @@
+// Package history keeps the ordered stream on a node's disk, for bridges, receipts and subscribers that read it back
+// (docs/history.md). It has one ledger.Entry for each index, in segments of consecutive indexes.
+//
+// The history is derived from the log. It is synced before each checkpoint. A start cuts it back to the checkpoint, and the replay of
+// the log appends the rest again, so it never holds an index that the state does not. What is missing is fetched from other members.
+//
+// # Concurrency
+//
+// Resume and Append are called on the apply goroutine, and Append never waits for the disk. Everything else is safe for concurrent use.
+package history
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Config configures a Store. Only Dir must be set.
+type Config struct {
+	Dir string // created when there is something to write
+
+	// Age and Size limit what is kept for subscribers. Zero is no limit, but if both are zero nothing is kept for them.
+	Age    time.Duration
+	Size   int64
+	Except []string // filters of topics whose payloads are left out
+
+	// Held returns the first index that a bridge needs, or 0. It is kept beyond Age and Size. Held is called after every transaction.
+	Held func(*replica.Machine) uint64
+	// Bridged reports whether a bridge needs the payloads of a topic; nil: all, while Held is not 0.
+	Bridged func(m *replica.Machine, topic string) bool
+
+	Now  func() int64 // the cluster's time, ns since 1970
+	Free func() int64 // free bytes on the disk; negative: unknown
+	Log  *zap.Logger
+}
+
+func (c *Config) defaults() {
+	if c.Held == nil {
+		c.Held = func(*replica.Machine) uint64 { return 0 }
+	}
+	if c.Bridged == nil {
+		c.Bridged = func(m *replica.Machine, _ string) bool { return c.Held(m) > 0 }
+	}
+	if c.Now == nil {
+		c.Now = func() int64 { return time.Now().UnixNano() }
+	}
+	if c.Free == nil {
+		c.Free = func() int64 { return -1 }
+	}
+	c.Log = cmp.Or(c.Log, zap.NewNop())
+}
+
+// Store is a node's history.
+type Store struct {
+	cfg   Config
+	work  chan struct{}      // capacity 1: there is something to write
+	syncs chan chan struct{} // requests of Sync
+	last  atomic.Uint64      // the last index that was applied
+	held  atomic.Uint64      // Config.Held as of last
+
+	erasures atomic.Bool // erased is not empty
+
+	// Used by the apply goroutine.
+	recording bool
+	entry     ledger.Entry
+
+	disk   sync.Mutex // held while files change; taken before mu
+	holds  [holdTicks]uint64
+	failed bool // the last write did
+
+	mu       sync.Mutex // guards the following, and the segments
+	resumed  bool
+	segments []*segment // ascending; only the open one may be empty
+	open     *segment   // the last one, which Append adds to; nil while nothing is recorded
+	unsaved  []*segment // sealed and only in memory
+	cached   *segment   // saved last, and still in memory for readers near the end
+	sealed   int64      // size of all but the open one
+	floor    uint64     // the highest index that was removed for a limit
+	low      bool       // the disk is nearly full
+	fetches  bool       // there is a Filler
+	erased   map[Place]bool
+	erasing  []uint64      // indexes whose segments may still have erased payloads
+	changed  chan struct{} // closed at the next change; nil: nobody waits
+	counts   Stats
+}
+
+// Open opens a history. Files that cannot be used are logged and treated as missing, since no node stops for its history.
+func Open(cfg Config) *Store {
+	cfg.defaults()
+	s := &Store{cfg: cfg, work: make(chan struct{}, 1), syncs: make(chan chan struct{}), erased: map[Place]bool{}}
+	s.scan()
+	return s
+}
+
+// Keeps reports whether the stream is kept for subscribers.
+func (s *Store) Keeps() bool { return s.cfg.Age > 0 || s.cfg.Size > 0 }
+
+// LeavesOut reports whether subscribers cannot read a topic back.
+func (s *Store) LeavesOut(name string) bool {
+	return !s.Keeps() || slices.ContainsFunc(s.cfg.Except, func(filter string) bool { return topic.Match(filter, name) })
+}
+
+// needs reports whether the payloads of a topic are stored.
+func (s *Store) needs(m *replica.Machine, name string) bool {
+	return !s.LeavesOut(name) || s.cfg.Bridged(m, name)
+}
+
+// Last returns the last index that was applied.
+func (s *Store) Last() uint64 { return s.last.Load() }
+
+// ErrNotYet means that this node has not applied an index yet.
+var ErrNotYet = errors.New("this node has not reached that index yet")
+
+// search returns the position of the first segment that ends at the index or later. The caller holds mu.
+func (s *Store) search(index uint64) int {
+	i, _ := slices.BinarySearchFunc(s.segments, index, func(g *segment, index uint64) int { return cmp.Compare(g.last, index) })
+	return i
+}
+
+// insert adds a sealed segment. The caller holds mu.
+func (s *Store) insert(g *segment) {
+	s.segments = slices.Insert(s.segments, s.search(g.last), g)
+	s.sealed += g.size
+	s.notify()
+}
+
+// remove removes a sealed segment, but not its file, and reports whether it was there. The caller holds mu.
+func (s *Store) remove(g *segment) bool {
+	i := s.search(g.last)
+	if i == len(s.segments) || s.segments[i] != g {
+		return false
+	}
+	s.segments = slices.Delete(s.segments, i, i+1)
+	s.unsaved = slices.DeleteFunc(s.unsaved, func(u *segment) bool { return u == g })
+	s.sealed -= g.size
+	s.notify()
+	return true
+}
+
+// notify wakes the readers that wait. The caller holds mu.
+func (s *Store) notify() {
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// wake makes Run look for work.
+func (s *Store) wake() {
+	select {
+	case s.work <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,85 @@
+package history
+
+import (
+	"math"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// History is given up so that keepFree bytes stay free on the disk, and what bridges need so that keepFreeHeld do.
+	keepFree     = 1<<30 + 32<<20
+	keepFreeHeld = 256 << 20
+	// holdTicks is how long indexes are kept after the bridges have passed them. A power loss may take their last steps back.
+	holdTicks = 5
+)
+
+// age notes what is held now, and seals the open segment if it spans its share of the limit on age.
+func (s *Store) age() {
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	copy(s.holds[1:], s.holds[:])
+	s.holds[0] = s.held.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.cfg.Now()-g.after > int64(s.cfg.Age/shares) {
+		s.rotate()
+	}
+}
+
+// hold returns the first index that is kept for bridges. The caller holds disk.
+func (s *Store) hold() uint64 {
+	first := uint64(math.MaxUint64)
+	for _, held := range append(s.holds[:], s.held.Load()) {
+		if held > 0 {
+			first = min(first, held)
+		}
+	}
+	return first
+}
+
+// trim removes the oldest segments while a limit is exceeded. The caller holds disk.
+func (s *Store) trim() {
+	if s.idle() {
+		return
+	}
+	free := s.cfg.Free()
+	if free < 0 {
+		free = math.MaxInt64 / 2
+	}
+	s.mu.Lock()
+	was, low := s.low, free < keepFree || s.low && free < keepFree+shares*maxSegment
+	s.low = low
+	s.mu.Unlock()
+	if low && !was {
+		s.cfg.Log.Warn("disk is nearly full; giving up the oldest history", zap.Int64("free", free))
+	}
+	for g := s.surplus(free); g != nil && s.drop(g); g = s.surplus(free) {
+		if g.file != "" {
+			free += g.size
+		}
+	}
+}
+
+func (s *Store) idle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.resumed || len(s.segments) == 0
+}
+
+// surplus returns the oldest segment if it has to go. The caller holds disk.
+func (s *Store) surplus(free int64) *segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.segments) == 0 || s.segments[0] == s.open {
+		return nil
+	}
+	g := s.segments[0]
+	old := s.cfg.Age > 0 && s.cfg.Now()-g.until > int64(s.cfg.Age)
+	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size // a segment that is written again is there twice for a moment
+	if free < keepFreeHeld || g.last < s.hold() && (old || large || free < keepFree || !s.Keeps()) {
+		s.floor = max(s.floor, g.last)
+		return g
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package history
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+)
+
+const (
+	// tick is how often limits are checked, and failed writes repeated.
+	tick = time.Second
+	// syncWithin is how long a checkpoint waits for the history.
+	syncWithin = 5 * time.Second
+)
+
+// Run writes and removes segments until ctx is done.
+func (s *Store) Run(ctx context.Context) {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			s.flush(true)
+			return
+		case done := <-s.syncs:
+			s.flush(true)
+			close(done)
+		case <-ticker.C:
+			s.age()
+			s.flush(false)
+		case <-s.work:
+			s.flush(false)
+		}
+	}
+}
+
+// Sync waits until what was appended is on the disk. If that fails or takes too long, a crash may leave a gap.
+func (s *Store) Sync(ctx context.Context) {
+	if !s.Keeps() && s.held.Load() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case s.syncs <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// flush writes the sealed segments, and with all the open one too.
+func (s *Store) flush(all bool) {
+	s.erase()
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	s.mu.Lock()
+	due := append([]*segment(nil), s.unsaved...)
+	if all && s.open != nil && !s.open.empty() {
+		due = append(due, s.open)
+	}
+	s.mu.Unlock()
+	for s.trim(); len(due) > 0 && s.save(due[0]); s.trim() {
+		due = due[1:]
+	}
+}
+
+// save writes a segment unless it was removed, and reports whether that went well. The caller holds disk.
+func (s *Store) save(g *segment) bool {
+	s.mu.Lock()
+	snapshot, open := *g, g == s.open
+	wanted := open && (!s.low || s.held.Load() > 0) || len(s.unsaved) > 0 && s.unsaved[0] == g
+	s.mu.Unlock()
+	if !wanted {
+		return true
+	}
+	if snapshot.file != snapshot.name() && s.write(&snapshot) != nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g.file = snapshot.file; !open {
+		if s.cached != nil {
+			s.cached.data = nil
+		}
+		s.unsaved, s.cached = s.unsaved[1:], g
+	}
+	return true
+}
+
+// rewrite replaces a sealed segment by an edited copy that ends at last. The caller holds disk.
+func (s *Store) rewrite(g *segment, last uint64, edit func(uint64, *ledger.Entry)) error {
+	s.mu.Lock()
+	old := *g
+	s.mu.Unlock()
+	if err := s.read(&old); err != nil {
+		return err
+	}
+	made, err := old.rebuild(Range{old.first, last}, edit)
+	if err != nil {
+		return err
+	}
+	made.file = old.file
+	if err := s.write(made); err != nil {
+		return err
+	}
+	made.data = nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remove(g)
+	s.insert(made)
+	return nil
+}

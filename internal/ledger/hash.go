@@ -1,0 +1,89 @@
+package ledger
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/merkle"
+)
+
+// Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready for use.
+//
+// Concurrency: for one goroutine.
+type Hasher struct{ buffer []byte }
+
+// Leaf returns the entry's leaf. A single item is hashed within the leaf, which saves a hash for nearly every message. Several
+// form a tree of their own, so that the proof for one stays short and does not show the others.
+func (h *Hasher) Leaf(e *Entry) merkle.Hash {
+	if len(e.Items) > 1 {
+		return h.leafOfSeveral(e)
+	}
+	h.begin(e, uint64(len(e.Items)))
+	if len(e.Items) == 1 {
+		h.add(&e.Items[0])
+	}
+	return sha256.Sum256(h.buffer)
+}
+
+func (h *Hasher) leafOfSeveral(e *Entry) merkle.Hash {
+	var items merkle.Edge
+	for i := range e.Items {
+		items.Add(h.Item(&e.Items[i]), nil)
+	}
+	return h.LeafOver(e, items.Size, items.Root())
+}
+
+// LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
+func (h *Hasher) LeafOver(e *Entry, count uint64, root merkle.Hash) merkle.Hash {
+	h.begin(e, count)
+	h.buffer = append(h.buffer, root[:]...)
+	return sha256.Sum256(h.buffer)
+}
+
+// Item returns an item's leaf in the tree of its entry's items.
+func (h *Hasher) Item(it *Item) merkle.Hash {
+	h.buffer = append(h.buffer[:0], merkle.LeafPrefix)
+	h.add(it)
+	return sha256.Sum256(h.buffer)
+}
+
+func (h *Hasher) begin(e *Entry, count uint64) {
+	h.buffer = e.appendStamp(append(h.buffer[:0], merkle.LeafPrefix), count)
+}
+
+func (h *Hasher) add(it *Item) {
+	h.buffer = it.appendEnvelope(h.buffer)
+	if it.Kind == Message {
+		content := h.content(it)
+		h.buffer = append(h.buffer, content[:]...)
+	}
+}
+
+// copied is the size up to which it is faster to copy a message and hash it in one call.
+const copied = 1024
+
+// content returns the hash of the part of a message that can be erased. It keeps what is in the buffer.
+func (h *Hasher) content(it *Item) (sum merkle.Hash) {
+	if it.Erased {
+		return it.Content
+	}
+	kept := len(h.buffer)
+	b := binary.AppendUvarint(append(h.buffer, it.Salt[:]...), uint64(len(it.Properties)))
+	if len(it.Properties)+len(it.Payload) <= copied {
+		b = append(append(b, it.Properties...), it.Payload...)
+		sum = sha256.Sum256(b[kept:])
+	} else {
+		s := sha256.New()
+		s.Write(b[kept:])
+		s.Write(it.Properties)
+		s.Write(it.Payload)
+		s.Sum(sum[:0])
+	}
+	h.buffer = b[:kept]
+	return sum
+}
+
+// Digest returns what members vote on: the head, together with the digest of the rest of their state.
+func (h Head) Digest(state merkle.Hash) merkle.Hash {
+	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
+}

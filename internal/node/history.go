@@ -1,0 +1,23 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// History records the ordered stream; *history.Store is one.
+type History interface {
+	// Resume is called first, with the state of the last checkpoint.
+	Resume(m *replica.Machine)
+	// Append is called after each transaction, also while the log is replayed. It must not block.
+	Append(m *replica.Machine, r *replica.Result)
+	// Sync is called before a checkpoint is written, since what precedes it is never replayed.
+	Sync(ctx context.Context)
+}
+
+type noHistory struct{}
+
+func (noHistory) Resume(*replica.Machine)                  {}
+func (noHistory) Append(*replica.Machine, *replica.Result) {}
+func (noHistory) Sync(context.Context)                     {}

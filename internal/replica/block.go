@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// levelWithBlocks is the first level that stores deliveries in blocks, and counts deliveryOverhead for each.
+const levelWithBlocks = 6
+
+// blockSize is how many delivery numbers a block covers. Larger blocks would mean fewer records to load, but more to
+// encode for each change.
+const blockSize = 64
+
+// block has the unfinished deliveries of a session among blockSize consecutive numbers. It is stored and hashed as one
+// record, unless it has singles. It is gone once it is empty.
+type block struct {
+	mark
+	session *session
+	first   uint64    // a multiple of blockSize
+	list    []pending // by ascending offset
+	singles singles   // nil, unless it is stored as below levelWithBlocks
+
+	watched int   // 1 + its index in queue.expiring; 0: it is not there
+	expires int64 // if watched: no delivery expires earlier
+}
+
+func newBlock(s *session, number uint64, single bool) *block {
+	b := &block{session: s, first: number - number%blockSize}
+	if single {
+		b.singles = singles{}
+	}
+	return b
+}
+
+func (b *block) number(i int) uint64 { return b.first + uint64(b.list[i].offset) }
+
+// search returns the index that a delivery has, or would have.
+func (b *block) search(number uint64) (i int, found bool) {
+	if n := len(b.list); n == 0 || b.number(n-1) < number {
+		return n, false
+	}
+	return slices.BinarySearchFunc(b.list, int(number-b.first), func(p pending, offset int) int { return int(p.offset) - offset })
+}
+
+// insert adds a delivery and returns its index.
+func (b *block) insert(number uint64, p pending, c *changes) int {
+	p.offset, p.via = uint8(number-b.first), b.intern(p.via)
+	if n := len(b.list); n == cap(b.list) { // append would grow beyond blockSize
+		b.list = append(make([]pending, 0, min(max(2*n, 1), blockSize)), b.list...)
+	}
+	i, _ := b.search(number)
+	b.list = slices.Insert(b.list, i, p)
+	b.touch(i, c)
+	return i
+}
+
+// intern returns the block's via that equals v, or else v. So equal ones are identical within a block.
+func (b *block) intern(v *via) *via {
+	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
+		if v.equal(b.list[i].via) {
+			return b.list[i].via
+		}
+	}
+	return v
+}
+
+// touch records that a delivery is new or has changed.
+func (b *block) touch(i int, c *changes) {
+	if b.singles != nil {
+		c.touch(b.single(i))
+	} else if b.place == 0 {
+		c.touch(b)
+	}
+}
+
+func (b *block) remove(i int, c *changes) {
+	if b.singles != nil {
+		b.singles.drop(b.list[i].offset, c)
+	} else {
+		c.touch(b)
+	}
+	if b.list = shrunk(slices.Delete(b.list, i, i+1)); len(b.list) == 0 {
+		c.drop(b)
+	}
+}
+
+// shrunk returns the list, or a copy if that frees most of its memory.
+func shrunk[T any](list []T) []T {
+	if 3*len(list) < cap(list) {
+		return append([]T(nil), list...)
+	}
+	return list
+}
+
+func (b *block) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordBlock, b.session), b.first)
+}
+
+// appendValue writes ranges of consecutive deliveries that differ only in their bodies. A range has its offset, length,
+// flags and via, and for each body the difference from the ID before, which is usually one byte.
+func (b *block) appendValue(dst []byte) []byte {
+	dst = appendNumbers(dst, b.session.epoch, b.first)
+	id := uint64(0)
+	for rest := b.list; len(rest) > 0; {
+		p, n := &rest[0], rangeLength(rest)
+		dst = appendString(append(dst, p.offset, byte(n), p.flags()), p.group())
+		dst = p.appendIDs(binary.AppendUvarint(dst, uint64(len(p.ids()))))
+		for i := range n {
+			dst = binary.AppendVarint(dst, int64(rest[i].body.id-id))
+			id = rest[i].body.id
+		}
+		rest = rest[n:]
+	}
+	return dst
+}
+
+// rangeLength returns the length of the range with which the list starts.
+func rangeLength(list []pending) int {
+	want := list[0]
+	for i, p := range list {
+		if want.body = p.body; p != want {
+			return i
+		}
+		want.offset++
+	}
+	return len(list)
+}

@@ -1,0 +1,166 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+const levelWithBridges = 6
+
+// Limits on bridges.
+const (
+	MaxBridges       = 128
+	MaxBridgeName    = 64
+	MaxBridgeConfig  = 16 << 10 // bytes
+	MaxBridgeFilters = 64
+	MaxBridgeFilter  = 1024      // bytes
+	MaxBridgeSources = 4096      // with an offset, for each bridge
+	MaxBridgeSource  = 512       // bytes
+	MaxBridgeNote    = 128 << 10 // bytes
+
+	maxLosses = 8 // that a bridge remembers
+)
+
+// BridgeSpec is what an operator has said about a bridge.
+type BridgeSpec struct {
+	Name    string
+	Config  string   // the machine does not interpret it
+	Sends   bool     // the bridge has a place in the stream
+	Filters []string // match the messages that it sends
+}
+
+// Bridge is a place in the stream from which one node at a time sends to another system (docs/bridges.md).
+type Bridge struct {
+	BridgeSpec
+	Paused bool
+	Term   uint64 // index of the owner's claim; 0: nobody owns the bridge
+	Owner  int    // 0 without a Term
+	Place  uint64 // the first index that it has not finished; 0 unless it Sends
+	Lost   uint64 // how many indexes it has skipped in all
+	Losses []Loss // the latest ones, oldest first
+	Note   string // from one owner to the next
+}
+
+// Loss is a range of indexes that a bridge has skipped.
+type Loss struct {
+	First, Last uint64
+	Cause       LossCause
+}
+
+// LossCause says why indexes were skipped.
+type LossCause byte
+
+// Causes of losses.
+const (
+	ByOperator LossCause = iota
+	AtLimit              // the backlog was too large
+	Gone                 // no member has them
+	lossCauses
+)
+
+// Bridges is an immutable view of all bridges.
+type Bridges struct {
+	All  []Bridge // by name
+	Held uint64   // the lowest place; 0 if there is none
+}
+
+// Offset is a position in a source of another system. Offsets are compared element by element.
+type Offset [2]uint64
+
+// BridgeClient returns the client ID under which a bridge publishes. No client on the network can have it.
+func BridgeClient(name string) string { return "$foxmq/bridge/" + name }
+
+// RefusedTopics returns the prefix of the topics that retain what a bridge's other side has refused.
+func RefusedTopics(name string) string { return "$foxmq/refused/" + name + "/" }
+
+// bridges holds the bridges.
+type bridges struct {
+	byName  map[string]*bridge
+	filters topic.Trie[*bridge, struct{}]
+	view    *Bridges // nil after a change
+}
+
+// bridge is a bridge in the state.
+type bridge struct {
+	mark
+	Bridge
+	offsets   map[string]Offset // the last one that took effect, by source
+	publisher session           // only has a client ID and a node
+}
+
+func (s *bridges) add(name string) *bridge {
+	if s.byName == nil {
+		s.byName = map[string]*bridge{}
+	}
+	b := &bridge{offsets: map[string]Offset{}, publisher: session{client: BridgeClient(name)}}
+	s.byName[name] = b
+	return b
+}
+
+func (s *bridges) specify(b *bridge, spec *BridgeSpec) {
+	b.BridgeSpec = *spec
+	for _, filter := range spec.Filters {
+		s.filters.Subscribe(filter, b, struct{}{})
+	}
+}
+
+// changedBridge records that a bridge has changed.
+func (m *Machine) changedBridge(b *bridge) Outcome {
+	m.changes.touch(b)
+	m.bridges.view = nil
+	return Applied
+}
+
+// freeBridges takes the bridges from a member that has restarted, left or died.
+func (m *Machine) freeBridges(member int) {
+	for _, b := range m.bridges.byName {
+		if b.OwnedBy(member) {
+			b.Term, b.Owner = 0, 0
+			m.changedBridge(b)
+		}
+	}
+}
+
+// OwnedBy reports whether the member owns the bridge.
+func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == member }
+
+// Serves reports whether a member has connections or bridges, so that its death would matter.
+func (m *Machine) Serves(member int) bool {
+	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
+}
+
+// KeepsBridges reports whether the machine's level supports bridges.
+func (m *Machine) KeepsBridges() bool { return m.level >= levelWithBridges }
+
+// Bridges returns the bridges. It returns the same pointer until one of them changes.
+func (m *Machine) Bridges() *Bridges {
+	s := &m.bridges
+	if s.view != nil {
+		return s.view
+	}
+	s.view = &Bridges{}
+	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
+		b := s.byName[name]
+		s.view.All = append(s.view.All, b.Bridge)
+		if b.Sends && (s.view.Held == 0 || b.Place < s.view.Held) {
+			s.view.Held = b.Place
+		}
+	}
+	return s.view
+}
+
+// Bridged reports whether any bridge sends messages on the topic.
+func (m *Machine) Bridged(name string) (found bool) {
+	m.bridges.filters.Match(name, func(*bridge, struct{}) { found = true })
+	return found
+}
+
+// BridgeOffset returns the last offset of a bridge's source that has taken effect.
+func (m *Machine) BridgeOffset(name, source string) (last Offset, ok bool) {
+	if b := m.bridges.byName[name]; b != nil {
+		last, ok = b.offsets[source]
+	}
+	return last, ok
+}

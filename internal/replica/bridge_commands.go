@@ -1,0 +1,184 @@
+package replica
+
+import "slices"
+
+// bridgeCommand is a command that concerns bridges. The outcome is Unknown if it names a bridge that does not exist.
+type bridgeCommand interface {
+	Command
+	apply(m *Machine, res *Result) Outcome
+}
+
+// SetBridges replaces all bridges. It is an operator's command. A bridge whose name stays keeps its owner, place and offsets.
+// A new one begins at the next index.
+type SetBridges struct {
+	Specs []BridgeSpec // by name
+}
+
+// BridgeAction is what a SteerBridge does.
+type BridgeAction byte
+
+// Actions on a bridge. The outcome is Stale if their condition is not met.
+const (
+	// Claim makes the submitter the owner, if there is none and the place is not below Index, from which it has the stream.
+	Claim BridgeAction = iota
+	// Advance moves the place forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
+	Advance
+	// Yield is an Advance after which nobody owns the bridge.
+	Yield
+	// Skip moves the place to Index and records the loss, if that is forward.
+	Skip
+	// Pause has the owner stop sending and receiving.
+	Pause
+	// Resume ends a pause.
+	Resume
+	// Discard removes the retained messages below RefusedTopics.
+	Discard
+	// Remember is an Advance that also sets the bridge's note.
+	Remember
+	bridgeActions
+)
+
+// SteerBridge changes one bridge. No place goes beyond the index that follows the command's own.
+type SteerBridge struct {
+	Name   string
+	Action BridgeAction
+	Term   uint64 // for Advance, Yield and Remember
+	Index  uint64
+	Cause  LossCause // for Skip
+	Note   string    // for Remember
+}
+
+// Import publishes a message for a bridge. The outcome is Stale unless the submitter owns the bridge in that term, and Repeated
+// if one of the conditions is not met.
+type Import struct {
+	Name string
+	Term uint64
+	// With a Source, the message takes effect only if Offset is above the last one of that source. The outcome is Full if the
+	// bridge has too many sources.
+	Source string
+	Offset Offset
+	// With IfAbsent, it takes effect only if its topic has no retained message, and is Full if it cannot be retained. Any other
+	// message is delivered even then, since nobody could be told.
+	IfAbsent bool
+	Message  Message
+}
+
+func (*SetBridges) connection() uint64  { return 0 }
+func (*SteerBridge) connection() uint64 { return 0 }
+func (*Import) connection() uint64      { return 0 }
+
+func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
+	old := m.bridges.byName
+	m.bridges = bridges{byName: map[string]*bridge{}}
+	for i := range c.Specs {
+		spec := &c.Specs[i]
+		b := old[spec.Name]
+		if b == nil {
+			b = m.bridges.add(spec.Name)
+		}
+		delete(old, spec.Name)
+		switch {
+		case !spec.Sends:
+			b.Place = 0
+		case !b.Sends:
+			b.Place = m.index + 1
+		}
+		m.bridges.byName[spec.Name] = b
+		m.bridges.specify(b, spec)
+		m.changedBridge(b)
+	}
+	for _, b := range old {
+		m.changes.drop(b)
+	}
+	return Applied
+}
+
+func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
+	b := m.bridges.byName[c.Name]
+	if b == nil {
+		return Unknown
+	}
+	to := min(c.Index, m.index+1)
+	if !b.Sends {
+		to = 0
+	}
+	switch c.Action {
+	case Claim:
+		if b.Term != 0 || to > b.Place {
+			return Stale
+		}
+		b.Term, b.Owner = m.index, res.Node
+	case Advance, Yield, Remember:
+		if !b.OwnedBy(res.Node) || c.Term != b.Term {
+			return Stale
+		}
+		switch b.Place = max(b.Place, to); c.Action {
+		case Yield:
+			b.Term, b.Owner = 0, 0
+		case Remember:
+			b.Note = c.Note
+		}
+	case Skip:
+		if to <= b.Place {
+			return Stale
+		}
+		b.skip(to, c.Cause)
+	case Pause, Resume:
+		b.Paused = c.Action == Pause
+	case Discard:
+		m.discardRetained(RefusedTopics(b.Name) + "+")
+	}
+	return m.changedBridge(b)
+}
+
+// skip moves the place forward. A loss that continues the last one for the same cause extends it.
+func (b *Bridge) skip(to uint64, cause LossCause) {
+	loss, kept := Loss{b.Place, to - 1, cause}, b.Losses
+	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {
+		loss.First, kept = kept[n].First, kept[:n]
+	}
+	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // views share the old list
+	b.Lost, b.Place = b.Lost+to-b.Place, to
+}
+
+func (m *Machine) discardRetained(filter string) {
+	var found []*retainedEntry
+	m.retained.topics.Match(filter, "", func(_ string, e *retainedEntry) bool {
+		found = append(found, e)
+		return true
+	})
+	for _, e := range found {
+		m.retained.remove(e)
+	}
+}
+
+func (c *Import) apply(m *Machine, res *Result) Outcome {
+	b := m.bridges.byName[c.Name]
+	if b == nil {
+		return Unknown
+	}
+	last, known := b.offsets[c.Source]
+	switch {
+	case !b.OwnedBy(res.Node) || c.Term != b.Term:
+		return Stale
+	case known && slices.Compare(c.Offset[:], last[:]) <= 0, c.IfAbsent && m.retains(c.Message.Topic):
+		return Repeated
+	case !known && c.Source != "" && len(b.offsets) == MaxBridgeSources:
+		return Full
+	}
+	b.publisher.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
+	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) && c.IfAbsent {
+		return Full
+	}
+	if c.Source != "" {
+		b.offsets[c.Source] = c.Offset
+		m.changes.touch(b)
+	}
+	m.deliver(&b.publisher, &c.Message, res)
+	return Applied
+}
+
+func (m *Machine) retains(name string) bool {
+	_, ok := m.retained.topics.Get(name)
+	return ok
+}

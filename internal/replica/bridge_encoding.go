@@ -1,0 +1,153 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// ValidBridgeName reports whether a name consists of lower-case letters, digits, - and _, and begins with neither of the last two.
+func ValidBridgeName(name string) bool {
+	return name != "" && len(name) <= MaxBridgeName && name[0] != '-' && name[0] != '_' &&
+		strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
+}
+
+// Append implements Command.
+func (c *SetBridges) Append(dst []byte) []byte {
+	dst = appendNumbers(append(dst, kindSetBridges), uint64(len(c.Specs)))
+	for i := range c.Specs {
+		dst = c.Specs[i].append(dst)
+	}
+	return dst
+}
+
+func (s *BridgeSpec) append(dst []byte) []byte {
+	dst = appendString(appendString(dst, s.Name), s.Config)
+	dst = appendNumbers(append(dst, bit(s.Sends, 1)), uint64(len(s.Filters)))
+	for _, filter := range s.Filters {
+		dst = appendString(dst, filter)
+	}
+	return dst
+}
+
+// Append implements Command.
+func (c *SteerBridge) Append(dst []byte) []byte {
+	dst = appendString(append(dst, kindSteerBridge), c.Name)
+	return appendString(appendNumbers(dst, uint64(c.Action), c.Term, c.Index, uint64(c.Cause)), c.Note)
+}
+
+// Append implements Command.
+func (c *Import) Append(dst []byte) []byte {
+	dst = appendNumbers(appendString(append(dst, kindImport), c.Name), c.Term)
+	return c.Message.append(append(appendOffset(dst, c.Source, c.Offset), bit(c.IfAbsent, 1)))
+}
+
+func appendOffset(dst []byte, source string, o Offset) []byte {
+	return appendNumbers(appendString(dst, source), o[0], o[1])
+}
+
+func (d *decoder) bridgeCommand(kind byte) Command {
+	if d.level < levelWithBridges {
+		d.fail("unknown kind")
+	}
+	switch kind {
+	case kindSetBridges:
+		return d.setBridges()
+	case kindSteerBridge:
+		return &SteerBridge{
+			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(bridgeActions))), Term: d.uvarint(), Index: d.uvarint(),
+			Cause: d.lossCause(), Note: string(d.block(MaxBridgeNote)),
+		}
+	}
+	c := &Import{Name: d.bridgeName(), Term: d.uvarint()}
+	c.Source, c.Offset = d.offset()
+	c.IfAbsent = d.flags(2) != 0
+	d.message(&c.Message)
+	return c
+}
+
+func (d *decoder) setBridges() *SetBridges {
+	c := &SetBridges{}
+	for i := range d.atMost(MaxBridges) {
+		if c.Specs = append(c.Specs, d.bridgeSpec()); i > 0 && c.Specs[i].Name <= c.Specs[i-1].Name {
+			d.fail("bridges out of order")
+		}
+	}
+	return c
+}
+
+func (d *decoder) bridgeSpec() BridgeSpec {
+	s := BridgeSpec{Name: d.bridgeName(), Config: string(d.block(MaxBridgeConfig)), Sends: d.flags(2) != 0}
+	for range d.atMost(MaxBridgeFilters) {
+		filter := string(d.block(MaxBridgeFilter))
+		if s.Filters = append(s.Filters, filter); !s.Sends || !topic.ValidFilter(filter) {
+			d.fail("filter of a bridge")
+		}
+	}
+	return s
+}
+
+func (d *decoder) bridgeName() string {
+	name := string(d.block(MaxBridgeName))
+	if !ValidBridgeName(name) {
+		d.fail("name of a bridge")
+	}
+	return name
+}
+
+func (d *decoder) lossCause() LossCause { return LossCause(d.flags(byte(lossCauses))) }
+
+func (d *decoder) offset() (source string, o Offset) {
+	return string(d.block(MaxBridgeSource)), Offset{d.uvarint(), d.uvarint()}
+}
+
+// atMost reads the length of a list.
+func (d *decoder) atMost(limit uint64) int {
+	n := d.uvarint()
+	if n > limit {
+		d.fail("list too long")
+		return 0
+	}
+	return int(n)
+}
+
+func (b *bridge) appendKey(dst []byte) []byte { return append(append(dst, recordBridge), b.Name...) }
+
+func (b *bridge) appendValue(dst []byte) []byte {
+	dst = append(appendString(b.append(dst), b.Note), bit(b.Paused, 1))
+	dst = appendNumbers(dst, b.Term, uint64(b.Owner), b.Place, b.Lost, uint64(len(b.Losses)))
+	for _, l := range b.Losses {
+		dst = appendNumbers(dst, l.First, l.Last, uint64(l.Cause))
+	}
+	dst = appendNumbers(dst, uint64(len(b.offsets)))
+	for _, source := range slices.Sorted(maps.Keys(b.offsets)) {
+		dst = appendOffset(dst, source, b.offsets[source])
+	}
+	return dst
+}
+
+func (l *loader) bridge() record {
+	d, m := &l.decoder, l.machine
+	spec := d.bridgeSpec()
+	if !l.check(m.KeepsBridges() && len(m.bridges.byName) < MaxBridges, "unexpected bridge") {
+		return nil
+	}
+	b := m.bridges.add(spec.Name)
+	m.bridges.specify(b, &spec)
+	b.Note = string(d.block(MaxBridgeNote))
+	b.Paused, b.Term, b.Owner, b.Place, b.Lost = d.flags(2) != 0, d.uvarint(), l.node(), d.uvarint(), d.uvarint()
+	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
+	l.check(b.Place <= m.index+1 && b.Sends == (b.Place != 0), "place of a bridge")
+	for range d.atMost(maxLosses) {
+		b.Losses = append(b.Losses, Loss{l.past(), l.past(), d.lossCause()})
+	}
+	l.check((b.Lost == 0) == (b.Losses == nil), "losses of a bridge")
+	for range d.atMost(MaxBridgeSources) {
+		source, offset := d.offset()
+		l.check(source != "", "source of a bridge")
+		b.offsets[source] = offset
+	}
+	return b
+}

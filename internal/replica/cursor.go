@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// cursor stands for the retained messages that a subscription has yet to get. Those that were set after its SUBSCRIBE are
+// left out, since the session got them as new messages. Deliveries are sent in the order of their numbers, so the cursor
+// reserves a number for every message that was retained then, and later messages wait behind it.
+type cursor struct {
+	mark
+	holding   *holding
+	options   subscription // as of the SUBSCRIBE
+	index     uint64       // of the SUBSCRIBE
+	after     string       // the last topic examined
+	next, end uint64       // the reserved numbers that are unused; end is not one of them
+}
+
+// PausedReplay is a Subscribe whose retained messages have not all been sent. See Replay.
+type PausedReplay struct {
+	Index  uint64 // of the Subscribe
+	Number uint64 // the rest comes before the unfinished deliveries from this number on
+}
+
+// cost returns the size of the cursor that counts towards Limits.SubscriptionBytes.
+func (c *cursor) cost() int { return levelOverhead + len(c.after) }
+
+func (m *Machine) addCursor(c *cursor) {
+	s := c.holding.session
+	c.holding.cursor, s.cursors = c, append(s.cursors, c)
+	m.subscriptionBytes += c.cost()
+	m.changes.touch(c)
+}
+
+// dropCursor removes the subscription's cursor, if it has one.
+func (m *Machine) dropCursor(h *holding) {
+	c, s := h.cursor, h.session
+	if c == nil {
+		return
+	}
+	i, _ := slices.BinarySearchFunc(s.cursors, c, func(a, b *cursor) int { return cmp.Compare(a.end, b.end) })
+	h.cursor, s.cursors = nil, shrunk(slices.Delete(s.cursors, i, i+1))
+	m.subscriptionBytes -= c.cost()
+	m.changes.drop(c)
+}
+
+// lastCursor returns nil if the session has none.
+func (s *session) lastCursor() *cursor {
+	if len(s.cursors) == 0 {
+		return nil
+	}
+	return s.cursors[len(s.cursors)-1]
+}
+
+// pauses lists the Subscribes that have cursors.
+func (s *session) pauses() (list []PausedReplay) {
+	for i, c := range s.cursors {
+		if i == 0 || c.index != s.cursors[i-1].index {
+			list = append(list, PausedReplay{c.index, c.next})
+		}
+	}
+	return list
+}
+
+func (c *cursor) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordCursor, c.holding.session), c.end)
+}
+
+func (c *cursor) appendValue(dst []byte) []byte {
+	o := c.options
+	dst = appendNumbers(dst, c.holding.session.epoch, c.index, c.next, c.end, uint64(o.id))
+	s := Subscription{Filter: c.holding.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order}
+	return appendString(s.append(dst), c.after)
+}
+
+func (l *loader) cursor() record {
+	d := &l.decoder
+	s := l.epoch()
+	c := &cursor{index: l.past(), next: d.uvarint(), end: d.uvarint()}
+	id, sub := d.uint32(), d.subscription()
+	c.options = subscription{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
+	c.after = string(d.block(math.MaxUint16))
+	l.check(id <= maxSubscriptionID, "subscription identifier")
+	if !l.check(l.machine.level >= levelWithCursors, "cursor below its level") {
+		return nil
+	}
+	c.holding = s.subscriptions[sub.Filter]
+	l.check(c.holding != nil && c.holding.joined == 0 && c.holding.cursor == nil, "cursor without a subscription of its own")
+	unused := c.next
+	if last := s.lastCursor(); last != nil {
+		l.check(last.index <= c.index && last.end <= c.next, "cursors out of order")
+		if last.index == c.index {
+			unused = last.end
+		}
+	}
+	for number := range s.queue.from(unused) {
+		l.check(number >= c.end, "delivery with a reserved number")
+		break
+	}
+	if !l.check(c.next < c.end && c.end <= s.queue.next, "numbers of a cursor") {
+		return nil
+	}
+	l.machine.addCursor(c)
+	return c
+}

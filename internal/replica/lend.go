@@ -1,0 +1,43 @@
+package replica
+
+import "slices"
+
+// Most nodes have no subscriber for most messages, and need not copy them out of their events.
+
+// Lend gives the machine space for the next publishes. Their Deliver effects may have messages that are only lent: they are
+// valid until the caller reuses the space or the transaction, and whoever needs one for longer calls Keep.
+func (m *Machine) Lend(space []Publish) { m.loans = space }
+
+// Keep returns the message, or a copy if it is lent.
+func (m *Message) Keep() *Message {
+	if !m.lent {
+		return m
+	}
+	kept := *m
+	kept.Detach()
+	return &kept
+}
+
+// Detach replaces the message's bytes by a copy.
+func (m *Message) Detach() {
+	n := len(m.Properties)
+	own := slices.Concat(m.Properties, m.Payload)
+	if own == nil {
+		own = []byte{}
+	}
+	if m.Properties, m.Payload, m.lent = nil, own[n:], false; n > 0 {
+		m.Properties = own[:n:n]
+	}
+}
+
+// decode reads a command, into lent space if possible.
+func (m *Machine) decode(d *decoder) Command {
+	if len(m.loans) == 0 || len(d.rest) == 0 || len(d.rest) > MaxCommand || d.rest[0] != kindPublish {
+		return d.command()
+	}
+	p := &m.loans[0]
+	m.loans, d.rest, d.owned = m.loans[1:], d.rest[1:], true
+	*p = Publish{Connection: d.connection(), Message: Message{lent: true}}
+	d.message(&p.Message)
+	return p
+}

@@ -1,0 +1,96 @@
+package replica
+
+import "math"
+
+func (l *loader) single() record {
+	d := &l.decoder
+	p := l.flags()
+	s, number := l.epoch(), d.uvarint()
+	p.body = l.bodies[d.uvarint()]
+	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
+	if d.err != nil {
+		return nil
+	}
+	b := s.blockFor(number, true)
+	if !l.wait(b, number, p) {
+		return nil
+	}
+	return b.single(len(b.list) - 1)
+}
+
+func (l *loader) block() record {
+	d := &l.decoder
+	s, first := l.epoch(), d.uvarint()
+	if !l.check(l.machine.level >= levelWithBlocks, "block below its level") {
+		return nil
+	}
+	b := s.blockFor(first, false)
+	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "block out of order")
+	b.list = make([]pending, 0, min(len(d.rest), blockSize))
+	for id := uint64(0); d.err == nil && len(d.rest) > 0; {
+		offset, length, p := uint64(d.byte()), uint64(d.byte()), l.flags()
+		p.via = newVia(l.groupName(), l.ids(d.uvarint()))
+		l.check(offset+length <= blockSize, "range beyond its block")
+		for i := range length {
+			step := d.uvarint()
+			id += step>>1 ^ -(step & 1) // as binary.Varint
+			p.body = l.bodies[id]
+			l.wait(b, b.first+offset+i, p)
+		}
+	}
+	b.list = shrunk(b.list)
+	l.check(len(b.list) > 0, "empty block")
+	return b
+}
+
+// flags reads what pending.flags has written.
+func (l *loader) flags() pending {
+	flags := l.decoder.flags(queuedEnd)
+	p := pending{
+		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
+		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0, direct: flags&queuedDirect != 0,
+	}
+	l.check(!p.order || l.machine.level >= levelWithPlace, "order below its level")
+	l.check(!p.direct || l.machine.level >= LevelWithQueues, "direct message below its level")
+	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
+	return p
+}
+
+// wait appends a delivery to its block, unless there is a failure. It does not count deliveryOverhead, because what was
+// queued below levelWithBlocks may stay.
+func (l *loader) wait(b *block, number uint64, p pending) bool {
+	m, q := l.machine, &b.session.queue
+	if number == q.next && !b.session.connected && m.level >= levelWithBlocks {
+		m.reserve(b.session, 1)
+	}
+	i, _ := b.search(number)
+	ok := l.check(p.body != nil && p.body.recorded, "no such body") &&
+		l.check(i == len(b.list) && number < q.next, "number of a delivery") &&
+		l.check(m.roomInAll(p.body, p.own(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.own())), "too much in queues")
+	if ok {
+		l.unused -= one(p.body.uses == 0)
+		m.admit(b, number, p)
+	}
+	return ok
+}
+
+// groupName reads the name of a shared subscription, which may no longer exist; empty means none.
+func (l *loader) groupName() string {
+	b := l.decoder.block(math.MaxUint16)
+	if g := l.machine.groups[string(b)]; g != nil {
+		return g.name
+	}
+	return string(b)
+}
+
+// ids reads so many subscription identifiers, or fewer if the record ends.
+func (l *loader) ids(most uint64) (ids []uint32) {
+	d := &l.decoder
+	for least := uint32(1); d.err == nil && len(d.rest) > 0 && uint64(len(ids)) < most; {
+		id := d.uint32()
+		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers")
+		ids = append(ids, id)
+		least = id
+	}
+	return ids
+}

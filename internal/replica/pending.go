@@ -1,0 +1,117 @@
+package replica
+
+import "slices"
+
+// pending is an unfinished delivery. There may be millions, so it takes three words and shares everything else.
+type pending struct {
+	body     *body
+	via      *via  // nil for most
+	offset   uint8 // of its number in its block
+	qos      byte
+	retain   bool
+	order    bool
+	received bool // PUBREC was received
+	replayed bool // it is a retained message for a new subscription
+	direct   bool // see direct.go
+}
+
+// numbered is a copy of a delivery with its number.
+type numbered struct {
+	number uint64
+	pending
+}
+
+// delivery returns what the connection's node has to send.
+func (p *pending) delivery(number uint64) *Delivery {
+	b := p.body
+	return &Delivery{
+		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Place: b.place,
+	}
+}
+
+// via names the subscriptions that led to a delivery. It is immutable.
+type via struct {
+	group string   // the shared subscription, if any
+	ids   []uint32 // subscription identifiers, ascending
+}
+
+// newVia returns nil if there is nothing to name.
+func newVia(group string, ids []uint32) *via {
+	if group == "" && len(ids) == 0 {
+		return nil
+	}
+	return &via{group, ids}
+}
+
+// via returns the via of the deliveries for this subscription alone.
+func (s *subscription) via(group string) *via {
+	if s.id == 0 {
+		return newVia(group, nil)
+	}
+	return newVia(group, []uint32{s.id})
+}
+
+func (v *via) equal(other *via) bool {
+	return v == other || v != nil && other != nil && v.group == other.group && slices.Equal(v.ids, other.ids)
+}
+
+func (p *pending) group() string {
+	if p.via == nil {
+		return ""
+	}
+	return p.via.group
+}
+
+func (p *pending) ids() []uint32 {
+	if p.via == nil {
+		return nil
+	}
+	return p.via.ids
+}
+
+// own returns the size of a delivery without its message: the subscription identifiers and the name of the shared
+// subscription.
+func (p *pending) own() int { return ownBytes(p.group(), len(p.ids())) }
+
+func ownBytes(group string, ids int) int { return len(group) + 4*ids }
+
+// body is a queued message. It is shared by all pending deliveries of the message, whose records refer to it by its ID.
+type body struct {
+	mark
+	id      uint64
+	message *Message
+	time    int64 // start of its expiry interval
+	place   Place
+	uses    int // number of pending deliveries
+}
+
+func (m *Machine) newBody(msg *Message, time int64, place Place) *body {
+	m.bodies++
+	return &body{id: m.bodies, message: msg, time: time, place: place}
+}
+
+// use counts a new delivery of a body. The first one makes the body part of the state.
+func (m *Machine) use(p *pending) {
+	b := p.body
+	if b.uses++; b.uses > 1 {
+		return
+	}
+	m.counts.QueuedBytes += b.message.size()
+	m.changes.revive(b)
+	if p.replayed {
+		m.replayed[version{b.message.Topic, b.place.Index}] = b
+	}
+}
+
+// disuse undoes use.
+func (m *Machine) disuse(p *pending) {
+	b := p.body
+	if b.uses--; b.uses > 0 {
+		return
+	}
+	m.counts.QueuedBytes -= b.message.size()
+	m.changes.drop(b)
+	if p.replayed {
+		delete(m.replayed, version{b.message.Topic, b.place.Index})
+	}
+}

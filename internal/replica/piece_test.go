@@ -1,0 +1,143 @@
+package replica_test
+
+import (
+	"bytes"
+	"maps"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// collector is a machine of four members that is loaded from its records after every transaction.
+type collector struct {
+	*testing.T
+	machine *replica.Machine
+	disk    records
+	next    [4]replica.Header
+}
+
+func newCollector(t *testing.T, level int) *collector {
+	c := &collector{T: t, machine: replica.New(4, replica.DefaultLimits), disk: records{}}
+	c.machine.Raise(level)
+	for member := range c.next {
+		c.next[member].Incarnation = 1
+		c.expect(replica.Applied, member, &replica.Connect{Connection: 1, Clean: true, ClientID: string(rune('a' + member))})
+	}
+	return c
+}
+
+func (c *collector) expect(want replica.Outcome, member int, cmd replica.Command) []replica.Effect {
+	c.Helper()
+	var res replica.Result
+	tx := cmd.Append(c.next[member].Append(nil))
+	c.next[member].Number++
+	if c.machine.Apply(1e9, member, tx, &res); res.Outcome != want {
+		c.Fatalf("outcome %v, want %v", res.Outcome, want)
+	}
+	clear(tx)
+	if err := c.disk.flush(c.machine); err != nil {
+		c.Fatal(err)
+	}
+	loaded, err := replica.Load(4, replica.DefaultLimits, c.disk.sorted())
+	if err != nil || loaded.Hash() != c.machine.Hash() || loaded.Digest() != c.machine.Digest() {
+		c.Fatal("the loaded machine differs:", err)
+	}
+	c.machine = loaded
+	return res.Effects
+}
+
+// stored returns the keys of the pieces' records, in order.
+func (c *collector) stored() (keys []string) {
+	for key, value := range c.disk.sorted() {
+		if len(value) > replica.PieceSize {
+			keys = append(keys, string(key))
+		}
+	}
+	return keys
+}
+
+// threePieces returns a random payload and the pieces of its Publish.
+func threePieces(seed byte) (payload []byte, pieces [3]*replica.Piece) {
+	payload = make([]byte, 2*replica.PieceSize+int(seed))
+	rand.NewChaCha8([32]byte{seed}).Read(payload)
+	command := (&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: payload}}).Append(nil)
+	for i := range pieces {
+		pieces[i] = new(replica.PieceOf(command, i))
+	}
+	return payload, pieces
+}
+
+func TestPiecesOfSeveralMembers(t *testing.T) {
+	c := newCollector(t, replica.LevelWithPieces)
+	for i := range 3 {
+		for member := range 2 {
+			c.expect(replica.Applied, member, &replica.Tick{})
+			payload, pieces := threePieces(byte(member))
+			effects := c.expect(replica.Applied, member, pieces[i])
+			if len(effects) != i/2 || i == 2 && !bytes.Equal(effects[0].Message.Payload, payload) {
+				t.Fatalf("piece %d of member %d: %d effects, or another payload", i, member, len(effects))
+			}
+		}
+	}
+	if len(c.stored()) > 0 {
+		t.Error("pieces are left")
+	}
+}
+
+func TestPiecesOfALiar(t *testing.T) {
+	payload, pieces := threePieces(1)
+	_, others := threePieces(2)
+	newCollector(t, replica.LevelWithPieces-1).expect(replica.Invalid, 0, pieces[0])
+
+	c, full := newCollector(t, replica.LevelWithPieces), pieces[0].Data
+	for _, p := range []replica.Piece{
+		{Total: replica.PieceSize, Data: full},
+		{Total: replica.MaxCommand + 1, Data: full},
+		{Total: replica.MaxCommand, Data: full[1:]},
+		{Total: 2 * replica.PieceSize, Number: 2},
+		{Total: replica.PieceSize + 1, Number: 1, Data: full},
+	} {
+		c.expect(replica.Invalid, 0, &p)
+	}
+	nested := pieces[0].Append(nil)
+	c.expect(replica.Applied, 0, new(replica.PieceOf(nested, 0)))
+	c.expect(replica.Invalid, 0, new(replica.PieceOf(nested, 1)))
+
+	c.expect(replica.Stale, 0, pieces[1])
+	c.expect(replica.Applied, 0, others[0])
+	c.expect(replica.Applied, 0, pieces[0])
+	c.expect(replica.Stale, 0, others[1])
+	c.expect(replica.Stale, 0, pieces[2])
+	c.expect(replica.Stale, 1, pieces[1])
+	c.expect(replica.Applied, 0, pieces[1])
+
+	gap := maps.Clone(c.disk)
+	delete(gap, c.stored()[0])
+	if _, err := replica.Load(4, replica.DefaultLimits, gap.sorted()); err == nil {
+		t.Error("a second piece was loaded without the first")
+	}
+	if effects := c.expect(replica.Applied, 0, pieces[2]); !bytes.Equal(effects[0].Message.Payload, payload) {
+		t.Error("refused pieces have changed the payload")
+	}
+}
+
+func TestPiecesEndWithTheirMember(t *testing.T) {
+	_, pieces := threePieces(1)
+	for name, end := range map[string]func(*collector){
+		"restart": func(c *collector) { c.next[0] = replica.Header{Incarnation: 2} },
+		"restore": func(c *collector) { c.machine.Resettle(4); c.next[0].Number = 0 },
+		"death": func(c *collector) {
+			for member := 1; member < 4; member++ {
+				c.expect(replica.Applied, member, &replica.Suspect{Incarnation: 1})
+			}
+		},
+	} {
+		c := newCollector(t, replica.LevelWithPieces)
+		c.expect(replica.Applied, 0, pieces[0])
+		end(c)
+		if c.expect(replica.Stale, 0, pieces[1]); len(c.stored()) > 0 {
+			t.Error("pieces are left after a", name)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package replica_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/replica"
+	"pgregory.net/rapid"
+)
+
+// trio is the oracle, a machine that runs on, and one that is loaded from its records now and then.
+type trio struct {
+	oracle          *oracle
+	running, loaded *flushed
+	header          replica.Header
+	now             int64
+}
+
+func (r *trio) raise(to int) {
+	r.oracle.level = to
+	r.running.Raise(to)
+	r.loaded.Raise(to)
+}
+
+func (r *trio) do(t *rapid.T, cmd replica.Command) {
+	compare(t, int(r.header.Number), r.loaded.Machine, r.oracle, r.now, 0, r.header, cmd)
+	r.running.apply(r.now, 0, cmd.Append(r.header.Append(nil)))
+	r.header.Number++
+}
+
+// TestQueuesAcrossTheRise draws what is rare in the other random tests: sessions that last, with numbers around the end of a
+// block and more retained messages than a batch has, while the machine rises from single records to blocks.
+func TestQueuesAcrossTheRise(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := &trio{
+			newOracle(5), &flushed{replica.New(members, scriptLimits), records{}}, &flushed{replica.New(members, scriptLimits), records{}},
+			replica.Header{Incarnation: 1}, 1,
+		}
+		r.raise(5)
+		connect := func(c uint64) { r.do(t, &replica.Connect{Connection: c, ClientID: fmt.Sprint(c), Expiry: 1000}) }
+		connect(1)
+		connect(2)
+		r.do(t, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 2}}})
+		for i := range rapid.Uint64Range(50, 63).Draw(t, "first number") {
+			name := []string{"a", "a/b", "a/c", "b/c"}[i%4]
+			r.do(t, &replica.Publish{Connection: 2, Message: replica.Message{Topic: name, Payload: []byte("x"), QoS: 2, Retain: true}})
+			r.do(t, &replica.Ack{Connection: 1, Done: []uint64{i}})
+		}
+		rise := rapid.IntRange(0, 30).Draw(t, "rise")
+		for i := range 80 {
+			if i == rise {
+				r.raise(level.Highest)
+			}
+			r.now += rapid.SampledFrom([]int64{1, 1, 1, 1e6, second}).Draw(t, "pause")
+			if s := rapid.SampledFrom(r.oracle.sessions).Draw(t, "session"); s.connected {
+				cmd := drawCommand(t, s.conn.Number, s, r.oracle.level)
+				if e, ok := cmd.(*replica.End); ok {
+					e.HasExpiry, e.Unsent = false, s.next-min(s.next, e.Unsent)
+				}
+				r.do(t, cmd)
+			} else {
+				connect(s.conn.Number)
+			}
+			if rapid.IntRange(0, 7).Draw(t, "restart") == 0 {
+				r.loaded.restart(t)
+				r.running.flush(t)
+				r.loaded.same(t, r.running.Machine)
+			}
+		}
+	})
+}

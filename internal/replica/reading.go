@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// MaxBehind is how many subscriptions of a session may read the history at a time.
+const MaxBehind = 64
+
+// Start is where a subscription reads the history from. It gets the messages from Index and Number on that are not older than Time.
+type Start struct {
+	Index  uint64 // 0: the oldest that is kept
+	Number uint32
+	Time   int64 // consensus time
+}
+
+func (s Start) after(t Start) bool {
+	return cmp.Or(cmp.Compare(s.Index, t.Index), cmp.Compare(s.Number, t.Number)) > 0
+}
+
+// Past is a message from the history.
+type Past struct {
+	Place
+	Time     int64  // on the clock of Result.Time
+	ClientID string // of the publisher
+	Message  *Message
+}
+
+// Start returns the Start whose first message is p.
+func (p *Past) Start() Start { return Start{Index: p.Index, Number: p.Number} }
+
+// Behind is a subscription that gets its messages from the history until it has caught up.
+type Behind struct {
+	Subscription
+	ID   uint32 // subscription identifier
+	From Start  // what it gets next
+}
+
+// Reading has the subscriptions of a session that are Behind. They read the history together, so that their messages stay in order.
+// It is immutable.
+type Reading []Behind
+
+// Find returns the position of a filter, or -1.
+func (r Reading) Find(filter string) int {
+	return slices.IndexFunc(r, func(b Behind) bool { return b.Filter == filter })
+}
+
+// With returns the Reading with one more subscription. One for the same filter takes the new options and keeps its place.
+func (r Reading) With(b Behind) Reading {
+	if i := r.Find(b.Filter); i >= 0 {
+		b.From = r[i].From
+	}
+	return append(r.Without(b.Filter), b)
+}
+
+// Without returns the Reading without a filter.
+func (r Reading) Without(filter string) Reading {
+	return slices.DeleteFunc(slices.Clone(r), func(b Behind) bool { return b.Filter == filter })
+}
+
+// Moved returns the Reading after everything before a place has been delivered.
+func (r Reading) Moved(to Start) Reading {
+	r = slices.Clone(r)
+	for i := range r {
+		if from := &r[i].From; to.after(*from) {
+			from.Index, from.Number = to.Index, to.Number
+		}
+	}
+	return r
+}
+
+// Begun reports whether no subscription starts later than with the machine's next transaction.
+func (r Reading) Begun(m *Machine) bool {
+	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
+}
+
+// Match returns how the client gets a message, if it does: once, for all matching subscriptions together [MQTT-3.3.4-2].
+func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
+	for i := range r {
+		b := &r[i]
+		if b.From.after(p.Start()) || b.From.Time > p.Time+p.Gaps || b.NoLocal && p.ClientID == client || !topic.Match(b.Filter, p.Message.Topic) {
+			continue
+		}
+		ok, d.QoS = true, max(d.QoS, min(b.QoS, p.Message.QoS))
+		d.Retain, d.Order = d.Retain || b.RetainAsPublished && p.Message.Retain, d.Order || b.Order
+		if b.ID != 0 {
+			d.IDs = append(d.IDs, b.ID)
+		}
+	}
+	slices.Sort(d.IDs)
+	d.Message, d.Time, d.Place = p.Message, p.Time, p.Place
+	return d, ok
+}

@@ -1,0 +1,199 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// The machine has no access to the history. For a lasting session it keeps a bookmark, and the connection's node submits the next
+// messages when the client has taken the last ones. They are queued like new ones, so QoS and takeover work as always.
+//
+// The stream moves on while a Recall is ordered, so Recalls alone never catch up. Near the end the machine therefore parks new messages,
+// and sends them when the Recalls have reached the first of them.
+const levelWithHistory = 6
+
+// MaxRecall is the most messages in a Recall.
+const MaxRecall = 4096
+
+// Limits of the parked messages in bytes, for a session and for all. Beyond them the session's are dropped, and recalled later.
+const (
+	maxParked      = 8 << 20
+	maxParkedTotal = 64 << 20
+)
+
+// Recall delivers messages from the history, and moves the session's bookmark. It is Stale if the subscriptions have changed. If the
+// queue fills up, the bookmark stops at the first message that does not fit.
+type Recall struct {
+	Connection uint64
+	Version    uint64 // see Machine.Reading
+	To         Start  // Messages has all that the client gets before this place
+	Near       bool   // the end of the stream is near
+	Messages   []Past
+}
+
+func (r *Recall) connection() uint64 { return r.Connection }
+
+// bookmark is a lasting session's place in the history. Its subscriptions are not in Machine.plain.
+type bookmark struct {
+	mark
+	session *session
+	reading Reading
+	version uint64 // index of the last change of the subscriptions
+	parks   uint64 // the index from which messages are parked; 0: they are not
+	parked  []Past
+	bytes   int // of parked
+}
+
+// parking has the bookmarks that park messages.
+type parking struct {
+	filters topic.Trie[*bookmark, struct{}]
+	bytes   int
+}
+
+func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
+
+// Recalls reports whether the machine's level lets lasting sessions read the history.
+func (m *Machine) Recalls() bool { return m.level >= levelWithHistory }
+
+// Reading returns the subscriptions of a lasting session that read the history, and their version.
+func (m *Machine) Reading(client string) (r Reading, version uint64) {
+	if s := m.clients[client]; s != nil && s.bookmark != nil {
+		return s.bookmark.reading, s.bookmark.version
+	}
+	return nil, 0
+}
+
+func (h *holding) behind(from Start) Behind {
+	s := Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
+	return Behind{s, h.id, from}
+}
+
+// grantFrom is grant for a subscription that begins in the history. One that exists goes on where it is.
+func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
+	if s.subscriptions[want.Filter] == nil {
+		reading, _ := m.Reading(s.client)
+		if len(reading) == MaxBehind || !m.roomForSubscription(s, want.Filter) {
+			m.counts.SubscriptionsRefused++
+			return mqtt.QuotaExceeded
+		}
+		m.setReading(s, reading.With(Behind{Subscription: *want, From: from}))
+	}
+	m.set(s, want.Filter, subscription{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order})
+	return mqtt.ReasonCode(want.QoS)
+}
+
+// staysBehind passes new options of a subscription to the bookmark, and reports whether the subscription is in it.
+func (m *Machine) staysBehind(h *holding) bool {
+	b := h.session.bookmark
+	if b == nil || b.reading.Find(h.filter) < 0 {
+		return false
+	}
+	m.setReading(h.session, b.reading.With(h.behind(Start{})))
+	return true
+}
+
+// stopReading removes a subscription from the bookmark, if it is in it.
+func (m *Machine) stopReading(h *holding) {
+	if b := h.session.bookmark; b != nil && b.reading.Find(h.filter) >= 0 {
+		m.setReading(h.session, b.reading.Without(h.filter))
+	}
+}
+
+// setReading replaces the subscriptions of a session's bookmark. Without any the bookmark is removed.
+func (m *Machine) setReading(s *session, r Reading) {
+	m.stopParking(s.bookmark)
+	if len(r) == 0 {
+		m.changes.drop(s.bookmark)
+		s.bookmark = nil
+		return
+	}
+	if s.bookmark == nil {
+		s.bookmark = &bookmark{session: s}
+	}
+	s.bookmark.reading, s.bookmark.version = r, m.index
+	m.changes.touch(s.bookmark)
+}
+
+func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
+	b := s.bookmark
+	switch {
+	case r.To.Index > m.index:
+		return Invalid
+	case b == nil || b.version != r.Version:
+		return Stale
+	}
+	m.changes.touch(b)
+	if !m.sendPast(b, r.Messages, res) {
+		return Applied
+	}
+	switch b.reading = b.reading.Moved(r.To); {
+	case b.parks == 0 && r.Near && b.reading.Begun(m):
+		m.startParking(b, m.index+1)
+	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, res):
+		for _, one := range b.reading {
+			m.plain.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscription)
+		}
+		m.setReading(s, nil)
+	}
+	return Applied
+}
+
+// sendPast sends those of the messages that match, and reports whether the queue took them all.
+func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
+	s := b.session
+	for i := range messages {
+		d, ok := b.reading.Match(s.client, &messages[i])
+		if !ok {
+			continue
+		}
+		p := pending{body: m.newBody(d.Message, d.Time, d.Place), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
+		if p.qos > 0 && !m.fits(s, p.body, p.own()) {
+			b.reading = b.reading.Moved(messages[i].Start())
+			return false
+		}
+		m.send(s, p, res)
+	}
+	return true
+}
+
+func (m *Machine) startParking(b *bookmark, from uint64) {
+	b.parks = from
+	for _, one := range b.reading {
+		m.parking.filters.Subscribe(one.Filter, b, struct{}{})
+	}
+}
+
+// stopParking drops what a bookmark has parked. It may be nil.
+func (m *Machine) stopParking(b *bookmark) {
+	if b == nil || b.parks == 0 {
+		return
+	}
+	for _, one := range b.reading {
+		m.parking.filters.Unsubscribe(one.Filter, b)
+	}
+	m.parking.bytes -= b.bytes
+	b.parks, b.parked, b.bytes = 0, nil, 0
+	m.changes.touch(b)
+}
+
+// park parks a new message for the bookmarks that match it, the oldest session's first.
+func (m *Machine) park(from *session, msg *Message) {
+	var matched []*bookmark
+	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })
+	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.epoch, b.session.epoch) })
+	for _, b := range slices.Compact(matched) {
+		msg = msg.Keep()
+		if m.changes.touch(b); !m.parking.add(b, Past{m.place(), m.time, from.client, msg}) {
+			m.stopParking(b)
+		}
+	}
+}
+
+// add parks a message, and reports whether that is within the limits.
+func (g *parking) add(b *bookmark, p Past) bool {
+	b.parked, b.bytes, g.bytes = append(b.parked, p), b.bytes+p.cost(), g.bytes+p.cost()
+	return b.bytes <= maxParked && g.bytes <= maxParkedTotal
+}

@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// A new subscription may match a million retained messages. From levelWithCursors on, a transaction sends only one batch
+// of them and leaves a cursor (cursor.go). The connection's node asks for the next batch when it has sent the last one.
+const levelWithCursors = 6
+
+// Limits of a batch beside Limits.Replay: the size of its messages, and the topics examined.
+const (
+	replayBytes = 1 << 20
+	replaySteps = 8192
+)
+
+// Replay asks for the next retained messages of a Subscribe that was Paused. Its effects are Continued, the Sends, and
+// Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
+type Replay struct {
+	Connection uint64
+	Index      uint64 // of the Subscribe
+}
+
+func (r *Replay) connection() uint64 { return r.Connection }
+
+// Append implements Command.
+func (r *Replay) Append(dst []byte) []byte {
+	return binary.AppendUvarint(appendHead(dst, kindReplay, r.Connection), r.Index)
+}
+
+func (d *decoder) replay() *Replay {
+	if d.level < levelWithCursors {
+		d.fail("unknown kind")
+	}
+	return &Replay{Connection: d.connection(), Index: d.uvarint()}
+}
+
+// batch is what a transaction may still spend on retained messages.
+type batch struct{ messages, bytes, steps int }
+
+func (m *Machine) newBatch() batch {
+	if m.level < levelWithCursors {
+		return batch{math.MaxInt, math.MaxInt, math.MaxInt}
+	}
+	return batch{m.limits.Replay, replayBytes, replaySteps}
+}
+
+func (b *batch) spent() bool { return b.messages <= 0 || b.bytes <= 0 || b.steps <= 0 }
+
+// startReplay sends the retained messages for a subscription that was just made, and leaves a cursor if they exceed the
+// batch. It replaces an unfinished replay for the same filter.
+func (m *Machine) startReplay(h *holding, left *batch, res *Result) {
+	m.dropCursor(h)
+	s := h.session
+	c := &cursor{holding: h, options: h.subscription, index: m.index, next: s.queue.next}
+	c.end = c.next + uint64(m.retained.topics.Len())
+	if m.replay(c, left, res) {
+		m.addCursor(c)
+		m.reserve(s, c.end-s.queue.next)
+	} else if c.next > s.queue.next {
+		m.reserve(s, c.next-s.queue.next)
+	}
+}
+
+// continueReplay sends the next batch for a Subscribe.
+func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
+	res.effect(Continued, s)
+	left := m.newBatch()
+	if len(s.cursors) > 0 {
+		res.Effects = slices.Grow(res.Effects, left.messages+1)
+	}
+	var done *cursor
+	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
+		c := s.cursors[0]
+		if done != nil { // a wide gap between numbers would make the node wait for acknowledgements
+			c.next = done.next
+		}
+		m.subscriptionBytes -= c.cost()
+		more := m.replay(c, &left, res)
+		m.subscriptionBytes += c.cost()
+		if more {
+			m.changes.touch(c)
+			res.effect(Paused, s)
+			break
+		}
+		m.dropCursor(c.holding)
+		done = c
+	}
+	return Applied
+}
+
+// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports
+// whether there may be more. A refused message ends the replay: otherwise each batch would close another connection.
+func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
+	if c.next == c.end || left.spent() {
+		return c.next < c.end
+	}
+	s, via, refused := c.holding.session, c.options.via(""), false
+	c.after, more = m.retained.topics.MatchSome(c.holding.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
+		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
+			return true
+		}
+		p := pending{body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, order: c.options.order, replayed: true}
+		sent := m.sendRetained(c, p, res)
+		if m.level < levelWithCursors {
+			return true
+		}
+		left.messages--
+		left.bytes -= e.Message.size()
+		refused = !sent
+		return sent && !left.spent() && c.next < c.end
+	})
+	return more && !refused && c.next < c.end
+}
+
+// sendRetained is like send, but takes the number from the cursor. It returns false if the delivery is refused.
+func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
+	s := c.holding.session
+	switch {
+	case p.qos == 0:
+		res.send(s, 0, &p)
+	case !m.roomInAll(p.body, p.own(), m.overhead()):
+		m.refuse(s, res)
+		return false
+	default:
+		s.queue.offered = max(s.queue.offered, c.next+1)
+		m.enqueue(s, c.next, p)
+		res.send(s, c.next, &p)
+		c.next++
+	}
+	return true
+}
+
+// version identifies a retained message by its topic and the index at which it was set.
+type version struct {
+	topic string
+	index uint64
+}
+
+// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below levelWithCursors
+// the message's record names it, and so has to be hashed again.
+func (m *Machine) bodyOf(e *retainedEntry) *body {
+	if e.body == nil && m.level < levelWithCursors {
+		e.body = m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
+		m.changes.touch(e)
+	}
+	if e.body != nil {
+		return e.body
+	}
+	if b := m.replayed[version{e.Message.Topic, e.Index}]; b != nil {
+		return b
+	}
+	return m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
+}

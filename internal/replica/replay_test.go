@@ -1,0 +1,72 @@
+package replica_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// retaining returns a machine at level 6 with so many retained messages, and lasting sessions on connections 1 and 2.
+func retaining(limits replica.Limits, messages, size int) *bencher {
+	m := bencherOf(limits)
+	m.Raise(6)
+	m.do(&replica.Connect{Connection: 1, ClientID: "one", Expiry: 10})
+	m.do(&replica.Connect{Connection: 2, ClientID: "two", Expiry: 10})
+	for i := range messages {
+		m.do(&replica.Publish{Connection: 1, Message: replica.Message{
+			Topic: fmt.Sprintf("%05d/t", i), Payload: make([]byte, size), QoS: 1, Retain: true,
+		}})
+	}
+	return m
+}
+
+// batches subscribes, and returns the number of Sends and Overflows in each batch.
+func (b *bencher) batches(connection uint64, filter string) (sizes []int) {
+	b.do(&replica.Subscribe{Connection: connection, Subscriptions: []replica.Subscription{{Filter: filter, QoS: 1}}})
+	for index := b.Index(); b.res.Effects[len(b.res.Effects)-1].Kind == replica.Paused; {
+		sizes = append(sizes, len(b.res.Effects)-2)
+		b.do(&replica.Replay{Connection: connection, Index: index})
+	}
+	return append(sizes, len(b.res.Effects)-1)
+}
+
+// TestWhereBatchesEnd: that is part of level 6, including how package topic counts its steps.
+func TestWhereBatchesEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		messages, size int
+		filter         string
+		want           []int
+	}{
+		"messages":       {2500, 1, "#", []int{1024, 1024, 452}},
+		"bytes":          {5, 600_000, "#", []int{2, 2, 1}},
+		"steps":          {8192, 1, "+/none", []int{0, 0}},
+		"one step fewer": {8191, 1, "+/none", []int{0}},
+		"one topic":      {9000, 1, "08999/t", []int{1}},
+	} {
+		if got := retaining(replica.DefaultLimits, c.messages, c.size).batches(1, c.filter); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestReplaysShareBodiesAndLeaveRetainedRecordsAlone(t *testing.T) {
+	m, changed := retaining(replica.DefaultLimits, 100, 1), records{}
+	m.Flush(func(_, _ []byte) {})
+	m.batches(1, "#")
+	m.batches(2, "#")
+	m.Flush(func(key, value []byte) { changed[string(key)] = value })
+	if bodies, retained := changed.count("body"), changed.count("retained"); bodies != 100 || retained != 0 {
+		t.Errorf("%d bodies and %d retained messages have changed", bodies, retained)
+	}
+}
+
+func TestARefusalEndsTheReplay(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.Replay, limits.Queued = 4, 5
+	m := retaining(limits, 20, 1)
+	if got := m.batches(1, "#"); !slices.Equal(got, []int{4, 2}) || m.res.Effects[2].Kind != replica.Overflow {
+		t.Errorf("batches of %v, the last one %s", got, show(&m.res))
+	}
+}

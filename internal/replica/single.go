@@ -1,0 +1,86 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
+
+// Below levelWithBlocks each delivery has a record of its own. To replace millions of them at the rise would stop all
+// nodes for many seconds, so the transactions after it convert a few blocks each.
+const (
+	convertEvery = 2_000_000 // ns of the machine's time for each block
+	convertMost  = 4         // blocks in one transaction
+)
+
+// single is the record of one delivery.
+type single struct {
+	mark
+	block  *block
+	offset uint8
+}
+
+// singles has the records of a block's deliveries, by offset.
+type singles map[uint8]*single
+
+// single returns the record of a delivery, and creates it if necessary.
+func (b *block) single(i int) *single {
+	offset := b.list[i].offset
+	if b.singles[offset] == nil {
+		b.singles[offset] = &single{block: b, offset: offset}
+	}
+	return b.singles[offset]
+}
+
+func (s singles) drop(offset uint8, c *changes) {
+	c.drop(s[offset])
+	delete(s, offset)
+}
+
+func (s *single) number() uint64 { return s.block.first + uint64(s.offset) }
+
+func (s *single) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordQueued, s.block.session), s.number())
+}
+
+func (s *single) appendValue(dst []byte) []byte {
+	i, _ := s.block.search(s.number())
+	p := &s.block.list[i]
+	dst = appendNumbers(append(dst, p.flags()), s.block.session.epoch, s.number(), p.body.id)
+	return p.appendIDs(appendString(dst, p.group()))
+}
+
+// findUnconverted lists the blocks that convert has to handle, after a rise or Load.
+func (m *Machine) findUnconverted() {
+	if m.unconverted = nil; m.level < levelWithBlocks {
+		return
+	}
+	for _, s := range m.clients {
+		for _, b := range s.queue.blocks {
+			if len(b.singles) > 0 {
+				m.unconverted = append(m.unconverted, b)
+			}
+		}
+	}
+	slices.SortFunc(m.unconverted, func(a, b *block) int {
+		return cmp.Or(cmp.Compare(a.session.epoch, b.session.epoch), cmp.Compare(a.first, b.first))
+	})
+}
+
+// convert replaces the single records of as many blocks as the time since the last transaction allows. It starts with the
+// last block, so that Load, which reads single records first, gets a session's deliveries in order.
+func (m *Machine) convert(since int64) {
+	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.unconverted) > 0; {
+		last := len(m.unconverted) - 1
+		b := m.unconverted[last]
+		if m.unconverted = shrunk(m.unconverted[:last]); b.gone {
+			continue
+		}
+		for _, p := range b.list {
+			b.singles.drop(p.offset, &m.changes)
+		}
+		b.singles = nil
+		m.changes.touch(b)
+		due--
+	}
+}

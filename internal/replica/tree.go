@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+)
+
+// tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at ledger.Level or above.
+type tree struct {
+	mark
+	edge merkle.Edge
+
+	// Not part of the state:
+	event  event.ID // see Enter
+	entry  ledger.Entry
+	hasher ledger.Hasher
+}
+
+// recordTree is the kind of the record with the tree's edge. It refers to the meta record only.
+const recordTree = 32
+
+func (*tree) appendKey(dst []byte) []byte     { return append(dst, recordTree) }
+func (t *tree) appendValue(dst []byte) []byte { return t.edge.Append(dst) }
+
+func (l *loader) tree() record {
+	m := l.machine
+	rest, err := m.tree.edge.Decode(l.decoder.rest)
+	l.decoder.rest = rest
+	l.check(err == nil && m.level >= ledger.Level && m.tree.edge.Size > 0 && m.tree.edge.Size <= m.index, "tree")
+	return &m.tree
+}
+
+// Enter tells the machine which event carries the transactions that follow.
+func (m *Machine) Enter(id event.ID) { m.tree.event = id }
+
+// Tree returns the right edge of the tree over the stream. Its last leaf is that of Index.
+func (m *Machine) Tree() merkle.Edge { return m.tree.edge }
+
+// TreeHead returns the head of that tree.
+func (m *Machine) TreeHead() ledger.Head { return ledger.HeadOf(&m.tree.edge, m.index) }
+
+// keptItems is the largest capacity of tree.entry that is kept for reuse.
+const keptItems = 64
+
+// add adds the leaf of a transaction.
+func (t *tree) add(res *Result) {
+	if res.salt == (ledger.Salt{}) { // its node had not seen the rise yet; clients know only the start of an event's ID
+		res.salt = derive(ledger.Salt(t.event[16:]), res.Index)
+	}
+	res.Entry(&t.entry)
+	res.Leaf = t.hasher.Leaf(&t.entry)
+	t.edge.Add(res.Leaf, nil)
+	if cap(t.entry.Items) > keptItems {
+		t.entry.Items = nil
+	}
+}
+
+// Entry sets e to what is kept of the result. It reuses the memory of e.Items, which share the messages' bytes.
+func (r *Result) Entry(e *ledger.Entry) {
+	clear(e.Items)
+	e.Time, e.Gaps, e.Event, e.Items = r.Time+r.Gaps, r.Gaps, r.Event, e.Items[:0]
+	messages := uint32(0)
+	for i := range r.Effects {
+		effect := &r.Effects[i]
+		kind := itemKinds[effect.Kind]
+		if kind == 0 {
+			continue
+		}
+		e.Items = append(e.Items, ledger.Item{})
+		it := &e.Items[len(e.Items)-1]
+		it.Kind, it.Node, it.ClientID, it.User = kind, effect.Conn.Node, effect.ClientID, effect.User
+		if m := effect.Message; kind == ledger.Message {
+			it.Number, it.Salt, it.Topic, it.Properties, it.Payload = messages, r.salt, m.Topic, m.Properties, m.Payload
+			it.QoS, it.Retain, it.HasExpiry, it.Expiry = m.QoS, m.Retain, m.HasExpiry, m.Expiry
+			messages++
+		}
+	}
+	if messages < 2 {
+		return
+	}
+	for i := range e.Items { // a receipt shows its message's salt, which must not reveal the others'
+		if it := &e.Items[i]; it.Kind == ledger.Message {
+			it.Salt = derive(r.salt, uint64(it.Number))
+		}
+	}
+}
+
+// itemKinds maps the kinds of effects that are kept to those of their items.
+var itemKinds = [256]ledger.Kind{
+	Deliver: ledger.Message, Connected: ledger.Connected, Superseded: ledger.Superseded, Ended: ledger.Ended, Dismissed: ledger.Dismissed,
+}
+
+// saltMark precedes the salt of a transaction. No header starts with it, because incarnations count from 1.
+const saltMark = 0
+
+// AppendSalt appends the 16 random bytes that may precede a Header from ledger.Level on.
+func AppendSalt(dst []byte, high, low uint64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, saltMark), high), low)
+}
+
+// salt reads what AppendSalt may have written.
+func (d *decoder) salt() (s ledger.Salt) {
+	if len(d.rest) > len(s) && d.rest[0] == saltMark {
+		s, d.rest = ledger.Salt(d.rest[1:]), d.rest[1+len(s):]
+	}
+	return s
+}
+
+// derive returns the nth of many salts that reveal neither the secret nor each other.
+func derive(secret ledger.Salt, n uint64) ledger.Salt {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
+	return ledger.Salt(sum[:])
+}

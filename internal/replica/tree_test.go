@@ -1,0 +1,120 @@
+package replica_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// salted is do for a transaction with salt.
+func (b *bencher) salted(high, low uint64, cmd replica.Command) {
+	b.tx = cmd.Append(b.header.Append(replica.AppendSalt(b.tx[:0], high, low)))
+	b.Apply(1, 0, b.tx, &b.res)
+	b.header.Number++
+}
+
+func (b *bencher) entry() *ledger.Entry {
+	e := &ledger.Entry{}
+	b.res.Entry(e)
+	return e
+}
+
+func TestTreeBeginsAtItsLevel(t *testing.T) {
+	b, disk := newBencher(), records{}
+	b.Raise(ledger.Level - 1)
+	user := strings.Repeat("alice", 100)
+	connect := &replica.Connect{Connection: 1, ClientID: "c", User: user}
+	if b.do(connect); b.res.Outcome != replica.Invalid {
+		t.Errorf("a user name below the level: %v", b.res.Outcome)
+	}
+	if b.salted(1, 2, &replica.Tick{}); b.res.Outcome != replica.Ignored || b.TreeHead() != (ledger.Head{}) {
+		t.Errorf("salt below the level: %v, %+v", b.res.Outcome, b.TreeHead())
+	}
+	b.header.Number--
+	b.Raise(ledger.Level)
+	var want merkle.Edge
+	for _, cmd := range []replica.Command{connect, connect, &replica.Tick{}, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}}} {
+		b.salted(1, 2, cmd)
+		want.Add(new(ledger.Hasher).Leaf(b.entry()), nil)
+		err := disk.flush(b.Machine)
+		if err == nil {
+			b.Machine, err = replica.Load(1, replica.DefaultLimits, disk.sorted())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := b.TreeHead(); got != (ledger.Head{First: 3, Last: 6, Root: want.Root()}) {
+		t.Errorf("head %+v", got)
+	}
+	if m := b.entry().Items[0]; m.User != user || m.Salt != (ledger.Salt{7: 1, 15: 2}) {
+		t.Errorf("message %+v", m)
+	}
+	if b.do(&replica.End{Connection: 1}); b.Counts().SessionBytes != 0 {
+		t.Errorf("%d bytes of sessions are left", b.Counts().SessionBytes)
+	}
+}
+
+func TestEveryMessageHasItsOwnSalt(t *testing.T) {
+	b := newBencher()
+	b.Raise(ledger.Level)
+	b.Enter(event.ID{31: 1})
+	var items []ledger.Item
+	for c := range uint64(3) {
+		b.do(&replica.Connect{Connection: c + 1, ClientID: fmt.Sprint(c), Will: &replica.Message{Topic: "will"}})
+		b.do(&replica.Publish{Connection: c + 1, Message: replica.Message{Topic: "unsalted"}})
+		items = append(items, b.entry().Items...)
+	}
+	b.header = replica.Header{Incarnation: 2}
+	b.salted(1, 2, &replica.Tick{})
+	salts := map[ledger.Salt]bool{{}: true, {7: 1, 15: 2}: true}
+	for _, it := range append(items, b.entry().Items...) {
+		salts[it.Salt] = true
+	}
+	if len(salts) != 2+6 {
+		t.Errorf("six messages have %d salts of their own", len(salts)-2)
+	}
+}
+
+func TestLateMessageKeepsItsUser(t *testing.T) {
+	for user, want := range map[string]replica.Outcome{"alice": replica.Applied, "bob": replica.Stale} {
+		b := newBencher()
+		b.Raise(ledger.Level)
+		b.do(&replica.Connect{Connection: 1, ClientID: "c", User: "alice"})
+		b.do(&replica.Connect{Connection: 2, ClientID: "c", User: user})
+		b.do(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}})
+		if b.res.Outcome != want || want == replica.Applied && b.entry().Items[0].User != "alice" {
+			t.Errorf("after %s took the client ID: %+v", user, b.res)
+		}
+	}
+}
+
+// BenchmarkTree measures what salt and tree add to a PUBLISH, with the digest of its result.
+func BenchmarkTree(b *testing.B) {
+	for _, size := range []int{16, 64, 1024} {
+		for _, level := range []int{ledger.Level - 1, ledger.Level} {
+			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, level), func(b *testing.B) {
+				m, salts := newBencher(), rand.NewChaCha8([32]byte{})
+				m.Raise(level)
+				m.do(&replica.Connect{Connection: 1, ClientID: "some client's name"})
+				publish := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "some/topic/here", Payload: make([]byte, size)}}
+				var digest []byte
+				b.ReportAllocs()
+				for b.Loop() {
+					if level == ledger.Level {
+						m.salted(salts.Uint64(), salts.Uint64(), publish)
+					} else {
+						m.do(publish)
+					}
+					digest = m.res.AppendDigest(digest[:0])
+				}
+			})
+		}
+	}
+}

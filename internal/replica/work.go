@@ -1,0 +1,207 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs
+// (work_job.go), and its members are workers (work_member.go). A job stays in its queue until a worker has acknowledged it.
+
+// LevelWithQueues is the first level with work queues and direct messages.
+const LevelWithQueues = 6
+
+// QueueSettings are the settings of a work queue. In commands, a zero field means the present value, or else the default.
+type QueueSettings struct {
+	Messages uint32 // limit on its jobs, and likewise on its dead letters
+	Bytes    uint32 // the same for their size
+	Expiry   uint32 // seconds without a member after which it is removed, or Never
+	Attempts uint32 // failures after which a job becomes a dead letter
+	Prefetch uint32 // unacknowledged jobs of one member
+}
+
+// The default and the largest value of each setting.
+var (
+	DefaultQueueSettings = QueueSettings{Messages: 100_000, Bytes: 64 << 20, Expiry: 7 * 24 * 3600, Attempts: 5, Prefetch: 32}
+	MaxQueueSettings     = QueueSettings{Messages: 1 << 20, Bytes: 1 << 30, Expiry: Never, Attempts: 1_000_000, Prefetch: 1024}
+)
+
+// Valid reports whether no setting exceeds MaxQueueSettings.
+func (s QueueSettings) Valid() bool {
+	most := MaxQueueSettings
+	return s.Messages <= most.Messages && s.Bytes <= most.Bytes && s.Attempts <= most.Attempts && s.Prefetch <= most.Prefetch
+}
+
+// or fills in the zero fields.
+func (s QueueSettings) or(t QueueSettings) QueueSettings {
+	return QueueSettings{
+		cmp.Or(s.Messages, t.Messages), cmp.Or(s.Bytes, t.Bytes), cmp.Or(s.Expiry, t.Expiry), cmp.Or(s.Attempts, t.Attempts),
+		cmp.Or(s.Prefetch, t.Prefetch),
+	}
+}
+
+// work has all work queues.
+type work struct {
+	byName   map[string]*workQueue
+	filters  topic.Trie[*workQueue, struct{}]
+	idle     queues.Heap[*workQueue] // those without members that expire
+	expiring queues.Heap[*jobExpiry] // of the waiting jobs
+
+	matched []*workQueue // empty between messages
+	due     []*lane      // where assignJobs may have something to do; empty between transactions
+}
+
+type workQueue struct {
+	mark
+	heapIndex // in work.idle
+	QueueSettings
+	filter     string
+	live, dead lane
+	serial     uint64 // the last number given to a job or a turn
+	idleSince  int64  // 0 while it has members
+	dropped    uint64 // messages for which a lane had no room
+}
+
+// lane has either the jobs of a queue or its dead letters, with the members that take them.
+type lane struct {
+	queue    *workQueue
+	name     string
+	waiting  queues.Heap[*job]
+	assigned map[*job]struct{}
+	bytes    int // of both
+	workers  map[*session]*worker
+	ready    queues.Heap[*worker] // those that can take a job
+	due      bool                 // it is in work.due
+}
+
+// heapIndex is 1 + the index of an item in its heap, or 0 if it is not there.
+type heapIndex int
+
+// Moved implements queues.Item.
+func (h *heapIndex) Moved(index int) { *h = heapIndex(index + 1) }
+
+// pull removes an item from a heap, if it is there.
+func pull[T queues.Item[T]](heap *queues.Heap[T], at heapIndex) {
+	if at > 0 {
+		heap.Remove(int(at) - 1)
+		if cap(*heap) > 64 { // small ones fill and drain all the time
+			*heap = shrunk(*heap)
+		}
+	}
+}
+
+func (q *workQueue) lanes() [2]*lane { return [2]*lane{&q.live, &q.dead} }
+func (q *workQueue) ends() int64     { return after(q.idleSince, q.Expiry) }
+func (q *workQueue) members() int    { return len(q.live.workers) + len(q.dead.workers) }
+
+// Before implements queues.Item. The order of equal times does not matter.
+func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends() }
+
+// lane returns the lane with the name, or nil.
+func (w *work) lane(name string) *lane {
+	name, dead := strings.CutSuffix(name, topic.DeadSuffix)
+	if q := w.byName[name]; q != nil {
+		return q.lanes()[one(dead)]
+	}
+	return nil
+}
+
+// roomForQueue reports whether the limits allow a new queue and its first member.
+func (m *Machine) roomForQueue(filter string) bool {
+	return len(m.work.byName) < m.limits.WorkQueues && m.subscriptionBytes+subscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
+}
+
+func (m *Machine) addQueue(name, filter string, settings QueueSettings) *workQueue {
+	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), filter: filter}
+	for i, name := range []string{name, name + topic.DeadSuffix} {
+		*q.lanes()[i] = lane{queue: q, name: name, assigned: map[*job]struct{}{}, workers: map[*session]*worker{}}
+	}
+	if m.work.byName == nil {
+		m.work.byName = map[string]*workQueue{}
+	}
+	m.work.byName[name] = q
+	m.work.filters.Subscribe(filter, q, struct{}{})
+	m.subscriptionBytes += subscriptionCost(filter)
+	return q
+}
+
+// watchIdle starts the expiry of a queue at the given time, or stops it if the queue has members.
+func (m *Machine) watchIdle(q *workQueue, since int64) {
+	pull(&m.work.idle, q.heapIndex)
+	m.changes.touch(q)
+	if q.idleSince = 0; q.members() == 0 && q.Expiry != Never {
+		q.idleSince = since
+		m.work.idle.Push(q)
+	}
+}
+
+func (m *Machine) removeQueue(q *workQueue) {
+	for _, l := range q.lanes() {
+		m.purge(l)
+		for _, w := range l.workers {
+			m.removeWorker(w)
+		}
+	}
+	pull(&m.work.idle, q.heapIndex)
+	delete(m.work.byName, q.live.name)
+	m.work.filters.Unsubscribe(q.filter, q)
+	m.subscriptionBytes -= subscriptionCost(q.filter)
+	m.changes.drop(q)
+}
+
+// expireWork removes the waiting jobs and the idle queues whose time is over.
+func (m *Machine) expireWork() {
+	w := &m.work
+	for len(w.expiring) > 0 && w.expiring[0].at <= m.time {
+		m.removeJob(w.expiring[0].job)
+		m.counts.QueueExpired++
+	}
+	for len(w.idle) > 0 && w.idle[0].ends() <= m.time {
+		m.removeQueue(w.idle[0])
+	}
+}
+
+// QueueView describes a work queue.
+type QueueView struct {
+	QueueSettings
+	Name, Filter string
+	Live, Dead   LaneView
+	Dropped      uint64 // messages for which it had no room
+	Ends         int64  // on the clock of Result.Time; MaxInt64: it has members, or never expires
+}
+
+// LaneView describes the jobs of a queue, or its dead letters.
+type LaneView struct{ Waiting, Assigned, Bytes, Members int }
+
+func (l *lane) view() LaneView {
+	return LaneView{len(l.waiting), len(l.assigned), l.bytes, len(l.workers)}
+}
+
+// ViewWorkQueue returns the queue with the name, which may end with topic.DeadSuffix, if there is one.
+func (m *Machine) ViewWorkQueue(name string) (v QueueView, ok bool) {
+	l := m.work.lane(name)
+	if l == nil {
+		return v, false
+	}
+	q := l.queue
+	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64}
+	if q.heapIndex > 0 {
+		v.Ends = q.ends()
+	}
+	return v, true
+}
+
+// ViewWorkQueues returns all work queues, by name.
+func (m *Machine) ViewWorkQueues() []QueueView {
+	list := make([]QueueView, len(m.work.byName))
+	for i, name := range slices.Sorted(maps.Keys(m.work.byName)) {
+		list[i], _ = m.ViewWorkQueue(name)
+	}
+	return list
+}

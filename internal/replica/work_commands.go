@@ -1,0 +1,138 @@
+package replica
+
+import (
+	"math"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// QueueTerms is what a Subscribe needs to join work queues.
+type QueueTerms struct {
+	Settings QueueSettings // of those that it creates
+	Window   uint16        // how many unacknowledged messages the connection takes; at least 1
+}
+
+// SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome is Unknown if there is neither a
+// queue nor a filter, and Stale if the queue has another filter. Lower limits discard nothing.
+type SetQueue struct {
+	Name     string
+	Filter   string // may be empty
+	Settings QueueSettings
+}
+
+// RemoveQueue removes a work queue with its messages and memberships. If the name ends with topic.DeadSuffix, it only discards the
+// dead letters. It is an operator's command. The outcome is Unknown if there is no such queue.
+type RemoveQueue struct {
+	Name string
+}
+
+func (*SetQueue) connection() uint64    { return 0 }
+func (*RemoveQueue) connection() uint64 { return 0 }
+
+func (c *SetQueue) apply(m *Machine) Outcome {
+	q := m.work.byName[c.Name]
+	switch {
+	case q == nil && c.Filter == "":
+		return Unknown
+	case q == nil && !m.roomForQueue(c.Filter):
+		return Full
+	case q == nil:
+		q = m.addQueue(c.Name, c.Filter, c.Settings)
+	case c.Filter != "" && c.Filter != q.filter:
+		return Stale
+	}
+	pull(&m.work.idle, q.heapIndex) // before its order changes
+	q.QueueSettings = c.Settings.or(q.QueueSettings)
+	m.watchIdle(q, m.time)
+	for _, l := range q.lanes() {
+		for _, w := range l.workers {
+			m.review(w)
+		}
+	}
+	return Applied
+}
+
+func (c *RemoveQueue) apply(m *Machine) Outcome {
+	switch l := m.work.lane(c.Name); {
+	case l == nil:
+		return Unknown
+	case l == &l.queue.dead:
+		m.purge(l)
+	default:
+		m.removeQueue(l.queue)
+	}
+	return Applied
+}
+
+// Append implements Command.
+func (c *SetQueue) Append(dst []byte) []byte {
+	return c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+}
+
+// Append implements Command.
+func (c *RemoveQueue) Append(dst []byte) []byte {
+	return appendString(append(dst, kindRemoveQueue), c.Name)
+}
+
+// append appends what precedes the encoding of a Subscribe with these terms, which may be nil.
+func (t *QueueTerms) append(dst []byte) []byte {
+	if t == nil {
+		return dst
+	}
+	return appendNumbers(t.Settings.append(append(dst, kindJoin)), uint64(t.Window))
+}
+
+func (s QueueSettings) append(dst []byte) []byte {
+	return appendNumbers(dst, uint64(s.Messages), uint64(s.Bytes), uint64(s.Expiry), uint64(s.Attempts), uint64(s.Prefetch))
+}
+
+func (d *decoder) workCommand(kind byte) Command {
+	if d.level < LevelWithQueues {
+		d.fail("unknown kind")
+	}
+	switch kind {
+	case kindSetQueue:
+		return d.setQueue()
+	case kindRemoveQueue:
+		return &RemoveQueue{Name: d.laneName()}
+	}
+	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
+	if terms.Window == 0 || d.byte() != kindSubscribe {
+		d.fail("terms of a queue")
+	}
+	s := d.subscribe()
+	s.Queues = terms
+	return s
+}
+
+func (d *decoder) setQueue() *SetQueue {
+	c := &SetQueue{Name: d.laneName(), Filter: string(d.block(math.MaxUint16)), Settings: d.queueSettings()}
+	if !topic.ValidQueueName(c.Name) || c.Filter != "" && !topic.ValidQueueFilter(c.Filter) {
+		d.fail("name or filter of a queue")
+	}
+	return c
+}
+
+func (d *decoder) laneName() string {
+	return string(d.block(uint64(topic.MaxQueueName + len(topic.DeadSuffix))))
+}
+
+func (d *decoder) queueSettings() QueueSettings {
+	s := QueueSettings{d.uint32(), d.uint32(), d.uint32(), d.uint32(), d.uint32()}
+	if !s.Valid() {
+		d.fail("settings of a queue")
+	}
+	return s
+}
+
+// refusals reads Ack.Refused, which is left out if it is empty.
+func (d *decoder) refusals() []uint64 {
+	if len(d.rest) == 0 || d.level < LevelWithQueues {
+		return nil
+	}
+	list := d.ascending()
+	if len(list) == 0 {
+		d.fail("bytes behind the command")
+	}
+	return list
+}

@@ -1,0 +1,224 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// job is a message in a work queue. It either waits, or is assigned to a connected session.
+type job struct {
+	mark
+	heapIndex // in lane.waiting
+	lane      *lane
+	serial    uint64
+	body      *body
+	failures  uint32
+	expiry    *jobExpiry // nil if the message has none
+	holder    *session   // nil while it waits
+	number    uint64     // of the delivery to the holder
+}
+
+// jobOverhead is the memory that a job takes beyond deliveryOverhead, in bytes.
+const jobOverhead = 160
+
+// Before implements queues.Item. A job that comes back goes before younger ones.
+func (j *job) Before(other *job) bool { return j.serial < other.serial }
+
+type jobExpiry struct {
+	heapIndex // in work.expiring
+	job       *job
+	at        int64
+}
+
+// Before implements queues.Item. The order of equal times does not matter.
+func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
+
+// deliverToQueues adds the message of a Deliver to the work queues whose filters match it.
+func (m *Machine) deliverToQueues(e *Effect) {
+	w := &m.work
+	w.filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
+	if len(w.matched) == 0 {
+		return
+	}
+	slices.SortFunc(w.matched, func(a, b *workQueue) int { return strings.Compare(a.live.name, b.live.name) })
+	e.Message = e.Message.Keep() // the digest must see one message in the Deliver and its Assigns, lent or not
+	b := m.newBody(e.Message, m.time, m.place())
+	for _, q := range w.matched {
+		m.offerJob(&q.live, b)
+	}
+	clear(w.matched)
+	w.matched = w.matched[:0]
+}
+
+// offerJob appends a message to a lane, if the limits allow that.
+func (m *Machine) offerJob(l *lane, b *body) {
+	q := l.queue
+	m.changes.touch(q)
+	if len(l.waiting)+len(l.assigned) >= int(q.Messages) || l.bytes+b.message.size() > int(q.Bytes) ||
+		!m.roomInAll(b, jobOverhead, m.overhead()) {
+		q.dropped++
+		m.counts.WorkDropped++
+		return
+	}
+	q.serial++
+	m.shelve(m.newJob(l, q.serial, b))
+}
+
+// newJob returns a job, which the caller passes to shelve or entrust.
+func (m *Machine) newJob(l *lane, serial uint64, b *body) *job {
+	j := &job{lane: l, serial: serial, body: b}
+	if b.message.HasExpiry {
+		j.expiry = &jobExpiry{job: j, at: b.message.deadline(b.time)}
+	}
+	m.use(&pending{body: b})
+	m.accountJob(j, 1)
+	return j
+}
+
+func (m *Machine) removeJob(j *job) {
+	m.detach(j)
+	m.accountJob(j, -1)
+	m.disuse(&pending{body: j.body})
+	m.changes.drop(j)
+}
+
+// accountJob updates the counts for a job that is added (sign 1) or removed (sign -1).
+func (m *Machine) accountJob(j *job, sign int) {
+	j.lane.bytes += sign * j.body.message.size()
+	m.counts.Queued += sign
+	m.counts.QueuedBytes += sign * jobOverhead
+	if j.lane == &j.lane.queue.dead {
+		m.counts.WorkDead += sign
+	} else {
+		m.counts.WorkMessages += sign
+	}
+}
+
+// shelve makes a job wait.
+func (m *Machine) shelve(j *job) {
+	j.lane.waiting.Push(j)
+	if j.expiry != nil {
+		m.work.expiring.Push(j.expiry)
+	}
+	m.changes.touch(j)
+	m.work.wake(j.lane)
+}
+
+// entrust assigns a job to a session.
+func (m *Machine) entrust(j *job, s *session, number uint64) {
+	j.holder, j.number = s, number
+	j.lane.assigned[j] = struct{}{}
+	s.employ().jobs[number] = j
+	s.duties.load[j.lane]++
+	m.changes.touch(j)
+	m.review(j.lane.workers[s])
+}
+
+// detach undoes shelve or entrust.
+func (m *Machine) detach(j *job) {
+	s, l := j.holder, j.lane
+	if s == nil {
+		pull(&l.waiting, j.heapIndex)
+		if j.expiry != nil {
+			pull(&m.work.expiring, j.expiry.heapIndex)
+		}
+		return
+	}
+	delete(l.assigned, j)
+	delete(s.duties.jobs, j.number)
+	if s.duties.load[l]--; s.duties.load[l] == 0 {
+		delete(s.duties.load, l)
+	}
+	j.holder, j.number = nil, 0
+	m.review(l.workers[s])
+}
+
+// purge removes all jobs of a lane.
+func (m *Machine) purge(l *lane) {
+	for len(l.waiting) > 0 {
+		m.removeJob(l.waiting[len(l.waiting)-1])
+	}
+	for j := range l.assigned {
+		m.removeJob(j)
+	}
+}
+
+// takeBack makes an assigned job wait again. After its last failure it becomes a dead letter, which cannot fail.
+func (m *Machine) takeBack(j *job, failed bool) {
+	if j.expiry != nil && j.expiry.at <= m.time {
+		m.removeJob(j)
+		m.counts.QueueExpired++
+		return
+	}
+	q := j.lane.queue
+	if failed && j.lane == &q.live {
+		m.counts.WorkFailures++
+		if j.failures++; j.failures >= q.Attempts {
+			m.removeJob(j)
+			m.offerJob(&q.dead, j.body)
+			return
+		}
+	}
+	m.detach(j)
+	m.shelve(j)
+}
+
+// settleJobs applies an Ack to the session's jobs.
+func (m *Machine) settleJobs(s *session, a *Ack) {
+	for _, number := range a.Refused {
+		if j := s.duties.jobs[number]; j != nil {
+			m.takeBack(j, true)
+		}
+	}
+	for _, number := range a.Done {
+		if j := s.duties.jobs[number]; j != nil {
+			m.removeJob(j)
+			m.counts.WorkDone++
+		}
+	}
+}
+
+// blame counts the end of a connection as a failure of its oldest job from each queue, if that has a number below unsent. The
+// others were probably only prefetched, and must not become dead letters along with one that crashes every client.
+func (m *Machine) blame(s *session, unsent uint64) {
+	if s.duties == nil {
+		return
+	}
+	blamed := map[*lane]bool{}
+	for _, number := range slices.Sorted(maps.Keys(s.duties.jobs)) {
+		if j := s.duties.jobs[number]; number < unsent && !blamed[j.lane] {
+			blamed[j.lane] = true
+			m.takeBack(j, true)
+		}
+	}
+}
+
+// wake makes assignJobs look at a lane.
+func (w *work) wake(l *lane) {
+	if !l.due && len(l.waiting) > 0 && len(l.ready) > 0 {
+		l.due, w.due = true, append(w.due, l)
+	}
+}
+
+// assignJobs ends a transaction: it gives waiting jobs to the workers that can take them, in turn.
+func (m *Machine) assignJobs(res *Result) {
+	slices.SortFunc(m.work.due, func(a, b *lane) int { return strings.Compare(a.name, b.name) })
+	for _, l := range m.work.due {
+		for len(l.waiting) > 0 && len(l.ready) > 0 {
+			m.assign(l.waiting[0], l.ready[0], res)
+		}
+		l.due = false
+	}
+	clear(m.work.due)
+	m.work.due = m.work.due[:0]
+}
+
+func (m *Machine) assign(j *job, w *worker, res *Result) {
+	s, msg := w.session, j.body.message
+	m.detach(j)
+	m.takeTurn(w)
+	m.entrust(j, s, m.reserve(s, 1))
+	p := pending{body: j.body, via: w.via(""), qos: min(w.qos, msg.QoS), retain: w.retainAsPublished && msg.Retain, order: w.order}
+	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(j.number)})
+}

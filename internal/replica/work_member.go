@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// worker is the membership of a session in a lane.
+type worker struct {
+	mark
+	heapIndex // in lane.ready
+	subscription
+	lane    *lane
+	session *session
+	window  uint16 // see QueueTerms
+	turn    uint64 // the queue's serial when it joined or last got a job
+}
+
+// workerCost is what a worker counts towards Limits.SubscriptionBytes.
+const workerCost = 4 * levelOverhead
+
+// Before implements queues.Item.
+func (w *worker) Before(other *worker) bool { return w.turn < other.turn }
+
+func (w *worker) view() Subscription {
+	filter := topic.QueuePrefix + w.lane.name + "/" + w.lane.queue.filter
+	return Subscription{Filter: filter, QoS: w.qos, RetainAsPublished: w.retainAsPublished, Order: w.order}
+}
+
+// duties is what a session has to do with work queues. Its jobs outlast an UNSUBSCRIBE, but not its connection.
+type duties struct {
+	workers map[*lane]*worker
+	jobs    map[uint64]*job // by delivery number
+	load    map[*lane]int   // how many of them each lane has
+}
+
+// employ returns the session's duties, and creates them if necessary.
+func (s *session) employ() *duties {
+	if s.duties == nil {
+		s.duties = &duties{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}}
+	}
+	return s.duties
+}
+
+func (s *session) workers() map[*lane]*worker {
+	if s.duties == nil {
+		return nil
+	}
+	return s.duties.workers
+}
+
+// joins reports whether one of the command's filters names a work queue.
+func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
+
+// joinQueue makes a session a member of a queue, which it creates if necessary. The subscription must have the queue's filter,
+// since that is what its node has checked the permissions for. It grants QoS 1 at most: a job may be sent more than once.
+func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
+	name, filter, ok := topic.ParseQueue(want.Filter)
+	l := m.work.lane(name)
+	w := s.workers()[l]
+	switch {
+	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
+		return mqtt.TopicFilterInvalid
+	case l == nil && !m.roomForQueue(filter), w == nil && m.subscriptionBytes+workerCost > m.limits.SubscriptionBytes:
+		m.counts.SubscriptionsRefused++
+		return mqtt.QuotaExceeded
+	case l == nil:
+		l = &m.addQueue(name, filter, c.Queues.Settings).live
+	}
+	if w == nil {
+		w = &worker{lane: l, session: s}
+		m.addWorker(w)
+	}
+	w.subscription = subscription{id: c.ID, qos: min(want.QoS, 1), retainAsPublished: want.RetainAsPublished, order: want.Order}
+	w.window = c.Queues.Window
+	m.takeTurn(w)
+	m.review(w)
+	return mqtt.ReasonCode(w.qos)
+}
+
+// workerOf returns the membership that $queue/name or $queue/name/filter names, or nil.
+func (m *Machine) workerOf(s *session, subscribed string) *worker {
+	if s == nil || s.duties == nil {
+		return nil
+	}
+	name, filter, ok := topic.ParseQueue(subscribed)
+	if w := s.duties.workers[m.work.lane(name)]; ok && w != nil && (filter == "" || filter == w.lane.queue.filter) {
+		return w
+	}
+	return nil
+}
+
+func (m *Machine) addWorker(w *worker) {
+	w.lane.workers[w.session], w.session.employ().workers[w.lane] = w, w
+	m.counts.Subscriptions++
+	m.subscriptionBytes += workerCost
+	m.watchIdle(w.lane.queue, m.time)
+}
+
+func (m *Machine) removeWorker(w *worker) {
+	pull(&w.lane.ready, w.heapIndex)
+	delete(w.lane.workers, w.session)
+	delete(w.session.duties.workers, w.lane)
+	m.counts.Subscriptions--
+	m.subscriptionBytes -= workerCost
+	m.watchIdle(w.lane.queue, m.time)
+	m.changes.drop(w)
+}
+
+// takeTurn puts a worker behind all others. A review must follow.
+func (m *Machine) takeTurn(w *worker) {
+	q := w.lane.queue
+	pull(&w.lane.ready, w.heapIndex)
+	q.serial++
+	w.turn = q.serial
+	m.changes.touch(q)
+	m.changes.touch(w)
+}
+
+// review updates whether a worker, which may be nil, can take a job.
+func (m *Machine) review(w *worker) {
+	if w == nil {
+		return
+	}
+	s, l := w.session, w.lane
+	switch {
+	case !s.connected || s.duties.load[l] >= min(int(w.window), int(l.queue.Prefetch)):
+		pull(&l.ready, w.heapIndex)
+	case w.heapIndex == 0:
+		l.ready.Push(w)
+		m.work.wake(l)
+	}
+}
+
+// reviewDuties follows the start or the end of a session's connection. The order of its steps does not matter.
+func (m *Machine) reviewDuties(s *session) {
+	if s.duties == nil {
+		return
+	}
+	for _, j := range s.duties.jobs {
+		m.takeBack(j, false)
+	}
+	for _, w := range s.duties.workers {
+		m.review(w)
+	}
+}

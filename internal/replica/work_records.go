@@ -1,0 +1,119 @@
+package replica
+
+import "encoding/binary"
+
+// The kinds of the records of work queues, see records.go.
+const (
+	recordWorkQueue = iota + 40
+	recordWorker
+	recordJob
+)
+
+func (q *workQueue) appendKey(dst []byte) []byte {
+	return append(append(dst, recordWorkQueue), q.live.name...)
+}
+
+func (q *workQueue) appendValue(dst []byte) []byte {
+	dst = q.append(appendString(appendString(dst, q.live.name), q.filter))
+	return appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
+}
+
+func (l *loader) workQueue() record {
+	d, m := &l.decoder, l.machine
+	c := d.setQueue()
+	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
+	if !l.check(m.level >= LevelWithQueues && c.Filter != "" && m.work.byName[c.Name] == nil, "a queue that cannot be") {
+		return nil
+	}
+	q := m.addQueue(c.Name, c.Filter, c.Settings)
+	q.serial, q.dropped = d.uvarint(), d.uvarint()
+	m.watchIdle(q, l.time())
+	return q
+}
+
+// The flags of a worker's record. The lowest bit is the QoS.
+const (
+	workerRetainAsPublished = 1 << (iota + 1)
+	workerOrder
+	workerEnd
+)
+
+func (w *worker) appendKey(dst []byte) []byte {
+	return append(appendEpoch(dst, recordWorker, w.session), w.lane.name...)
+}
+
+func (w *worker) appendValue(dst []byte) []byte {
+	dst = appendNumbers(appendString(dst, w.lane.name), w.session.epoch, w.turn, uint64(w.window), uint64(w.id))
+	return append(dst, w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder))
+}
+
+func (l *loader) worker() record {
+	d := &l.decoder
+	w := &worker{lane: l.lane(), session: l.epoch(), turn: d.uvarint(), window: d.uint16()}
+	id, flags := d.uint32(), d.flags(workerEnd)
+	w.subscription = subscription{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
+	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
+		!l.check(w.turn <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "a member that its queue cannot have") {
+		return nil
+	}
+	l.machine.addWorker(w)
+	l.machine.review(w)
+	return w
+}
+
+func (j *job) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(appendString(append(dst, recordJob), j.lane.name), j.serial)
+}
+
+func (j *job) appendValue(dst []byte) []byte {
+	dst = appendNumbers(appendString(dst, j.lane.name), j.serial, j.body.id, uint64(j.failures))
+	if j.holder != nil {
+		dst = appendNumbers(dst, j.holder.epoch, j.number)
+	}
+	return dst
+}
+
+func (l *loader) job() record {
+	d, m := &l.decoder, l.machine
+	in, serial, b := l.lane(), d.uvarint(), l.bodies[d.uvarint()]
+	if !l.check(b != nil && b.recorded, "no such body") || !l.check(serial <= in.queue.serial, "number of a job") ||
+		!l.check(m.roomInAll(b, jobOverhead, 0), "too much in queues") {
+		return nil
+	}
+	l.unused -= one(b.uses == 0)
+	j := m.newJob(in, serial, b)
+	if j.failures = d.uint32(); len(d.rest) == 0 {
+		m.shelve(j)
+		return j
+	}
+	s, number := l.epoch(), d.uvarint()
+	if d.err == nil && l.check(s.connected && number < s.queue.next && s.employ().jobs[number] == nil, "holder of a job") {
+		m.entrust(j, s, number)
+	}
+	return j
+}
+
+// lane reads the name of a lane and returns it, or nil if there is none.
+func (l *loader) lane() *lane {
+	found := l.machine.work.lane(l.decoder.laneName())
+	l.check(found != nil, "no such queue")
+	return found
+}
+
+// workQueue passes all records of a work queue to f.
+func (w *walk) workQueue(q *workQueue) {
+	w.give(q)
+	for _, l := range q.lanes() {
+		for _, member := range l.workers {
+			w.give(member)
+		}
+		for _, j := range l.waiting {
+			w.give(j)
+			w.body(j.body)
+		}
+		for j := range l.assigned {
+			w.give(j)
+			w.body(j.body)
+		}
+	}
+}

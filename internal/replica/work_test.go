@@ -1,0 +1,260 @@
+package replica_test
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// reloaded is a machine of four members, with a twin that is now and then loaded from its records and must do the same.
+type reloaded struct {
+	*replica.Machine
+	t       *testing.T
+	limits  replica.Limits
+	twin    *replica.Machine
+	disk    records
+	now     int64
+	every   uint64 // transactions between two loads
+	headers [4]replica.Header
+}
+
+func newReloaded(t *testing.T, level int, limits replica.Limits) *reloaded {
+	r := &reloaded{Machine: replica.New(4, limits), t: t, limits: limits, twin: replica.New(4, limits), disk: records{}, now: 1e9, every: 1}
+	r.Raise(level)
+	r.twin.Raise(level)
+	for i := range r.headers {
+		r.headers[i].Incarnation = 1
+	}
+	return r
+}
+
+func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
+	r.t.Helper()
+	if decoded, err := replica.DecodeCommand(cmd.Append(nil)); err != nil || !bytes.Equal(decoded.Append(nil), cmd.Append(nil)) {
+		r.t.Fatalf("%+v is decoded as %+v, %v", cmd, decoded, err)
+	}
+	tx := cmd.Append(r.headers[node].Append(nil))
+	r.headers[node].Number++
+	var res, other replica.Result
+	r.Lend(make([]replica.Publish, 1))
+	r.Apply(r.now, node, tx, &res)
+	r.twin.Apply(r.now, node, tx, &other)
+	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || held(r.Machine) != held(r.twin) ||
+		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
+		r.t.Fatalf("a loaded machine differs after %+v", cmd)
+	}
+	clear(tx) // nothing may refer to it
+	if r.Index()%r.every == 0 {
+		r.twin.Flush(func(_, _ []byte) {})
+		hash := r.twin.Hash()
+		if r.reload(); hash != r.Hash() {
+			r.t.Fatalf("a loaded machine has another hash after %+v", cmd)
+		}
+	}
+	return &res
+}
+
+func (r *reloaded) reload() {
+	r.t.Helper()
+	err := r.disk.flush(r.Machine)
+	if err == nil {
+		r.twin, err = replica.Load(4, r.limits, r.disk.sorted())
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// workDraw draws commands, and tells the oracle of them.
+type workDraw struct {
+	*rand.Rand
+	slowWork
+	m       *reloaded
+	clients []*slowClient
+}
+
+func (d *workDraw) of(list ...string) string { return list[d.IntN(len(list))] }
+func (d *workDraw) lane() string             { return d.of("a", "a", "b", "b", "a.dead", "b.dead") }
+func (d *workDraw) filter() string           { return d.of("t/#", "t/#", "t/#", "t/1") }
+
+func (d *workDraw) settings() replica.QueueSettings {
+	return replica.QueueSettings{Messages: 1 + d.Uint32N(8), Expiry: 1 + d.Uint32N(9), Attempts: 1 + d.Uint32N(3), Prefetch: 1 + d.Uint32N(3)}
+}
+
+func (d *workDraw) command(c *slowClient) replica.Command {
+	switch n := d.IntN(40); {
+	case c.conn == 0 || n < 2:
+		return d.connect(c)
+	case n < 4:
+		e := &replica.End{Connection: c.conn, HasUnsent: true, Unsent: c.next - min(c.next, d.Uint64N(2)), Failed: n == 2}
+		d.disconnect(c, map[bool]uint64{true: e.Unsent}[e.Failed])
+		return e
+	case n < 5:
+		for _, other := range where(d.clients, func(other *slowClient) bool { return other.node == c.node }) {
+			d.disconnect(other, 0)
+		}
+		d.m.headers[c.node] = replica.Header{Incarnation: d.m.headers[c.node].Incarnation + 1}
+		return &replica.Tick{}
+	case n < 6:
+		cmd := &replica.RemoveQueue{Name: d.lane()}
+		d.remove(cmd.Name)
+		return cmd
+	case n < 7:
+		cmd := &replica.SetQueue{Name: d.of("a", "b"), Filter: d.filter(), Settings: d.settings()}
+		d.set(cmd.Name, cmd.Filter, cmd.Settings)
+		return cmd
+	case n < 9:
+		lane := d.lane()
+		d.leave(func(m *slowMember) bool { return m.client == c && m.lane == lane })
+		return &replica.Unsubscribe{Connection: c.conn, Filters: []string{"$queue/" + lane}}
+	case n < 17:
+		lane, filter := d.lane(), d.filter()
+		cmd := joining(c.conn, "$queue/"+lane+"/"+filter)
+		cmd.Queues, cmd.ID = &replica.QueueTerms{Settings: d.settings(), Window: uint16(1 + d.IntN(3))}, d.Uint32N(2)
+		d.join(c, lane, filter, cmd.Queues)
+		return cmd
+	case n < 30 && len(d.held(c)) > 0:
+		return d.ack(c)
+	}
+	m := replica.Message{Topic: d.of("t/1", "t/2", "u"), Payload: fmt.Append(nil, d.m.Index()), QoS: byte(d.IntN(3)), Expiry: 4}
+	m.HasExpiry = d.IntN(4) == 0
+	d.publish(m.Topic, string(m.Payload), map[bool]int64{true: d.now + 4}[m.HasExpiry])
+	return &replica.Publish{Connection: c.conn, Message: m}
+}
+
+func (d *workDraw) connect(c *slowClient) replica.Command {
+	node, cmd := d.IntN(2), &replica.Connect{Connection: d.m.Index() + 1, ClientID: c.id, Clean: d.IntN(3) == 0}
+	c.lasting = c.lasting && !cmd.Clean
+	d.disconnect(c, map[bool]uint64{true: c.next}[node == c.node])
+	if c.node, c.conn, c.lasting = node, cmd.Connection, d.IntN(3) > 0; c.lasting {
+		cmd.Expiry = replica.Never
+	}
+	return cmd
+}
+
+func (d *workDraw) ack(c *slowClient) replica.Command {
+	a, held := &replica.Ack{Connection: c.conn}, d.held(c)
+	held = held[d.IntN(len(held)):]
+	refused := d.IntN(len(held) + 1)
+	for i, j := range held {
+		if a.Done = append(a.Done, j.number); i < refused {
+			a.Refused = append(a.Refused, j.number)
+			d.giveBack(j, true)
+		} else {
+			d.finish(j)
+		}
+	}
+	return a
+}
+
+func joining(conn uint64, filter string) *replica.Subscribe {
+	return &replica.Subscribe{Connection: conn, Subscriptions: []replica.Subscription{{Filter: filter, QoS: 2}}, Queues: &replica.QueueTerms{Window: 9}}
+}
+
+func (d *workDraw) step() (got, want []string) {
+	d.pass(d.Int64N(3) / 2)
+	d.m.now = d.now * 1e9
+	c := d.clients[d.IntN(len(d.clients))]
+	cmd := d.command(c)
+	for _, e := range d.m.apply(c.node, cmd).Effects {
+		if e.Kind == replica.Assign {
+			got = append(got, fmt.Sprintln(e.ClientID, e.Delivery.Number, string(e.Delivery.Message.Payload)))
+		}
+	}
+	for _, q := range d.m.ViewWorkQueues() {
+		for _, l := range []replica.LaneView{q.Live, q.Dead} {
+			got = append(got, fmt.Sprintln(q.Name, l.Waiting+l.Assigned, l.Members, q.Dropped))
+		}
+	}
+	return got, append(d.assign(), d.describe()...)
+}
+
+func TestWorkQueuesAgainstTheOracle(t *testing.T) {
+	dead := 0
+	for seed := range uint64(40) {
+		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, 6, replica.DefaultLimits)}
+		d.now, d.queues, d.clients, d.m.every = 1, map[string]*slowQueue{}, []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}, 1+seed%7
+		for step := range 300 {
+			if got, want := d.step(); !slices.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: got %q, want %q", seed, step, got, want)
+			}
+		}
+		dead += d.m.Counts().WorkDead
+		damageWorkRecords(t, d.m, d.Rand)
+		d.m.Resettle(4) // as a backup is restored
+		d.m.reload()
+		if got, want := d.m.Counts().Queued, len(where(d.jobs, func(j *slowJob) bool { return !d.expired(j) })); got != want {
+			t.Fatalf("seed %d: %d jobs in another cluster, want %d", seed, got, want)
+		}
+		d.m.headers[0].Number = 0
+		d.m.apply(0, &replica.RemoveQueue{Name: "a"})
+		d.m.apply(0, &replica.RemoveQueue{Name: "b"})
+		if c := d.m.Counts(); [5]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead} != [5]int{} {
+			t.Fatalf("seed %d: left without queues: %+v", seed, c)
+		}
+	}
+	if dead == 0 {
+		t.Error("no run ended with a dead letter")
+	}
+}
+
+// damageWorkRecords alters a byte of each record of the queues. Load must refuse that, or arrive at another hash.
+func damageWorkRecords(t *testing.T, r *reloaded, random *rand.Rand) {
+	r.reload()
+	for key, value := range r.disk.sorted() {
+		if key[0] < 40 {
+			continue
+		}
+		damaged, value := maps.Clone(r.disk), bytes.Clone(value)
+		value[random.IntN(len(value))] ^= 1 << random.IntN(8)
+		damaged[string(key)] = value
+		if m, err := replica.Load(4, r.limits, damaged.sorted()); err == nil && m.Hash() == r.Hash() {
+			t.Fatalf("damage to record %x goes unnoticed", key)
+		}
+	}
+}
+
+func TestWorkQueuesKeepTheLimits(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.WorkQueues, limits.Queued = 2, 4
+	r := newReloaded(t, 6, limits)
+	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x"})
+	r.apply(0, &replica.SetQueue{Name: "a", Filter: "t", Settings: replica.QueueSettings{Bytes: 1000}})
+	r.apply(0, &replica.SetQueue{Name: "b", Filter: "t", Settings: replica.QueueSettings{Expiry: 60}})
+	if at, _, _ := r.Deadline(); at != r.now+60e9 {
+		t.Errorf("the next transaction is needed at %d", at)
+	}
+	if r.apply(0, &replica.SetQueue{Name: "c", Filter: "t"}).Outcome != replica.Full ||
+		r.apply(0, joining(1, "$queue/c/t")).Effects[0].Codes[0] != mqtt.QuotaExceeded {
+		t.Error("a third queue is not refused")
+	}
+	for range 5 {
+		r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: make([]byte, 500)}})
+	}
+	if q := r.ViewWorkQueues(); q[0].Dropped != 4 || q[1].Dropped != 2 {
+		t.Errorf("the queues are %+v", q)
+	}
+	if got := r.apply(0, joining(1, "$queue/b/t")).Effects; len(got) != 1+3 {
+		t.Errorf("a member of a full queue gets %+v", got)
+	}
+}
+
+func TestWorkQueuesWaitForTheirLevel(t *testing.T) {
+	r := newReloaded(t, 5, replica.DefaultLimits)
+	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9})
+	for _, cmd := range []replica.Command{
+		joining(1, "$queue/a/t"), &replica.SetQueue{Name: "a", Filter: "t"}, &replica.RemoveQueue{Name: "a"},
+		&replica.Ack{Connection: 1, Done: []uint64{0}, Refused: []uint64{0}}, &replica.End{Connection: 1, HasUnsent: true, Failed: true},
+	} {
+		if got := r.apply(0, cmd).Outcome; got != replica.Invalid {
+			t.Errorf("%+v has the outcome %d", cmd, got)
+		}
+	}
+}

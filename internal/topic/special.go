@@ -1,0 +1,69 @@
+package topic
+
+import "strings"
+
+// Prefixes that have a meaning of their own from machine level 6 on (docs/queues.md).
+const (
+	DirectPrefix = "$to/"    // of a topic that addresses one client
+	QueuePrefix  = "$queue/" // of a subscription to a queue
+)
+
+// DeadSuffix turns the name of a queue into that of its dead letters.
+const DeadSuffix = ".dead"
+
+// MaxQueueName is the maximum length of a queue's name in bytes.
+const MaxQueueName = 256
+
+var (
+	escaper   = strings.NewReplacer("%", "%25", "/", "%2F", "+", "%2B", "#", "%23")
+	unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%2B", "+", "%23", "#")
+)
+
+// IsDirect reports whether a name or filter begins with DirectPrefix.
+func IsDirect(s string) bool { return strings.HasPrefix(s, DirectPrefix) }
+
+// IsQueue reports whether a name or filter begins with QueuePrefix.
+func IsQueue(s string) bool { return strings.HasPrefix(s, QueuePrefix) }
+
+// Recipient returns the client ID that a topic addresses, or "" if there is none. It accepts only one spelling of an ID, since
+// any other would bypass permissions.
+func Recipient(name string) string {
+	rest, direct := strings.CutPrefix(name, DirectPrefix)
+	if !direct {
+		return ""
+	}
+	level, _, _ := strings.Cut(rest, "/")
+	if !strings.Contains(level, "%") {
+		return level
+	}
+	if client := unescaper.Replace(level); escaper.Replace(client) == level {
+		return client
+	}
+	return ""
+}
+
+// ValidQueueName reports whether a queue may have the name.
+func ValidQueueName(name string) bool {
+	return ValidName(name) && len(name) <= MaxQueueName && !strings.Contains(name, "/") && !strings.HasSuffix(name, DeadSuffix)
+}
+
+// ParseQueue parses $queue/name/filter, or $queue/name, whose filter is empty. The name may end with DeadSuffix.
+func ParseQueue(s string) (name, filter string, ok bool) {
+	rest, ok := strings.CutPrefix(s, QueuePrefix)
+	name, filter, filtered := strings.Cut(rest, "/")
+	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) && (!filtered || ValidQueueFilter(filter))
+}
+
+// ValidQueueFilter reports whether a queue may have the filter. It must fit into a subscription with any name, and be able to match.
+func ValidQueueFilter(filter string) bool {
+	const longest = 65_000
+	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels && !IsDirect(filter) && !IsQueue(filter)
+}
+
+// AsShared returns the shared subscription that needs the same permissions as $queue/name/filter. It leaves other filters alone.
+func AsShared(s string) string {
+	if rest, ok := strings.CutPrefix(s, QueuePrefix); ok {
+		return sharePrefix + rest
+	}
+	return s
+}

@@ -1,0 +1,36 @@
+package foxmq
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// workQueues shows the queues to the admin listener.
+type workQueues struct{ *instance }
+
+// List implements admin.Queues.
+func (q workQueues) List() (list []replica.QueueView, err error) {
+	err = q.node.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
+	return list, err
+}
+
+// Order implements admin.Queues.
+func (q workQueues) Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
+	if q.node.Node().Level() < replica.LevelWithQueues {
+		return 0, fmt.Errorf("%w: %w", admin.ErrLevel, broker.ErrLevel)
+	}
+	outcomes, err := q.broker.Order(ctx, fair.Key{}, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return outcomes[0], nil
+}
+
+// SystemTime implements admin.Queues.
+func (q workQueues) SystemTime(at int64) time.Time { return q.node.SystemTime(at) }

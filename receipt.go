@@ -1,0 +1,71 @@
+package foxmq
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/receipt"
+)
+
+// Receipt is what a valid receipt proves: a supermajority of the members signed that the message has this place.
+type Receipt struct {
+	Message
+	Place
+	ClientID string // the publisher, as the member Node reported it
+	User     string // likewise; empty for anonymous clients and for programs
+	Node     int
+	Signers  []int // numbers of the members
+}
+
+// Receipt returns a proof of the message at a place, for VerifyReceipt. The place's Time is not used. The node must keep the
+// stream (Options.KeepStream). For a recent message Receipt waits for the members' next vote.
+func (c *Client) Receipt(ctx context.Context, at Place) ([]byte, error) {
+	return c.receipt(ctx, at, false)
+}
+
+// DetachedReceipt is like Receipt, but leaves the payload out. VerifyReceipt must then be given it.
+func (c *Client) DetachedReceipt(ctx context.Context, at Place) ([]byte, error) {
+	return c.receipt(ctx, at, true)
+}
+
+func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, error) {
+	if c.ctx.Err() != nil {
+		return nil, ErrClosed
+	}
+	q := receipt.Request{Index: at.Index, Number: at.Number, Detached: detached}
+	encoded, err := client.Fetch(ctx, c.link(c.id+"/receipt/"+rand.Text()), q.Topic())
+	return encoded, explain(err)
+}
+
+// VerifyReceipt checks a receipt without asking any node. AddressBook is the text of the cluster's address-book.toml, from a
+// source that the caller trusts. Payload may be nil unless the receipt is detached; otherwise it must be the message's.
+func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
+	book, err := addressbook.Parse("address book", addressBook)
+	if err != nil {
+		return nil, fmt.Errorf("foxmq: %w", err)
+	}
+	p, err := receipt.Verify(encoded, payload, book)
+	if err != nil {
+		return nil, fmt.Errorf("foxmq: invalid receipt: %w", err)
+	}
+	m := p.Message()
+	r := &Receipt{ClientID: m.ClientID, User: m.User, Node: m.Node, Signers: p.Signers}
+	r.Place = Place{Index: p.Index, Number: m.Number, Time: time.Unix(0, p.Entry.Time).UTC()}
+	r.Message, _ = messageOf(&mqtt.Publish{
+		Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, HasExpiry: m.HasExpiry, Expiry: m.Expiry, Forward: m.Properties,
+	})
+	return r, nil
+}
+
+// issuer returns what makes this node's receipts, or nil if it keeps no history.
+func (i *instance) issuer() *receipt.Issuer {
+	if !i.history.Keeps() {
+		return nil
+	}
+	return receipt.NewIssuer(i.node, i.history)
+}

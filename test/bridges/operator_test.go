@@ -1,0 +1,188 @@
+package bridges_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/sides"
+)
+
+// hookConfig takes the address of a webhook, and more keys.
+const hookConfig = `[[bridge]]
+name = "hook"
+retry-max = "200ms"
+out = [{ filter = "out/#", to = "{#}" }]
+webhook.url = "http://%s"
+%s`
+
+func lags(messages int) func(*bridge.Bridge) bool {
+	return func(b *bridge.Bridge) bool { return b.LagMessages == messages }
+}
+
+func TestCommands(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	s.say("out/a", "before")
+	s.apply("\ufeff"+strings.ReplaceAll(hookConfig, "\n", "\r\n"), hook.Addr, "")
+	s.run("unchanged hook", "apply", s.write("same.toml", s.run(hook.Addr, "config")))
+	s.fails("--remove", "apply", s.write("empty.toml", ""))
+	s.fails("wrong.toml:6: ", "apply", s.write("wrong.toml", fmt.Sprintf(hookConfig, hook.Addr, "batch-size = 0")))
+	s.fails("no such bridge", "pause", "../nothing")
+	s.fails("the stream ends", "skip", "hook", "--to", "99999999")
+
+	s.run("", "pause", "hook")
+	s.say("out/a", "skipped", "kept")
+	s.await("hook", "two messages to wait", lags(2))
+	s.run("paused", "list")
+	s.run("skipped the indexes", "skip", "hook")
+	s.await("hook", "one message to wait", lags(1))
+	s.run("changed hook", "apply", s.write("changed.toml", fmt.Sprintf(hookConfig, hook.Addr, "batch-size = 7")))
+	s.run("", "resume", "hook")
+	arrives(t, hook, "a", "kept")
+	if has(hook, "a", "before") || has(hook, "a", "skipped") {
+		t.Errorf("the webhook got %v", hook.Read())
+	}
+	s.run("(operator)", "list")
+	s.run("removed hook", "apply", "--remove", s.write("empty.toml", ""))
+	s.run(`"bridges": []`, "list", "--json")
+}
+
+func TestOnlyTheFailingKeyWaits(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	hook.Answer(func(got sides.Got) int {
+		code, _ := strconv.Atoi(got.Payload)
+		return code
+	})
+	s.apply(hookConfig, hook.Addr, "")
+	s.say("out/stuck", "429", "200")
+	s.say("out/other", "410", "200")
+	arrives(t, hook, "other", "200")
+	s.await("hook", "the key to wait", func(b *bridge.Bridge) bool {
+		return b.LagMessages == 2 && strings.Contains(b.Problem, "429") && b.Refused == 1
+	})
+	if m := s.Metrics(0); has(hook, "stuck", "200") || m[`bridge_lag_messages{bridge="hook"}`] != 2 || m[`bridge_lag_seconds{bridge="hook"}`] <= 0 {
+		t.Errorf("the webhook got %v; metrics: %v", hook.Read(), m)
+	}
+	p := s.listen("$foxmq/refused/hook/+")()
+	if string(p.Payload) != "410" || !bytes.Contains(p.Forward, []byte(http.StatusText(http.StatusGone))) || !bytes.Contains(p.Forward, []byte("out/other")) {
+		t.Errorf("set aside: %q with %q", p.Payload, p.Forward)
+	}
+	s.run("", "skip", "hook")
+	arrives(t, hook, "stuck", "200")
+	s.run("", "skip", "hook", "--refused")
+	s.await("hook", "nothing to be left", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 0 })
+}
+
+var bulk = strings.Repeat("x", 64<<10)
+
+// The limit holds although no node has the secret.
+func TestOldestGoAtTheLimit(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	s.apply(hookConfig, hook.Addr, "limit = \"4MiB\"\nwebhook.secret.file = \"key\"")
+	s.awaitLog(0, "this node cannot take the bridge")
+	s.say("out/a", "oldest")
+	s.publish(0, 100, func(int) (string, string) { return "out/a", bulk })
+	s.say("out/a", "newest")
+	b := s.await("hook", "the backlog to shrink", func(b *bridge.Bridge) bool { return len(b.Skipped) == 1 && b.Bytes <= b.Limit })
+	s.run(fmt.Sprintf("skipped the indexes %d to %d (limit)", b.Skipped[0].First, b.Skipped[0].Last), "list")
+	s.run("node 0 cannot take it", "list")
+	s.awaitLog(0, "exceeds half of its limit")
+	s.awaitLog(0, "bridge skipped part of the stream")
+	if last := s.Metrics(0)[`bridge_skipped_last_index{bridge="hook"}`]; b.State != "unowned" || uint64(last) != b.Skipped[0].Last {
+		t.Errorf("the metric says %v of %+v", last, b)
+	}
+	s.write("secrets/key", "secret\n")
+	arrives(t, hook, "a", "newest")
+	if n := len(hook.Read()); has(hook, "a", "oldest") || n < 32 {
+		t.Errorf("%d messages arrived; want the newest, and at least half of the limit", n)
+	}
+}
+
+func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "limit = \"4MiB\"\nat-limit = \"refuse\"")
+	c, taken := kit.Dial(t, s.Nodes[0].MQTT, client.Options{}), 0
+	takes := func() bool {
+		err := c.Publish(kit.Context(t), "out/a", []byte(bulk), 1, false)
+		if refusal, ok := errors.AsType[*client.RefusedError](err); ok && refusal.Code == mqtt.QuotaExceeded {
+			return false
+		}
+		s.check(err)
+		taken++
+		return true
+	}
+	kit.Await(t, "a refusal", func() bool { return !takes() })
+	kit.Publish(t, c, "elsewhere", "passes", 1, false)
+	s.await("hook", "all that was taken to wait", func(b *bridge.Bridge) bool { return b.Refusing && b.LagMessages == taken })
+	hook.Start()
+	kit.Await(t, "room", takes)
+	kit.Await(t, "all that was taken", func() bool { return len(hook.Read()) >= taken })
+}
+
+// A node that stops hands its bridge over, although nobody would ever declare it dead.
+func TestHandOver(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 4, "--node-timeout", "0"), sides.Webhook(t)
+	s.apply(hookConfig, hook.Addr, "")
+	s.Terminate(s.avoidOwner("hook"))
+	s.say("out/a", "after")
+	arrives(t, hook, "a", "after")
+}
+
+// A backup has the bridges and their places, but not the stream.
+func TestStreamIsGone(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "")
+	s.say("out/a", "lost")
+	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+		t.Fatalf("%d %s", code, answer)
+	}
+	s.Terminate(0)
+	s.check(os.RemoveAll(filepath.Join(s.DataDir(0), store.HistoryDir)))
+	s.Restart(0)
+	s.WaitReady(0)
+	hook.Start()
+	s.say("out/a", "after")
+	arrives(t, hook, "a", "after")
+	s.run("(gone)", "list")
+}
+
+// The owner is replaced by a node with an empty disk, which is then the only one with the secret.
+func TestNewcomerFetchesTheBacklog(t *testing.T) {
+	if !*full {
+		t.Skip("make bridges")
+	}
+	s, hook := start(t, 4), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "")
+	owner := s.avoidOwner("hook")
+	s.publish(0, 100, func(int) (string, string) { return "out/a", bulk })
+	book := s.Propose(s.Present(), "replace", strconv.Itoa(owner))
+	s.AwaitRemoved(owner)
+	s.await("hook", "another owner", func(b *bridge.Bridge) bool { return b.LagMessages == 100 && *b.Owner != owner })
+	s.apply(hookConfig, hook.Addr, `webhook.secret.variable = "BRIDGE_KEY"`)
+	s.await("hook", "no owner", func(b *bridge.Bridge) bool { return b.Owner == nil })
+	hook.Start()
+	t.Setenv("BRIDGE_KEY", "secret")
+	s.Wipe(owner)
+	s.Join(book, owner)
+	kit.Await(t, "the backlog", func() bool { return len(hook.Read()) >= 100 })
+}

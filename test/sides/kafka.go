@@ -1,0 +1,94 @@
+package sides
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// KafkaServer is franz-go's in-process broker. It creates topics on first use, with four partitions.
+type KafkaServer struct {
+	*Relay
+	Cluster *kfake.Cluster
+	Client  *kgo.Client // bypasses the relay
+
+	arrivals arrivals
+	reading  sync.Once
+}
+
+// Kafka runs one until the test ends.
+func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	s := &KafkaServer{Relay: newRelay(t, listener.Addr().String())}
+	front, err := net.ResolveTCPAddr("tcp", s.Addr)
+	must(t, err)
+	s.Cluster, err = kfake.NewCluster(append(options, kfake.NumBrokers(1), kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(4),
+		kfake.ListenFn(func(string, string) (net.Listener, error) { return advertised{listener, front}, nil }))...)
+	must(t, err)
+	t.Cleanup(s.Cluster.Close)
+	s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: Refused, Err: kerr.InvalidRecord, Count: -1})
+	s.Client = s.client(kgo.AllowAutoTopicCreation())
+	return s
+}
+
+// advertised makes the broker send its clients to the relay.
+type advertised struct {
+	net.Listener
+	addr net.Addr
+}
+
+func (a advertised) Addr() net.Addr { return a.addr }
+
+func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
+	direct := func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", s.Direct) }
+	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.Direct), kgo.Dialer(direct), kgo.MetadataMinAge(50*time.Millisecond))...)
+	must(s.t, err)
+	s.t.Cleanup(c.Close)
+	return c
+}
+
+// Read implements Server with the committed records of all topics. The first call starts the consumer.
+func (s *KafkaServer) Read() []Got {
+	s.reading.Do(func() {
+		c := s.client(kgo.ConsumeRegex(), kgo.ConsumeTopics(".*"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+			kgo.MetadataMaxAge(200*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+		go func() {
+			for ctx := s.t.Context(); ctx.Err() == nil; {
+				c.PollFetches(ctx).EachRecord(s.arrive)
+			}
+		}()
+	})
+	return s.arrivals.Read()
+}
+
+func (s *KafkaServer) arrive(r *kgo.Record) {
+	got := Got{Target: r.Topic, Payload: string(r.Value)}
+	for _, h := range r.Headers {
+		switch h.Key {
+		case "foxmq-id":
+			got.ID = string(h.Value)
+		case "mqtt-topic":
+			got.Topic = string(h.Value)
+		}
+	}
+	s.arrivals.add(got)
+}
+
+// Put writes records with the key "key".
+func (s *KafkaServer) Put(topic string, payloads ...string) {
+	var records []*kgo.Record
+	for _, payload := range payloads {
+		records = append(records, &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(payload)})
+	}
+	must(s.t, s.Client.ProduceSync(kit.Context(s.t), records...).FirstErr())
+}

@@ -1,0 +1,77 @@
+package sides
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// MosquittoServer is a Mosquitto whose queues have no limit.
+type MosquittoServer struct {
+	*Relay
+	arrivals
+	Client *client.Client // bypasses the relay; what it publishes is not among the arrivals
+	log    string
+}
+
+// As root, Mosquitto would change to a user who cannot read the test's directory. For other users the line has no effect.
+const mosquittoConfig = `user root
+listener %s 127.0.0.1
+allow_anonymous true
+max_queued_messages 100000000
+set_tcp_nodelay true
+acl_file %s
+log_dest file %s
+log_type subscribe
+`
+
+// Mosquitto runs one until the test ends.
+func Mosquitto(t testing.TB) *MosquittoServer {
+	dir, addr := t.TempDir(), freeAddr(t)
+	_, port, _ := net.SplitHostPort(addr)
+	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
+	must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
+	must(t, os.WriteFile(config, fmt.Appendf(nil, mosquittoConfig, port, acl, log), 0o600))
+	run(t, addr, "/usr/sbin/mosquitto", "-c", config)
+	s := &MosquittoServer{Relay: newRelay(t, addr), log: log}
+	s.Client = kit.Dial(t, addr, client.Options{ClientID: "test", KeepAlive: 600, Ping: true, OnMessage: s.arrive})
+	must(t, s.Client.SubscribeWith(kit.Context(t), mqtt.Subscription{Filter: "#", QoS: 1, NoLocal: true}))
+	return s
+}
+
+func (s *MosquittoServer) arrive(p *mqtt.Publish) {
+	got := Got{Target: p.Topic, Topic: p.Topic, Payload: string(p.Payload)}
+	f, _ := mqtt.ParseForward(p.Forward)
+	for name, value := range f.UserProperties.All() {
+		if name == "foxmq-id" {
+			got.ID = value
+		}
+	}
+	s.add(got)
+}
+
+// Put publishes at QoS 1.
+func (s *MosquittoServer) Put(topic string, payloads ...string) {
+	for _, payload := range payloads {
+		kit.Publish(s.t, s.Client, topic, payload, 1, false)
+	}
+}
+
+// Subscribes returns how often bridges have subscribed to a filter.
+func (s *MosquittoServer) Subscribes(filter string) (n int) {
+	log, err := os.ReadFile(s.log)
+	must(s.t, err)
+	for line := range strings.Lines(string(log)) {
+		if strings.HasSuffix(line, " "+filter+"\n") && !strings.Contains(line, ": test ") {
+			n++
+		}
+	}
+	return n
+}

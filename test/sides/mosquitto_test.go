@@ -1,0 +1,74 @@
+package sides
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// settled waits until the bridge has subscribed to a filter and has its retained messages.
+func (b *bridge) settled(filter string) {
+	b.t.Helper()
+	kit.Await(b.t, "the session to settle", func() bool {
+		note := b.Get()
+		return strings.Contains(note, `"`+filter+`"`) && !strings.Contains(note, "unsure") && !strings.Contains(note, "replaying")
+	})
+}
+
+func TestStoredAndNewRetainedMessages(t *testing.T) {
+	each(t, "mqtt mqtt3", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		want := slices.Repeat([]string{"stored"}, 100) // more than Mosquitto sends at once in MQTT 3
+		for n := range want {
+			kit.Publish(t, s.Client, fmt.Sprint("in/", n), "stored", 1, true)
+		}
+		b.from("in/#")
+		conn, stop := b.receive()
+		kit.Publish(t, s.Client, "in/0", "soon", 1, true)
+		b.expect(append(want, "soon")...)
+		b.settled("in/#")
+		own := record(1)
+		own.Target = "in/own"
+		send(t, conn, own)
+		stop()
+		kit.Publish(t, s.Client, "in/1", "meanwhile", 1, true)
+		b.receive()
+		b.settled("in/#")
+		for _, m := range b.expect(append(want, "soon", "meanwhile")...) {
+			equal(t, []bool{m.Retain, m.Stored}, []bool{true, string(m.Payload) == "stored"})
+		}
+		equal(t, s.Subscribes("in/#"), 1)
+	})
+}
+
+func TestTheSessionFollowsTheFilters(t *testing.T) {
+	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		b.from("kept", "removed")
+		b.dial().Close()
+		b.from("kept", "added")
+		b.receive()
+		b.settled("added")
+		for _, name := range []string{"removed", "kept", "added"} {
+			s.Put(name, name)
+		}
+		b.expect("kept", "added")
+		equal(t, s.Subscribes("kept"), 1)
+	})
+}
+
+// An owner dies after its CONNECT, which has replaced a lost session with an empty one.
+func TestAnEmptySessionIsNoticed(t *testing.T) {
+	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		b.from("in")
+		b.dial().Close()
+		b.dial().Close()
+		kit.Dial(t, s.Direct, client.Options{ClientID: b.ID(), SessionExpiry: 3600}).Disconnect()
+		b.receive()
+		b.settled("in")
+		s.Put("in", "a")
+		b.expect("a")
+	})
+}

@@ -1,0 +1,67 @@
+package sides
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// RedisServer is a Redis without a password.
+type RedisServer struct {
+	*Relay
+	Client *redis.Client // bypasses the relay
+
+	mu   sync.Mutex
+	got  []Got
+	last map[string]string // the ID of the last entry that was read, by stream
+}
+
+// Redis runs one until the test ends.
+func Redis(t testing.TB) *RedisServer {
+	addr := freeAddr(t)
+	_, port, _ := net.SplitHostPort(addr)
+	run(t, addr, "/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "")
+	s := &RedisServer{Relay: newRelay(t, addr), last: map[string]string{}}
+	s.Client = redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, ReadTimeout: kit.Patience})
+	t.Cleanup(func() { _ = s.Client.Close() })
+	must(t, s.Client.Set(t.Context(), Refused, "not a stream", 0).Err())
+	return s
+}
+
+// Read implements Server with the entries of all streams.
+func (s *RedisServer) Read() []Got {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx := s.t.Context()
+	streams := s.Client.ScanType(ctx, 0, "*", 1000, "stream").Iterator()
+	for streams.Next(ctx) {
+		name := streams.Val()
+		entries, err := s.Client.XRange(ctx, name, "("+cmp.Or(s.last[name], "0-0"), "+").Result()
+		must(s.t, err)
+		for _, e := range entries {
+			got := Got{Target: name}
+			got.Topic, _ = e.Values["mqtt-topic"].(string)
+			got.ID, _ = e.Values["foxmq-id"].(string)
+			got.Payload, _ = e.Values["payload"].(string)
+			s.got, s.last[name] = append(s.got, got), e.ID
+		}
+	}
+	must(s.t, streams.Err())
+	return slices.Clip(s.got)
+}
+
+// Put adds entries to a stream.
+func (s *RedisServer) Put(stream string, payloads ...string) {
+	pipe := s.Client.Pipeline()
+	for _, payload := range payloads {
+		pipe.XAdd(s.t.Context(), &redis.XAddArgs{Stream: stream, Values: []string{"payload", payload}})
+	}
+	_, err := pipe.Exec(s.t.Context())
+	must(s.t, err)
+}

@@ -1,0 +1,116 @@
+package sides
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// Relay stands between bridges and a server, so that the server can be away for them while the test still reads it.
+type Relay struct {
+	Addr   string // for bridges
+	Direct string // of the server itself
+
+	t          testing.TB
+	delay      atomic.Int64
+	encryption atomic.Pointer[tls.Config]
+	stop       context.CancelFunc
+	group      sync.WaitGroup
+}
+
+func newRelay(t testing.TB, direct string) *Relay {
+	r := &Relay{Addr: freeAddr(t), Direct: direct, t: t}
+	r.Start()
+	t.Cleanup(r.Stop)
+	return r
+}
+
+// Stop cuts all connections and refuses new ones.
+func (r *Relay) Stop() {
+	r.stop()
+	r.group.Wait()
+}
+
+// Start undoes Stop.
+func (r *Relay) Start() {
+	var listener net.Listener
+	kit.Await(r.t, r.Addr+" to be free", func() bool { // see forking
+		listener, _ = net.Listen("tcp", r.Addr)
+		return listener != nil
+	})
+	ctx, stop := context.WithCancel(context.Background())
+	r.stop = func() { listener.Close(); stop() }
+	r.group.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			r.group.Go(func() { r.serve(ctx, conn) })
+		}
+	})
+}
+
+// Slow delays each of the server's answers; 0 ends that.
+func (r *Relay) Slow(delay time.Duration) { r.delay.Store(int64(delay)) }
+
+func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
+	if config := r.encryption.Load(); config != nil {
+		bridge = tls.Server(bridge, config)
+	}
+	defer bridge.Close()
+	server, err := net.Dial("tcp", r.Direct)
+	if err != nil {
+		return
+	}
+	defer context.AfterFunc(ctx, func() { bridge.Close(); server.Close() })()
+	r.group.Go(func() {
+		_, _ = io.Copy(server, bridge)
+		server.Close()
+	})
+	for buffer := make([]byte, 64<<10); ; {
+		n, err := server.Read(buffer)
+		if err != nil {
+			return
+		}
+		select {
+		case <-time.After(time.Duration(r.delay.Load())):
+			_, _ = bridge.Write(buffer[:n]) // the other direction notices a failure
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Secure demands TLS and a client certificate from now on. It writes cert.pem and key.pem, which serve both ends.
+func (r *Relay) Secure(dir string) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(r.t, err)
+	certificate, err := tlsutil.SelfSigned(key, []string{"127.0.0.1"})
+	must(r.t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	must(r.t, err)
+	for name, block := range map[string]*pem.Block{
+		"cert.pem": {Type: "CERTIFICATE", Bytes: certificate}, "key.pem": {Type: "PRIVATE KEY", Bytes: private},
+	} {
+		must(r.t, os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600))
+	}
+	r.encryption.Store(&tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: key}}, ClientAuth: tls.RequireAnyClientCert,
+	})
+}

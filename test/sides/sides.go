@@ -1,0 +1,98 @@
+// Package sides runs the other sides of bridges for tests: Kafka, a webhook, Mosquitto and Redis.
+package sides
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// Refused is a target that every server refuses for good: a Kafka topic, a stream or an MQTT topic. The webhook and Mosquitto
+// also refuse the topics below it.
+const Refused = "refused"
+
+// Server is what all of them can do.
+type Server interface {
+	Stop()
+	Start()
+	Slow(time.Duration)
+	Secure(dir string)
+	// Read returns all that has arrived so far. It works while the server is stopped for bridges.
+	Read() []Got
+}
+
+// Got is a message that has arrived at a server.
+type Got struct {
+	Target  string // the Kafka topic, stream or MQTT topic
+	Topic   string // the MQTT topic
+	ID      string // the idempotency key
+	Payload string
+}
+
+// arrivals collects messages.
+type arrivals struct {
+	mu  sync.Mutex
+	got []Got
+}
+
+func (a *arrivals) add(got ...Got) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.got = append(a.got, got...)
+}
+
+// Read implements Server.
+func (a *arrivals) Read() []Got {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clip(a.got)
+}
+
+// Need skips the test if a program is not installed.
+func Need(t testing.TB, program string) {
+	t.Helper()
+	if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") != "" {
+		t.Fatal(err)
+	} else if err != nil {
+		t.Skip(err)
+	}
+}
+
+// forking keeps the start of a program apart from the search for a port. Until its exec, a child process holds on to the
+// sockets of its parent, and so to the port that was just found free.
+var forking sync.Mutex
+
+func freeAddr(t testing.TB) string {
+	forking.Lock()
+	defer forking.Unlock()
+	return kit.FreeAddr(t, "tcp")
+}
+
+// run runs a server until the test ends, however that ends, and waits until it listens.
+func run(t testing.TB, addr string, command ...string) {
+	t.Helper()
+	Need(t, command[0])
+	cmd := exec.Command("setpriv", append([]string{"--pdeathsig=KILL"}, command...)...)
+	forking.Lock()
+	err := cmd.Start()
+	forking.Unlock()
+	must(t, err)
+	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	kit.Await(t, command[0]+" to listen", func() bool {
+		conn, err := net.Dial("tcp", addr)
+		return err == nil && conn.Close() == nil
+	})
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

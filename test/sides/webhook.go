@@ -1,0 +1,64 @@
+package sides
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// WebhookServer takes objects and arrays of them at any path. A client event arrives with its name as the target and the
+// client ID as the payload.
+type WebhookServer struct {
+	*Relay
+	arrivals
+	status atomic.Pointer[func(Got) int]
+}
+
+// Webhook runs one until the test ends.
+func Webhook(t testing.TB) *WebhookServer {
+	s := &WebhookServer{}
+	s.Answer(func(Got) int { return http.StatusOK })
+	server := httptest.NewServer(http.HandlerFunc(s.handle))
+	t.Cleanup(server.Close)
+	s.Relay = newRelay(t, server.Listener.Addr().String())
+	return s
+}
+
+// Answer sets the status for each message. A request only arrives if that is 200 for all of its messages.
+func (s *WebhookServer) Answer(status func(Got) int) { s.status.Store(&status) }
+
+func (s *WebhookServer) handle(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if !bytes.HasPrefix(body, []byte("[")) {
+		body = fmt.Appendf(nil, "[%s]", body)
+	}
+	var objects []struct{ Event, ID, Topic, Payload, ClientID string }
+	if err := cmp.Or(err, json.Unmarshal(body, &objects)); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	var all []Got
+	for _, o := range objects {
+		got := Got{Target: o.Topic, Topic: o.Topic, ID: o.ID, Payload: o.Payload}
+		if o.Event != "message.publish" {
+			got.Target, got.Payload = o.Event, o.ClientID
+		}
+		status := (*s.status.Load())(got)
+		if strings.HasPrefix(o.Topic+"/", Refused+"/") {
+			status = http.StatusUnprocessableEntity
+		}
+		if status != http.StatusOK {
+			w.WriteHeader(status)
+			return
+		}
+		all = append(all, got)
+	}
+	s.add(all...)
+}

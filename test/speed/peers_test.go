@@ -1,0 +1,100 @@
+package speed
+
+import (
+	"debug/buildinfo"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bench"
+)
+
+// TestPeers is make bench-peers.
+func TestPeers(t *testing.T) {
+	needFigures(t)
+	limitGenerator(t)
+	targets := []target{foxmq("four", "four nodes", *program, 4), nats, foxmq("one", "one node", *program, 1), mochi}
+	setup := fmt.Sprintf("medians of %d × %v; NATS %s, Mochi %s", *rounds, *duration, version(t, "nats-server"), version(t, "mochi"))
+	if path := mosquittoPath(); path != "" {
+		help, _ := exec.Command(path, "-h").Output() // its exit code is 3
+		first, _, _ := strings.Cut(string(help), "\n")
+		targets, setup = append(targets, mosquitto), setup+", Mosquitto "+strings.TrimPrefix(first, "mosquitto version ")
+	} else {
+		setup += ", Mosquitto is not installed"
+	}
+	if *other != "" {
+		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4), foxmq("other-one", "other, one node", *other, 1))
+	}
+	report(t, "bench-peers", setup, compare(t, peerTrials, targets))
+}
+
+// version returns the version of the broker's module in one of the programs of the directory peers.
+func version(t *testing.T, name string) string {
+	info, err := buildinfo.ReadFile(filepath.Join(*binDir, name))
+	if err != nil {
+		t.Fatalf("%v; make bench-peers builds it", err)
+	}
+	for _, module := range info.Deps {
+		if strings.Contains(module.Path, name) {
+			return module.Version
+		}
+	}
+	return info.Main.Version
+}
+
+var (
+	atQoS0    = []string{"nats"} // it neither stores nor replicates such messages
+	memoryRow = row{"… peak memory", memory, []goal{{"one", atMost, 4, "mochi"}}}
+)
+
+var peerTrials = []trial{
+	{name: "light", run: load(light), rows: []row{
+		{"1,000 msg/s, QoS 1, 64 B: p50", p50, []goal{{"four", atMost, 2, "nats"}, {"one", atMost, 1.2, "mochi"}}},
+		{"… p99", p99, []goal{{"four", atMost, 1.5, "nats"}, {"one", atMost, 1.5, "mochi"}}},
+		{"… CPU per 100,000", cost, []goal{{"four", atMost, 1, "nats"}, {"one", atMost, 1.5, "mochi"}}},
+	}},
+	{name: "pairs", run: load(pairs), rows: []row{
+		{"10 → 10, QoS 1, 256 B", rate, []goal{{"four", atLeast, 4, "nats"}}},
+		{"… CPU per 100,000", cost, nil},
+		{"… the same of the load generator", loadCost, nil},
+		memoryRow,
+	}},
+	{name: "fan-in", run: load(fanIn), rows: []row{
+		{"100 → 1, QoS 1, 64 B", rate, []goal{{"four", atLeast, 3, "nats"}}},
+		memoryRow,
+	}},
+	{name: "one-to-one", run: load(oneToOne), without: atQoS0, rows: []row{
+		{"1 → 1, QoS 0, 64 B", rate, []goal{{"four", atLeast, 0.7, "mochi"}}},
+		memoryRow,
+	}},
+	{name: "fan-out", run: load(fanOut), without: atQoS0, rows: []row{
+		{"1 → 100, QoS 0, 64 B", rate, []goal{{"four", atLeast, 2.5, "mochi"}}},
+		memoryRow,
+	}},
+	{name: "large", run: load(large), without: []string{"nats", "mochi", "mosquitto"}, rows: []row{
+		{"2 → 2, QoS 1, 64 KiB", bandwidth, []goal{{"four", atLeast, 60e6, ""}}},
+	}},
+	{name: "million", run: load(million), without: atQoS0, once: true, rows: []row{
+		{"a million at once, QoS 0, 64 B", elapsed, []goal{{"four", atMost, 1, "mochi"}, {"one", atMost, 1, "mochi"}}},
+		{"… lost", lost, []goal{{"four", atMost, 0, ""}, {"one", atMost, 0, ""}}},
+	}},
+	{name: "idle", run: idle, once: true, together: true, rows: []row{
+		{"idle, CPU in 20 s", idleCost, []goal{{"four", atMost, 0.1, ""}}},
+	}},
+}
+
+var idleCost = figure{"CPU in 20 s", scaled(1, "%.3f s")}
+
+// idle watches a broker without clients for ten times the duration of other runs.
+func idle(_ *testing.T, b broker) (s sample) {
+	time.Sleep(3 * time.Second) // starting is not idling
+	start, before := time.Now(), bench.CPUTime(b.PIDs...)
+	time.Sleep(10 * *duration)
+	if before > 0 {
+		s.add(idleCost, 20*(bench.CPUTime(b.PIDs...)-before).Seconds()/time.Since(start).Seconds())
+	}
+	return s
+}
