@@ -2,6 +2,7 @@ package foxmqtest_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"testing"
 	"time"
@@ -45,6 +46,21 @@ func TestARestartedNodeHasItsData(t *testing.T) {
 			}
 		case <-time.After(time.Minute):
 			t.Fatalf("%s does not come", want)
+		}
+	}
+}
+
+// TestANewClusterHasAllFeatures uses a command of a higher machine level as soon as the nodes are ready, although one starts late.
+func TestANewClusterHasAllFeatures(t *testing.T) {
+	started := 0
+	c := foxmqtest.Start(t, 4, func(*foxmq.Options) {
+		if started++; started == 4 {
+			time.Sleep(300 * time.Millisecond)
+		}
+	})
+	for i := range 4 {
+		if err := c.Server(i).Disconnect(t.Context(), "nobody"); !errors.Is(err, foxmq.ErrNotConnected) {
+			t.Errorf("node %d: %v", i, err)
 		}
 	}
 }

@@ -78,10 +78,9 @@ func (v *levels) run(ctx context.Context) error {
 			return nil
 		case <-timer.C:
 		}
-		if err := v.askAll(ctx); err != nil {
+		if err := v.meet(ctx); err != nil {
 			return err
 		}
-		v.meet()
 		v.node.clocks.compare(v.others(), v.node.quorum, v.node.cfg.Logger)
 		v.release()
 		v.tell()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 // at once.
 
 const (
-	// youthLasts is how long a node of a new cluster waits for the rise, in ns, once there is a quorum.
+	// youthLasts is how long a node of a new cluster waits for the rise, in ns, once the cluster is founded.
 	youthLasts = int64(5 * time.Second)
+	// youthConnects is how much of that time it waits for members that it has no connection to yet.
+	youthConnects = int64(2 * time.Second)
 	// youthAsks is how often it asks its peers for their levels meanwhile.
 	youthAsks = 100 * time.Millisecond
 )
@@ -21,14 +24,21 @@ const (
 // youth tracks whether the cluster may be new.
 type youth struct {
 	young bool         // nothing was stored when the node started
-	met   atomic.Int64 // when it first had asked its peers with a quorum; 0: not yet
+	met   atomic.Int64 // when it first had asked its peers in a founded cluster; 0: not yet
+	whole atomic.Bool  // it has asked while all were connected
 }
 
-// meet records that the peers have been asked.
-func (v *levels) meet() {
-	if v.young && v.met.Load() == 0 && v.node.Quorum() {
-		v.met.Store(v.node.cfg.Now())
+// meet asks all peers, and records how many could answer. Those that connect meanwhile do not count.
+func (v *levels) meet(ctx context.Context) error {
+	p := v.node.picture.Load()
+	whole := int(v.node.connected.Load())+1 >= len(v.node.peers)
+	founded := whole || p != nil && !p.Founding && v.node.Quorum()
+	err := v.askAll(ctx)
+	if v.young && founded {
+		v.whole.CompareAndSwap(false, whole)
+		v.met.CompareAndSwap(0, v.node.cfg.Now())
 	}
+	return err
 }
 
 // rising reports whether a new cluster is about to rise.
@@ -40,10 +50,11 @@ func (v *levels) rising() bool {
 	if met == 0 || now >= met+youthLasts {
 		return met == 0
 	}
+	awaited := !v.whole.Load() && now < met+youthConnects
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	next, _ := v.roster.Next(now)
-	return next > v.node.Level()
+	return next > v.node.Level() || awaited
 }
 
 // pause returns the time until the peers are asked again, normally as long as given.
