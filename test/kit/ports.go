@@ -4,8 +4,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -45,8 +47,7 @@ func FreePorts(t testing.TB, n int, network string) []int {
 			t.Fatalf("no free %s ports from %d on", network, block.first)
 		}
 		block.last = block.last%(blockSize-1) + 1
-		if l, err := listen(network, Loopback(block.first+block.last)); err == nil {
-			l.Close()
+		if free(network, Loopback(block.first+block.last)) {
 			ports = append(ports, block.first+block.last)
 		}
 	}
@@ -61,6 +62,16 @@ func FreeAddr(t testing.TB, network string) string {
 
 // Loopback returns the address of a port.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+
+// free reports whether one can listen at addr. No process is started meanwhile, since it would hold the socket until its exec.
+func free(network, addr string) bool {
+	if runtime.GOOS == "linux" { // elsewhere package net takes this lock itself
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+	l, err := listen(network, addr)
+	return err == nil && l.Close() == nil
+}
 
 func listen(network, addr string) (io.Closer, error) {
 	if network == "udp" {
