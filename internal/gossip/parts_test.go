@@ -198,3 +198,25 @@ func TestConfigIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectWritesOvertakeNothing(t *testing.T) {
+	q, writable, written := newQueue(100, 1000), false, 0
+	q.direct = func(*outgoing) bool {
+		if writable {
+			written++
+		}
+		return writable
+	}
+	q.push(&outgoing{size: 1})
+	writable = true
+	q.push(&outgoing{size: 1}) // behind a queued one
+	q.take(nil, 10)
+	q.push(&outgoing{size: 1}) // behind those that are being written
+	if left := q.take(nil, 10); written != 0 || len(left) != 1 {
+		t.Fatalf("%d written directly, %d queued", written, len(left))
+	}
+	q.take(nil, 10)
+	if q.push(&outgoing{size: 1}); written != 1 {
+		t.Error("a message was queued although the sender is idle")
+	}
+}

@@ -11,10 +11,13 @@ type queue struct {
 	maxMessages, maxBytes int
 
 	ready chan struct{} // capacity 1: there may be messages
+	// direct, if not nil, writes a message without waiting, or returns false. That spares the sender a wake-up.
+	direct func(*outgoing) bool
 
 	mu    sync.Mutex
 	items queues.FIFO[*outgoing] // guarded by mu
 	bytes int                    // of the items; guarded by mu
+	taken bool                   // the sender is writing what it took last; guarded by mu
 }
 
 func newQueue(maxMessages, maxBytes int) *queue {
@@ -26,6 +29,9 @@ func newQueue(maxMessages, maxBytes int) *queue {
 func (q *queue) push(o *outgoing) (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.direct != nil && !q.taken && q.items.Len() == 0 && q.direct(o) {
+		return 0
+	}
 	if waiting := q.items.Len(); waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
 		q.items, q.bytes = queues.FIFO[*outgoing]{}, 0
 		return waiting + 1
@@ -40,10 +46,11 @@ func (q *queue) push(o *outgoing) (dropped int) {
 }
 
 // take moves messages from the front of the queue to dst: the first, and more while their total size is at most limit.
-// If some are left, ready is signalled again.
+// If some are left, ready is signalled again. The caller goes on until it gets none.
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.taken = q.items.Len() > 0
 	for total := 0; q.items.Len() > 0; {
 		o := *q.items.First()
 		if total += o.size; total > limit && len(dst) > 0 {

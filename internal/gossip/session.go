@@ -16,6 +16,8 @@ const (
 	readBuffer = 32 << 10
 	// bytes joined in one write; a larger frame is written alone, without copying
 	batchSize = 32 << 10
+	// a larger frame is left to the sender, since encoding it would delay the caller of Send
+	directSize = 2 << 10
 )
 
 // ending is how a link ended, for the dialler.
@@ -68,7 +70,9 @@ func (p *peer) begin() (*link, *queue) {
 		return nil, nil
 	}
 	p.queue, p.changed = newQueue(p.t.cfg.QueueMessages, p.t.cfg.QueueBytes), time.Now()
-	return p.link, p.queue
+	l := p.link
+	p.queue.direct = func(o *outgoing) bool { return p.tryWrite(l, o) }
+	return l, p.queue
 }
 
 // end closes the link, and forgets it unless another has replaced it.
@@ -171,6 +175,16 @@ func (p *peer) send(l *link, q *queue) {
 			pending = q.take(pending[:0], batchSize)
 		}
 	}
+}
+
+// tryWrite writes a small message, unless that would mean waiting.
+func (p *peer) tryWrite(l *link, o *outgoing) bool {
+	if o.size > directSize || l.stream.TryWriteAll(o.encoded()) != nil {
+		return false
+	}
+	p.bytesOut.Add(uint64(len(o.encoded())))
+	p.messagesOut.Add(1)
+	return true
 }
 
 // write writes the messages' frames with one call, joined in the buffer if there are several. Frames that are too large
