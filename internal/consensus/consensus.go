@@ -44,6 +44,9 @@ type Config struct {
 	// TallyOnly disables deciding on unanimous first votes. The results are the same, but come later. It is for tests
 	// that compare the two. All members of a cluster must use the same setting: docs/decisions/0004.
 	TallyOnly bool
+	// Alone decides a round as soon as it has a witness, if there is only one member: nobody could vote against it. The results
+	// are the same, but come one event sooner.
+	Alone bool
 	// RoundsKept is the number of latest decided rounds whose judges' birth rounds are not ancient yet; default 26.
 	RoundsKept int
 	// SnapshotEvery adds a snapshot to every round whose number is a multiple of it; 0 disables snapshots.

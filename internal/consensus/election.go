@@ -76,7 +76,11 @@ func (e *Engine) enroll(h handle) {
 	switch {
 	case v.round == l.round:
 		l.stand(h)
-		e.observeFame(&l.candidates[len(l.candidates)-1], 0)
+		c := &l.candidates[len(l.candidates)-1]
+		if e.Alone() && c.fame == undecided {
+			l.settle(c, true)
+		}
+		e.observeFame(c, 0)
 		e.settleUnanimous()
 	case v.round > l.round:
 		v.voter = l.voters

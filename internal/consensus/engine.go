@@ -145,6 +145,9 @@ func (e *Engine) ids(list []handle) []event.ID {
 // Pending returns the round that is being decided, which follows the latest decided one.
 func (e *Engine) Pending() uint64 { return e.pending }
 
+// Alone reports whether each event decides its own round; see Config.Alone.
+func (e *Engine) Alone() bool { return e.cfg.Alone && e.cfg.Members == 1 }
+
 // Ancient returns the lowest birth round that is not ancient.
 func (e *Engine) Ancient() uint64 { return e.ancient }
 

@@ -71,7 +71,7 @@ func (l *loop) config() driver.Config {
 		Sign:      n.sign,
 		Coin:      coin,
 		Ahead:     n.cfg.Clock.Ahead,
-		Engine:    consensus.Config{SnapshotEvery: snapshotEvery},
+		Engine:    consensus.Config{SnapshotEvery: snapshotEvery, Alone: true},
 		Policy:    n.cfg.Policy,
 		Limits:    n.cfg.Limits,
 

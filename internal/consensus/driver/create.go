@@ -243,6 +243,9 @@ func (d *Driver) makeEvent(p plan) bool {
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
+	if d.engine.Alone() { // an engine that waits for votes is a round behind, and must be able to insert the event too
+		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
+	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock
 	if c.own != nil {
 		e.Parents = append(e.Parents, claim(c.own))

@@ -128,11 +128,11 @@ func (d *Driver) lively() int {
 // A lone node only waits to sign once for many transactions, if they come in such numbers.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
-	if len(d.peers) == 1 && c.batch < worthWaiting && c.err == nil {
+	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
 		return 0
 	}
 	return max(c.breath, c.interval, c.pace)
 }
 
-// worthWaiting is from how many transactions in its last payload on a lone node expects more.
-const worthWaiting = 4
+// After an event with few transactions a lone node expects no more soon, and beside many the signature does not matter.
+const fewTransactions, manyTransactions = 4, 256

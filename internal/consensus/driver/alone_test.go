@@ -1,0 +1,39 @@
+package driver
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+)
+
+// A lone node's log must give the same rounds in a program that waits for votes, and the other way round.
+func TestALoneNodeSignsOnce(t *testing.T) {
+	const transactions = 100
+	lone := func(alone bool, rounds *[]consensus.Round) *node {
+		n := &node{told: func(r Ready) { *rounds = append(*rounds, r.Ordered...) }}
+		n.Driver = New(Config{Members: 1, Source: &n.load, Engine: consensus.Config{Alone: alone}})
+		return n
+	}
+	submit := func(n *node, now int64) {
+		n.load.waiting = 1
+		n.Submitted(now)
+		n.settle()
+	}
+	for _, alone := range []bool{true, false} {
+		var written, read []consensus.Round
+		writer, reader := lone(alone, &written), lone(!alone, &read)
+		for i := range int64(transactions) {
+			submit(writer, (i+1)*ms)
+		}
+		if alone && (len(writer.made) != transactions || len(written) != transactions) {
+			t.Errorf("%d events and %d rounds for %d transactions", len(writer.made), len(written), transactions)
+		}
+		reader.Replay(writer.made, 200*ms)
+		reader.settle()
+		submit(reader, 300*ms)
+		if len(read) <= len(written) || !reflect.DeepEqual(read[:len(written)], written) {
+			t.Errorf("alone %v: the %d rounds of the replay do not continue the %d of the log", alone, len(read), len(written))
+		}
+	}
+}
