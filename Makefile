@@ -18,10 +18,14 @@ build: ## the daemon, into bin/
 dev: build ## a four-node cluster on loopback, ready to use, until Ctrl-C
 	bin/foxmq dev
 
-# Three packages at a time, since those with clusters of real processes wait more than they work.
+# With the settings of `build`, the daemon, the checks and the tests share what has been compiled.
+check test test-docker: export CGO_ENABLED := 0
+check test test-docker: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+
+# Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
 .PHONY: test
 test: build ## every test that a change must pass, in about 10 minutes on 2 cores
-	$(GO) test -p 3 -timeout 20m ./...
+	$(GO) test -p 3 -timeout 20m ./test/chaos ./internal/node ./internal/sim ./internal/consensus/... ./test/... ./...
 
 .PHONY: test-race
 test-race: ## the concurrent packages under the race detector

@@ -73,6 +73,8 @@ func another(tag reflect.StructTag, of reflect.Type) string {
 		return "10.0.0.0/8,::1/128"
 	case kind == "sites":
 		return "https://a.example,http://b.example:8000"
+	case kind == "time,size":
+		return "24h,10GiB"
 	case kind == "bytes":
 		return "3MiB"
 	case of.Kind() == reflect.Bool:
