@@ -13,8 +13,8 @@ const frameHeader = 4
 const maxHello = 1024
 
 // trusted is how much memory is allocated for a mere claim of a frame's length. Beyond it, memory grows with the data
-// received.
-const trusted = 1 << 20
+// received. A full event fits with its header.
+const trusted = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.
 type frameError struct{ length, limit int }

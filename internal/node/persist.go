@@ -99,7 +99,7 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	if n.cfg.Disk == nil || n.assembly.Settled() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
 		return 0, nil
 	}
-	if l.logged < min(baseShare*heavyBase(r), checkpointBytes) && now < l.checkpointed+checkpointLongest {
+	if l.logged < min(baseShare*heavyBase(r), unkeptBytes) && now < l.checkpointed+checkpointLongest {
 		return 0, nil
 	}
 	segment, err := n.cfg.Disk.Rotate()
