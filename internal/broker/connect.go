@@ -119,10 +119,13 @@ func (h *handshake) check(p *mqtt.Connect) error {
 
 // checkWill checks the will as if it were a PUBLISH.
 func (h *handshake) checkWill(w *mqtt.Will) error {
-	c := h.client
+	if w == nil {
+		return nil
+	}
+	c, m := h.client, will(w)
+	m.Direct = c.broker.isDirect(w.Topic)
 	switch {
-	case w == nil:
-	case !c.takesName(w.Topic):
+	case !c.takesName(w.Topic, false):
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(w.Topic, w.QoS, w.Retain):
@@ -130,10 +133,8 @@ func (h *handshake) checkWill(w *mqtt.Will) error {
 	case !mqtt.FitsPayload(w.Forward, w.Payload):
 		c.broker.counters.invalidPayloads.Add(1)
 		return &mqtt.Error{Code: mqtt.PayloadFormatInvalid}
-	default:
-		return h.askWill(will(w))
 	}
-	return nil
+	return h.askWill(m)
 }
 
 // identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that for clean sessions

@@ -13,6 +13,8 @@ func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= replica.LevelWithQueues
 }
 
+// isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message must
+// not become direct with the permission for an ordinary one.
 func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
@@ -23,12 +25,14 @@ func (c *client) warnReserved(s string) {
 		zap.String("client_id", c.id), zap.String("user", c.user), zap.String("topic", s))
 }
 
-// takesName reports whether a message may have the topic, whoever publishes it.
-func (c *client) takesName(name string) bool {
+// takesName reports whether a message may have the topic, whoever publishes it. One that clears a retained message may have any,
+// since that can be older than the topic's meaning.
+func (c *client) takesName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):
 	case !c.broker.hasQueues():
 		c.warnReserved(name)
+	case clears:
 	case topic.IsQueue(name):
 		c.tellRefusal("publish refused: to fill a queue, publish to a topic that its filter matches", zap.String("topic", name))
 		return false
@@ -37,11 +41,6 @@ func (c *client) takesName(name string) bool {
 		return false
 	}
 	return c.broker.takesTopic(name)
-}
-
-// isAddressed reports whether the topic is that of a direct message to the client, which needs no permission to read it.
-func (c *client) isAddressed(name string) bool {
-	return c.broker.isDirect(name) && topic.Recipient(name) == c.id
 }
 
 // ownEffect returns the index of the first effect that a publish has itself. Earlier ones are those of timers, such as wills.

@@ -102,6 +102,9 @@ func (c *client) askPublish(m *replica.Message) error {
 	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.takesTopic(m.Topic) || isSystem(m.Topic)) {
 		return c.hookErred("publish", "topic")
 	}
+	if m.Topic != name {
+		m.Direct = c.broker.isDirect(m.Topic)
+	}
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.hookErred("publish", "properties")
 	}

@@ -45,10 +45,8 @@ func placeOfDelivery(d *replica.Delivery) place {
 
 // placeOfPublish returns the place of a Publish that was applied. Wills that were due precede it.
 func placeOfPublish(r *replica.Result) place {
-	for i := len(r.Effects) - 1; i >= 0; i-- {
-		if r.Effects[i].Kind == replica.Deliver {
-			return placeOf(r, &r.Effects[i])
-		}
+	if i := ownEffect(r); i < len(r.Effects) {
+		return placeOf(r, &r.Effects[i])
 	}
 	return placeOf(r, &replica.Effect{})
 }

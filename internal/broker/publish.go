@@ -84,9 +84,9 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 		c.outbox.wake()
 		return nil
 	}
-	counters := &c.broker.counters
+	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
 	switch {
-	case !c.takesName(p.Topic):
+	case !c.takesName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain):
@@ -97,7 +97,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 		counters.invalidPayloads.Add(1)
 		return u.refuse(token, mqtt.PayloadFormatInvalid)
 	}
-	return u.submit(p, token)
+	return u.submit(p, direct, token)
 }
 
 // holds reports whether the stream already has the message, from an earlier connection. The answer is then PUBREC,
@@ -204,7 +204,7 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 
 // submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the backlog;
 // reading from any other client pauses (docs/semantics.md, "Publishing").
-func (u *publisher) submit(p *mqtt.Publish, token replica.Token) error {
+func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := u.client
 	in := &c.input
 	u.publish.Message = replica.Message{
@@ -215,6 +215,7 @@ func (u *publisher) submit(p *mqtt.Publish, token replica.Token) error {
 		HasExpiry:  p.HasExpiry,
 		QoS:        p.QoS,
 		Retain:     p.Retain,
+		Direct:     direct,
 	}
 	if err := c.askPublish(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)

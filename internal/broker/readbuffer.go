@@ -16,6 +16,9 @@ const readBufferSize = 8 << 10
 // readBuffers are the unused ones.
 var readBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBufferSize) }}
 
+// recycle takes an unused buffer. Tests overwrite it here, to expose a message that still refers to it.
+var recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
+
 // readBuffer is the buffer through which a client is read. Most clients are silent most of the time, so a client has
 // one only while there is input to handle.
 type readBuffer struct {
@@ -188,6 +191,6 @@ func (s *source) releaseBuffer() {
 	s.reader.SetSource(nil)
 	s.client.forgetMessage()
 	b.in.Reset(nil)
-	readBuffers.Put(b.in)
+	recycle(b.in)
 	b.in = nil
 }

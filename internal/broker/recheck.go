@@ -103,7 +103,7 @@ func (c *client) mayReceive(name string) bool {
 	if !c.screened.Load() {
 		return true
 	}
-	if c.may.MayReceive(c.user, c.id, name) || c.isAddressed(name) {
+	if c.may.MayReceive(c.user, c.id, name) {
 		return true
 	}
 	c.broker.counters.deniedDeliveries.Add(1)

@@ -25,6 +25,8 @@ var (
 type fakeStream struct {
 	machine *replica.Machine
 	broker  *broker.Broker
+	loans   [256]replica.Publish
+	lent    []byte // the transactions of the batch
 
 	mu      sync.Mutex
 	change  sync.Cond // on mu
@@ -154,6 +156,8 @@ func (s *fakeStream) run() {
 		if results = s.apply(results, batch); len(results) > 0 {
 			s.broker.Applied(results)
 		}
+		clear(s.loans[:min(len(results), len(s.loans))]) // exposes a missing Keep
+		clear(s.lent)
 	}
 }
 
@@ -179,11 +183,14 @@ func (s *fakeStream) apply(results []replica.Result, batch []transaction) []repl
 		results = append(results, replica.Result{})
 	}
 	results = results[:len(batch)]
-	var tx []byte
+	s.lent = s.lent[:0]
+	s.machine.Lend(s.loans[:])
+	defer s.machine.Lend(nil)
 	for i, t := range batch {
-		tx = replica.Header{Incarnation: 1, Number: s.number}.Append(tx[:0])
+		start := len(s.lent)
+		s.lent = append(replica.Header{Incarnation: 1, Number: s.number}.Append(s.lent), t.encoded...)
 		s.number++
-		s.machine.Apply(time.Now().UnixNano(), 0, append(tx, t.encoded...), &results[i])
+		s.machine.Apply(time.Now().UnixNano(), 0, s.lent[start:], &results[i])
 		results[i].Own, results[i].Token = true, t.token
 	}
 	return results

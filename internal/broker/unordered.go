@@ -30,7 +30,7 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 // unordered returns the owner for a publish that is to be delivered before it is ordered, or nil if it is not.
 func (u *publisher) unordered(t *replica.Token) *followed {
 	c := u.client
-	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || c.broker.isDirect(u.publish.Message.Topic) {
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {
 		return nil
 	}
 	f, ok := t.Owner.(*followed)

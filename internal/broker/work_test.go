@@ -1,6 +1,9 @@
 package broker_test
 
 import (
+	"context"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.uber.org/zap"
@@ -60,5 +63,71 @@ func TestAMemberAtQoS0GetsMoreThanItsPrefetch(t *testing.T) {
 		if got := member.take(); len(got) != 1+100 || k.queued() != 0 {
 			t.Errorf("%d packets, and %d messages left", len(got), k.queued())
 		}
+	})
+}
+
+func TestWhatWasAcceptedBeforeTheRiseStaysOrdinary(t *testing.T) {
+	var level atomic.Uint64
+	play(t, broker.Config{Level: level.Load}, func(k *kit) {
+		pub, to, other := k.join("pub", mqtt.V5), k.join("to", mqtt.V5), k.join("other", mqtt.V5)
+		dying := k.join("dying", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "$to/to/will"} })
+		names := []string{"$to/100%", "$to/nobody", "$queue/a/t"}
+		for _, name := range names {
+			pub.retain(name, "old")
+		}
+		k.stream.rise(t)
+		other.ask(1, mqtt.Subscription{Filter: "$to/#"})
+		other.gets("SUBACK #1 00", `PUBLISH $to/100% "old" retain`, `PUBLISH $to/nobody "old" retain`)
+		pub.publish("$to/to", "checked before the rise", 0, 0)
+		other.gets(`PUBLISH $to/to "checked before the rise"`)
+		level.Store(replica.LevelWithQueues)
+		dying.hangUp()
+		other.gets(`PUBLISH $to/to/will ""`)
+		to.gets()
+		for i, name := range names {
+			pub.retain(name, "")
+			_ = k.stream.Do(func(m *replica.Machine) {
+				if got := m.Counts().Retained; got != len(names)-1-i {
+					t.Errorf("%d retained messages after %s was cleared", got, name)
+				}
+			})
+		}
+		other.gets()
+	})
+}
+
+func TestAHookDecidesWhetherAMessageIsDirect(t *testing.T) {
+	config := onPublish(func(_ context.Context, _ *broker.ClientInfo, m *replica.Message) error {
+		m.Topic = string(m.Payload)
+		return nil
+	})
+	play(t, withQueues(config), func(k *kit) {
+		k.stream.rise(t)
+		to, other := k.join("to", mqtt.V5), k.join("other", mqtt.V5)
+		pub := k.join("pub", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "$to/to/will", Payload: []byte("$to/to/will")} })
+		other.subscribe("#", "$to/#")
+		pub.publish("a", "$to/to", 0, 0)
+		pub.publish("$to/to", "a", 0, 0)
+		other.gets(`PUBLISH a "a"`)
+		pub.hangUp()
+		to.gets(`PUBLISH $to/to "$to/to"`, `PUBLISH $to/to/will "$to/to/will"`)
+	})
+}
+
+func TestADeadLetterThatIsTooLargeDoesNotCirculate(t *testing.T) {
+	play(t, withQueues(broker.Config{}), func(k *kit) {
+		k.stream.rise(t)
+		pub, small := k.join("pub", mqtt.V5), k.join("small", mqtt.V5, func(c *mqtt.Connect) { c.MaximumPacketSize = 100 })
+		for _, filter := range []string{"$queue/a/t", "$queue/a.dead"} {
+			small.ask(1, mqtt.Subscription{Filter: filter, QoS: 1})
+			small.gets("SUBACK #1 01")
+		}
+		large := strings.Repeat("x", 100)
+		pub.publish("t", large, 0, 0)
+		small.gets() // returns only once nothing moves
+		pub.ask(1, mqtt.Subscription{Filter: "$queue/a.dead"})
+		pub.gets("SUBACK #1 00")
+		small.hangUp()
+		pub.gets(`PUBLISH t "` + large + `"`)
 	})
 }

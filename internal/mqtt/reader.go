@@ -50,7 +50,7 @@ func (r *Reader) Version() Version { return r.version }
 // source, or an *Error. After any error the Reader is unusable.
 //
 // The packet is valid until the next call. Data that a *Publish or a *Connect refers to, such as the payload, stays
-// valid; data of other packets does not.
+// valid, but see Lending; data of other packets does not.
 func (r *Reader) Next() (Packet, error) {
 	r.publish = Publish{} // releases the last message's memory while the client is silent
 	first, err := r.src.ReadByte()

@@ -27,6 +27,7 @@ type Message struct {
 	HasExpiry bool
 	QoS       byte
 	Retain    bool
+	Direct    bool // it goes only to the client that its topic names (direct.go)
 	lent      bool // see Machine.Lend
 }
 

@@ -285,6 +285,9 @@ func (d *decoder) message(m *Message) {
 	m.Retain = flags&flagRetain != 0
 	m.HasExpiry = flags&flagExpiry != 0
 	m.Topic = d.topic()
+	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < LevelWithQueues || !topic.IsDirect(m.Topic)) {
+		d.fail("unknown flags")
+	}
 	if m.HasExpiry {
 		m.Expiry = d.uint32()
 	}

@@ -13,11 +13,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // If the transaction has a leaf in the tree, the digest leaves out the messages that the leaf covers.
 func (r *Result) AppendDigest(dst []byte) []byte {
 	d := digest{buffer: append(dst, byte(r.Outcome))}
+	if r.inTree {
+		d.covered = r.Index
+	}
 	d.numbers(uint64(len(r.Effects)))
 	for i := range r.Effects {
 		if e := &r.Effects[i]; r.inTree && e.Kind == Deliver {
 			d.buffer = append(d.buffer, byte(Deliver))
-			d.last, d.sum = e.Message, 0 // for its Sends
 		} else {
 			d.effect(e)
 		}
@@ -27,9 +29,10 @@ func (r *Result) AppendDigest(dst []byte) []byte {
 
 // digest collects fields. Fields are self-delimiting and lists have a length prefix, so that the digest is unambiguous.
 type digest struct {
-	buffer []byte
-	last   *Message // cached, as most effects of a transaction have the same message
-	sum    uint32   // its checksum
+	buffer  []byte
+	covered uint64   // the index whose Delivers the leaf covers; 0: none
+	last    *Message // cached, as most effects of a transaction have the same message
+	sum     uint32   // its checksum
 }
 
 func (d *digest) numbers(fields ...uint64) { d.buffer = appendNumbers(d.buffer, fields...) }
@@ -38,7 +41,7 @@ func (d *digest) effect(e *Effect) {
 	d.buffer = append(d.buffer, byte(e.Kind))
 	d.numbers(uint64(e.Conn.Node), e.Conn.Incarnation, e.Conn.Number)
 	switch e.Kind {
-	case Deliver:
+	case Deliver, Direct, Undeliverable:
 		d.message(e.Message)
 	case Send, Assign:
 		d.delivery(e.Delivery, false)
@@ -63,7 +66,11 @@ func (d *digest) delivery(v *Delivery, received bool) {
 	for _, id := range v.IDs {
 		d.numbers(uint64(id))
 	}
-	d.message(v.Message)
+	if d.covered != 0 && v.Place.Index == d.covered {
+		d.numbers(uint64(v.Place.Number))
+	} else {
+		d.message(v.Message)
+	}
 }
 
 // session adds the state of a lasting session, which may be nil.

@@ -63,11 +63,11 @@ const (
 // followed by the Sends of the same message.
 type Effect struct {
 	Kind     Kind
-	Number   uint32            // for Deliver: how many precede it in the Result
+	Number   uint32            // with Message: how many Delivers precede it in the Result
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
-	Message  *Message          // for Deliver
+	Message  *Message          // for Deliver, where it may be lent, and for Direct and Undeliverable
 	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
@@ -86,6 +86,7 @@ type Delivery struct {
 	QoS    byte     // QoS to send it with
 	Retain bool     // RETAIN flag to send it with
 	Order  bool     // the client asked for the place
+	Dead   bool     // it is a dead letter of a work queue
 	Place  Place
 }
 

@@ -38,6 +38,7 @@ const (
 	flagRetain = 1 << (iota + 2)
 	flagExpiry
 	flagProperties
+	flagDirect
 	flagsEnd
 )
 
@@ -197,7 +198,7 @@ func (*Tick) Append(dst []byte) []byte { return append(dst, kindTick) }
 // append appends the message's encoding. The payload comes last and has no length, as it extends to the end of the command.
 func (m *Message) append(dst []byte) []byte {
 	flags := m.QoS | bit(m.Retain, flagRetain) | bit(m.HasExpiry, flagExpiry) |
-		bit(len(m.Properties) > 0, flagProperties)
+		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect)
 	dst = append(dst, flags)
 	dst = appendString(dst, m.Topic)
 	if m.HasExpiry {

@@ -14,7 +14,7 @@ import (
 func (m *Machine) Digest() [sha256.Size]byte {
 	d := stateDigest{hash: sha256.New()}
 	var bans []*BanEntry
-	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps))
+	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps), uint64(m.subscriptionBytes), uint64(m.parking.bytes))
 	for i := range m.nodes {
 		d.numbers(m.nodes[i].incarnation, m.nodes[i].next, uint64(len(m.nodes[i].suspectedBy)))
 		for _, member := range m.nodes[i].suspectedBy {
@@ -34,7 +34,7 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.flush()
 	}
 	for _, e := range m.retained.topics.All() {
-		d.numbers(e.Index, uint64(e.Time))
+		d.numbers(e.Index, uint64(e.Time), uint64(e.Gaps), uint64(e.Number))
 		d.text(e.ClientID)
 		d.message(e.Message)
 		d.body(e.body)
@@ -60,10 +60,7 @@ func (m *Machine) Digest() [sha256.Size]byte {
 }
 
 // Raise makes it a machine of that level.
-func (m *Machine) Raise(level int) {
-	m.level = uint64(level)
-	m.findUnconverted()
-}
+func (m *Machine) Raise(level int) { m.raise(uint64(level)) }
 
 // DeliveryOverhead is what a delivery counts from level 6 on.
 const DeliveryOverhead = deliveryOverhead
@@ -115,6 +112,7 @@ func (d *stateDigest) conn(c Conn) { d.numbers(uint64(c.Node), c.Incarnation, c.
 
 func (d *stateDigest) session(s *session) {
 	d.text(s.client)
+	d.text(s.user)
 	d.conn(s.conn)
 	d.bits(s.connected, s.lasting)
 	d.conn(s.overtaken)
@@ -145,14 +143,14 @@ func (d *stateDigest) subscription(s subscription) {
 }
 
 func (d *stateDigest) queue(q *queue) {
-	d.numbers(q.next, q.offered, uint64(q.live))
+	d.numbers(q.next, q.implied, q.offered, uint64(q.live))
 	for number, p := range q.from(0) {
 		d.numbers(number, uint64(p.body.time), uint64(p.qos), uint64(len(p.ids())))
 		for _, id := range p.ids() {
 			d.numbers(uint64(id))
 		}
 		d.bits(p.retain, p.received, p.replayed, p.order)
-		d.numbers(p.body.place.Index, uint64(p.body.place.Gaps))
+		d.numbers(p.body.place.Index, uint64(p.body.place.Gaps), uint64(p.body.place.Number))
 		d.text(p.group())
 		d.message(p.body.message)
 		d.body(p.body)

@@ -48,10 +48,9 @@ func (l *loader) flags() pending {
 	flags := l.decoder.flags(queuedEnd)
 	p := pending{
 		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
-		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0, direct: flags&queuedDirect != 0,
+		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
 	}
 	l.check(!p.order || l.machine.level >= levelWithPlace, "order below its level")
-	l.check(!p.direct || l.machine.level >= LevelWithQueues, "direct message below its level")
 	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
 	return p
 }

@@ -12,7 +12,6 @@ type pending struct {
 	order    bool
 	received bool // PUBREC was received
 	replayed bool // it is a retained message for a new subscription
-	direct   bool // see direct.go
 }
 
 // numbered is a copy of a delivery with its number.

@@ -11,20 +11,28 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && s.holds(p.PacketID) {
 		return Repeated
 	}
-	if m.isDirect(&p.Message) {
-		return m.publishDirect(s, p, once, res)
-	}
-	msg := &p.Message
-	if msg.Retain {
+	switch msg := &p.Message; {
+	case msg.Direct:
+		if !m.sendDirect(s, msg, res) {
+			return Full
+		}
+	case msg.Retain:
 		if msg = msg.Keep(); !m.retain(s, msg) {
 			return Full
 		}
+		fallthrough
+	default:
+		m.deliver(s, msg, res)
 	}
 	if once {
 		m.hold(s, p.PacketID)
 	}
-	m.deliver(s, msg, res)
 	return Applied
+}
+
+// published adds the effect that says who has published a message.
+func (m *Machine) published(kind Kind, from *session, msg *Message, res *Result) {
+	res.Effects = append(res.Effects, Effect{Kind: kind, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
 }
 
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
@@ -83,7 +91,7 @@ func (g *matching) session(s *session, sub subscription) {
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
-	res.Effects = append(res.Effects, Effect{Kind: Deliver, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
+	m.published(Deliver, from, msg, res)
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
 		m.deliverByName(from, msg, res)
 	}
@@ -91,7 +99,7 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 		m.deliverToQueues(&res.Effects[at])
 	}
 	if m.parking.filters.Len() > 0 {
-		m.park(from, msg)
+		m.park(from, res.Effects[at].Message)
 	}
 	m.messages++
 }

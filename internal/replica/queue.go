@@ -181,9 +181,14 @@ func (q *queue) unfinished() []Unfinished {
 }
 
 // fromGroups lists the deliveries in the queue that belong to shared subscriptions.
-func (q *queue) fromGroups() (list []numbered) {
+func (q *queue) fromGroups() []numbered {
+	return q.where(func(p *pending) bool { return p.group() != "" })
+}
+
+// where returns copies of the deliveries that meet a condition.
+func (q *queue) where(meets func(*pending) bool) (list []numbered) {
 	for number, p := range q.from(0) {
-		if p.group() != "" {
+		if meets(p) {
 			list = append(list, numbered{number, *p})
 		}
 	}

@@ -25,7 +25,7 @@ func (r *trio) raise(to int) {
 
 func (r *trio) do(t *rapid.T, cmd replica.Command) {
 	compare(t, int(r.header.Number), r.loaded.Machine, r.oracle, r.now, 0, r.header, cmd)
-	r.running.apply(r.now, 0, cmd.Append(r.header.Append(nil)))
+	r.running.applyLent(r.now, 0, cmd.Append(r.header.Append(nil)))
 	r.header.Number++
 }
 
@@ -34,8 +34,8 @@ func (r *trio) do(t *rapid.T, cmd replica.Command) {
 func TestQueuesAcrossTheRise(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &trio{
-			newOracle(5), &flushed{replica.New(members, scriptLimits), records{}}, &flushed{replica.New(members, scriptLimits), records{}},
-			replica.Header{Incarnation: 1}, 1,
+			oracle: newOracle(5), header: replica.Header{Incarnation: 1}, now: 1,
+			running: &flushed{replica.New(members, scriptLimits), records{}}, loaded: &flushed{replica.New(members, scriptLimits), records{}},
 		}
 		r.raise(5)
 		connect := func(c uint64) { r.do(t, &replica.Connect{Connection: c, ClientID: fmt.Sprint(c), Expiry: 1000}) }

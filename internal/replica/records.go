@@ -68,7 +68,6 @@ const (
 	queuedReceived
 	queuedReplayed
 	queuedOrder
-	queuedDirect
 	queuedEnd
 )
 
@@ -187,7 +186,7 @@ func (p *page) appendValue(dst []byte) []byte {
 
 func (p *pending) flags() byte {
 	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) |
-		bit(p.order, queuedOrder) | bit(p.direct, queuedDirect)
+		bit(p.order, queuedOrder)
 }
 
 func (p *pending) appendIDs(dst []byte) []byte {

@@ -80,7 +80,8 @@ func held(m *replica.Machine) replica.Counts {
 	return replica.Counts{
 		Connections: c.Connections, Retained: c.Retained, RetainedBytes: c.RetainedBytes, Sessions: c.Sessions,
 		Subscriptions: c.Subscriptions, Groups: c.Groups, Queued: c.Queued, QueuedBytes: c.QueuedBytes,
-		Bans: c.Bans, Entries: c.Entries, EntryBytes: c.EntryBytes,
+		Bans: c.Bans, Entries: c.Entries, EntryBytes: c.EntryBytes, SessionBytes: c.SessionBytes,
+		WorkQueues: c.WorkQueues, WorkMessages: c.WorkMessages, WorkDead: c.WorkDead,
 	}
 }
 
@@ -125,6 +126,15 @@ func (f *flushed) same(t *rapid.T, other *replica.Machine) {
 	}
 }
 
+// applyLent is apply with a lent message, which it destroys afterwards.
+func (f *flushed) applyLent(now int64, node int, tx []byte) string {
+	space, tx := make([]replica.Publish, 1), bytes.Clone(tx)
+	defer clear(space)
+	defer clear(tx)
+	f.Lend(space)
+	return f.apply(now, node, tx)
+}
+
 func (f *flushed) apply(now int64, node int, tx []byte) string {
 	var res replica.Result
 	f.Apply(now, node, tx, &res)
@@ -133,8 +143,8 @@ func (f *flushed) apply(now int64, node int, tx []byte) string {
 }
 
 // TestRecords feeds random transactions to two machines. Both are flushed at random points, each at its own, and one is
-// loaded anew from its records now and then: they do the same all along, and whenever both are flushed at once, their
-// hashes and records are equal.
+// loaded anew from its records now and then, while the other lends its messages: they do the same all along, and whenever
+// both are flushed at once, their hashes and records are equal.
 func TestRecords(t *testing.T) {
 	times := 10 // 100 each
 	if os.Getenv("FOXMQ_LONG") != "" {
@@ -158,7 +168,7 @@ func checkRecords(t *rapid.T) {
 		h := drawHeader(t, o.counters[node])
 		o.apply(now, node, h, cmd)
 		tx := cmd.Append(h.Append(nil))
-		if got, want := a.apply(now, node, tx), b.apply(now, node, tx); got != want {
+		if got, want := a.apply(now, node, tx), b.applyLent(now, node, tx); got != want {
 			t.Fatalf("transaction %d, %T: loaded:\n%srun on:\n%s", i+1, cmd, got, want)
 		}
 		switch rapid.IntRange(0, 15).Draw(t, "then") {

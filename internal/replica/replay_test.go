@@ -70,3 +70,17 @@ func TestARefusalEndsTheReplay(t *testing.T) {
 		t.Errorf("batches of %v, the last one %s", got, show(&m.res))
 	}
 }
+
+func TestCursorsCountAgainstTheLimitOfSubscriptions(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.Replay, limits.SubscriptionBytes = 1, 1100
+	r := newReloaded(t, 6, limits)
+	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9})
+	both := &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "+"}}}
+	r.apply(0, both)
+	r.apply(0, retainedTo("a"))
+	r.apply(0, retainedTo("b"))
+	if codes := r.apply(0, both).Effects[0].Codes; codes[0].Failed() || !codes[1].Failed() {
+		t.Errorf("the codes are %v, want the second cursor refused", codes)
+	}
+}

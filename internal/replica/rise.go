@@ -49,13 +49,15 @@ func (m *Machine) rise(r *Rise) Outcome {
 	if m.signed == nil || r.Level <= m.level || !level.Carried(len(m.list.Members), r.Level, m.Time(), r.Words, m.signed) {
 		return Invalid
 	}
-	if m.level < levelWithPlace && r.Level >= levelWithPlace {
+	m.raise(r.Level)
+	return Applied
+}
+
+// raise sets the level. It discards nothing.
+func (m *Machine) raise(to uint64) {
+	if m.level < levelWithPlace && to >= levelWithPlace {
 		m.placeRetained()
 	}
-	if m.level < LevelWithQueues && r.Level >= LevelWithQueues {
-		m.reserveTopics()
-	}
-	m.level = r.Level
+	m.level = to
 	m.findUnconverted()
-	return Applied
 }

@@ -271,7 +271,7 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	}
 	m.setWill(s, nil)
 	m.changes.touch(s)
-	if m.isDirect(will) {
+	if will.Direct {
 		m.sendDirect(s, will, res)
 		return
 	}

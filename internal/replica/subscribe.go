@@ -54,7 +54,8 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, waiting < m.limits.Queue, &left, res)
+		mayReplay := waiting < m.limits.Queue && m.subscriptionBytes <= m.limits.SubscriptionBytes // only cursors exceed that
+		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
 	}
 	if last := s.lastCursor(); last != nil && last.index == m.index {
 		res.effect(Paused, s)

@@ -42,7 +42,7 @@ func (m *Machine) deliverToQueues(e *Effect) {
 		return
 	}
 	slices.SortFunc(w.matched, func(a, b *workQueue) int { return strings.Compare(a.live.name, b.live.name) })
-	e.Message = e.Message.Keep() // the digest must see one message in the Deliver and its Assigns, lent or not
+	e.Message = e.Message.Keep() // local sessions share the copy
 	b := m.newBody(e.Message, m.time, m.place())
 	for _, q := range w.matched {
 		m.offerJob(&q.live, b)
@@ -220,5 +220,7 @@ func (m *Machine) assign(j *job, w *worker, res *Result) {
 	m.takeTurn(w)
 	m.entrust(j, s, m.reserve(s, 1))
 	p := pending{body: j.body, via: w.via(""), qos: min(w.qos, msg.QoS), retain: w.retainAsPublished && msg.Retain, order: w.order}
-	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(j.number)})
+	d := p.delivery(j.number)
+	d.Dead = j.lane == &j.lane.queue.dead
+	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: d})
 }

@@ -67,6 +67,9 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	case l == nil:
 		l = &m.addQueue(name, filter, c.Queues.Settings).live
 	}
+	if s.subscriptions[want.Filter] != nil { // an ordinary one from below LevelWithQueues is replaced [MQTT-3.8.4-3]
+		m.drop(s, want.Filter)
+	}
 	if w == nil {
 		w = &worker{lane: l, session: s}
 		m.addWorker(w)

@@ -5,72 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
-
-// reloaded is a machine of four members, with a twin that is now and then loaded from its records and must do the same.
-type reloaded struct {
-	*replica.Machine
-	t       *testing.T
-	limits  replica.Limits
-	twin    *replica.Machine
-	disk    records
-	now     int64
-	every   uint64 // transactions between two loads
-	headers [4]replica.Header
-}
-
-func newReloaded(t *testing.T, level int, limits replica.Limits) *reloaded {
-	r := &reloaded{Machine: replica.New(4, limits), t: t, limits: limits, twin: replica.New(4, limits), disk: records{}, now: 1e9, every: 1}
-	r.Raise(level)
-	r.twin.Raise(level)
-	for i := range r.headers {
-		r.headers[i].Incarnation = 1
-	}
-	return r
-}
-
-func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
-	r.t.Helper()
-	if decoded, err := replica.DecodeCommand(cmd.Append(nil)); err != nil || !bytes.Equal(decoded.Append(nil), cmd.Append(nil)) {
-		r.t.Fatalf("%+v is decoded as %+v, %v", cmd, decoded, err)
-	}
-	tx := cmd.Append(r.headers[node].Append(nil))
-	r.headers[node].Number++
-	var res, other replica.Result
-	r.Lend(make([]replica.Publish, 1))
-	r.Apply(r.now, node, tx, &res)
-	r.twin.Apply(r.now, node, tx, &other)
-	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || held(r.Machine) != held(r.twin) ||
-		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
-		r.t.Fatalf("a loaded machine differs after %+v", cmd)
-	}
-	clear(tx) // nothing may refer to it
-	if r.Index()%r.every == 0 {
-		r.twin.Flush(func(_, _ []byte) {})
-		hash := r.twin.Hash()
-		if r.reload(); hash != r.Hash() {
-			r.t.Fatalf("a loaded machine has another hash after %+v", cmd)
-		}
-	}
-	return &res
-}
-
-func (r *reloaded) reload() {
-	r.t.Helper()
-	err := r.disk.flush(r.Machine)
-	if err == nil {
-		r.twin, err = replica.Load(4, r.limits, r.disk.sorted())
-	}
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
 
 // workDraw draws commands, and tells the oracle of them.
 type workDraw struct {

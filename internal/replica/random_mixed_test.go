@@ -1,0 +1,183 @@
+package replica_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// mixture draws the commands of all features together. It has no oracle, and learns what it needs from the effects.
+type mixture struct {
+	*rand.Rand
+	m       *reloaded
+	clients map[string]*mixedClient
+	seen    map[replica.Kind]bool
+}
+
+type mixedClient struct {
+	conn    replica.Conn
+	numbers []uint64 // of unacknowledged deliveries
+	paused  []uint64 // indexes of Subscribes
+}
+
+func oneOf[T any](x *mixture, list ...T) T { return list[x.IntN(len(list))] }
+
+func (x *mixture) oneIn(n int) bool { return x.IntN(n) == 0 }
+func (x *mixture) risen() bool      { return x.m.Level() == level.Highest }
+
+func (x *mixture) message() *replica.Message {
+	m := &replica.Message{
+		Topic: oneOf(x, "t/1", "t/2", "t/3", "t/4", "t/5", "u", "$to/x", "$to/y/z"), Payload: []byte(oneOf(x, "", "a", "b", "cc")),
+		QoS: byte(x.IntN(3)), Retain: x.oneIn(2), HasExpiry: x.oneIn(4), Expiry: x.Uint32N(4),
+	}
+	m.Direct = x.risen() && topic.IsDirect(m.Topic)
+	return m
+}
+
+func (x *mixture) filter() string {
+	return oneOf(x, "#", "t/+", "t/1", "$to/#", "$share/g/#", "$queue/a/#", "$queue/a.dead/#", "$queue/b/t/+")
+}
+
+func (x *mixture) connect(id string) replica.Command {
+	c := &replica.Connect{Connection: x.m.Index() + 1, ClientID: id, Clean: x.oneIn(12), Expiry: oneOf[uint32](x, 0, 2, 99, 99, 99, replica.Never)}
+	if x.oneIn(2) {
+		c.Will, c.WillDelay = x.message(), x.Uint32N(2)
+	}
+	if x.risen() {
+		c.User = oneOf(x, "", "ann", "ann")
+	}
+	return c
+}
+
+func (x *mixture) subscribe(conn uint64) replica.Command {
+	s := &replica.Subscribe{Connection: conn, ID: x.Uint32N(3)}
+	for range 1 + x.IntN(3) {
+		s.Subscriptions = append(s.Subscriptions, replica.Subscription{
+			Filter: x.filter(), QoS: byte(x.IntN(3)), RetainHandling: oneOf[byte](x, 0, 0, 1, 2), Order: x.risen() && x.oneIn(2),
+		})
+	}
+	switch {
+	case !x.risen():
+	case x.oneIn(6):
+		s.From, s.Subscriptions = &replica.Start{}, []replica.Subscription{{Filter: oneOf(x, "#", "t/#"), QoS: 1}}
+	default:
+		s.Queues = &replica.QueueTerms{Window: 2, Settings: replica.QueueSettings{Messages: 4, Expiry: 2, Attempts: 1 + x.Uint32N(2)}}
+	}
+	return s
+}
+
+func (x *mixture) ack(c *mixedClient) replica.Command {
+	slices.Sort(c.numbers)
+	from := x.IntN(len(c.numbers))
+	a := &replica.Ack{Connection: c.conn.Number, Received: c.numbers[:from], Done: slices.Clone(c.numbers[from:])}
+	if c.numbers = slices.Clone(a.Received); x.risen() && x.oneIn(2) {
+		a.Refused = a.Done
+	}
+	return a
+}
+
+func (x *mixture) command(id string, c *mixedClient) replica.Command {
+	conn := c.conn.Number
+	reading, version := x.m.Reading(id)
+	switch n := x.IntN(30); {
+	case n < 1:
+		return &replica.End{
+			Connection: conn, PublishWill: true, HasUnsent: true, Unsent: oneOf(x, append(c.numbers, 0)...), Failed: x.risen() && x.oneIn(2),
+		}
+	case n < 2:
+		return oneOf[replica.Command](x, &replica.Disconnect{ClientID: id}, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
+	case n < 6:
+		return x.subscribe(conn)
+	case n < 8:
+		return &replica.Unsubscribe{Connection: conn, Filters: []string{x.filter()}}
+	case n < 10 && reading != nil:
+		return &replica.Recall{Connection: conn, Version: version, To: replica.Start{Index: x.m.Index() + 1}, Near: true}
+	case n < 14 && len(c.paused) > 0:
+		return &replica.Replay{Connection: conn, Index: c.paused[0]}
+	case n < 19 && len(c.numbers) > 0:
+		return x.ack(c)
+	}
+	return &replica.Publish{Connection: conn, Message: *x.message()}
+}
+
+func (x *mixture) step() {
+	x.m.now += oneOf[int64](x, 1, 1, 1, 1, 1, 1e6, 1e6, second)
+	switch id, node := oneOf(x, "x", "y", "z"), x.IntN(2); {
+	case x.oneIn(100):
+		x.m.headers[node] = replica.Header{Incarnation: x.m.headers[node].Incarnation + 1}
+		x.m.now += oneOf[int64](x, 0, 4000*second)
+		x.apply(node, &replica.Tick{})
+	case x.m.Connected(id) && !x.oneIn(20):
+		x.apply(x.clients[id].conn.Node, x.command(id, x.clients[id]))
+	case x.oneIn(3):
+		x.apply(node, x.connect(id))
+	}
+}
+
+func (x *mixture) apply(node int, cmd replica.Command) {
+	effects := x.m.apply(node, cmd).Effects
+	pauses := slices.ContainsFunc(effects, func(e replica.Effect) bool { return e.Kind == replica.Paused })
+	for _, e := range effects {
+		x.seen[e.Kind] = true
+		switch c := x.clients[e.ClientID]; {
+		case e.Kind == replica.Connected:
+			x.clients[e.ClientID] = newMixedClient(e.Conn, e.Session)
+		case e.Kind == replica.Assign, e.Kind == replica.Send && e.Delivery.QoS > 0:
+			if slices.Contains(c.numbers, e.Delivery.Number) {
+				x.m.t.Fatalf("%+v: delivery number %d is in use", cmd, e.Delivery.Number)
+			}
+			c.numbers = append(c.numbers, e.Delivery.Number)
+		case e.Kind == replica.Subscribed && pauses:
+			c.paused = append(c.paused, x.m.Index())
+		case e.Kind == replica.Continued && !pauses:
+			c.paused = c.paused[1:]
+		}
+	}
+}
+
+func newMixedClient(conn replica.Conn, s *replica.Session) *mixedClient {
+	c := &mixedClient{conn: conn}
+	if s != nil {
+		for _, u := range s.Unfinished {
+			c.numbers = append(c.numbers, u.Number)
+		}
+		for _, p := range s.Paused {
+			c.paused = append(c.paused, p.Index)
+		}
+	}
+	return c
+}
+
+// A loaded machine does the same as one that runs on, from any level across the rise, also when limits are reached.
+func TestAllFeaturesAcrossTheRise(t *testing.T) {
+	seeds, seen := uint64(30), map[replica.Kind]bool{}
+	if os.Getenv("FOXMQ_LONG") != "" {
+		seeds = 1500
+	}
+	for seed := range seeds {
+		x := &mixture{Rand: rand.New(rand.NewPCG(seed, 0)), clients: map[string]*mixedClient{}, seen: seen}
+		limits := replica.DefaultLimits
+		limits.Replay, limits.Queue, limits.QueuedBytes, limits.SubscriptionBytes = 2, oneOf(x, 5, 200), oneOf(x, 5000, 1<<20), oneOf(x, 9000, 1<<20)
+		x.m = newReloaded(t, 1+x.IntN(level.Highest-1), limits)
+		x.m.every = 3 + x.Uint64N(20)
+		for range x.IntN(300) {
+			x.step()
+		}
+		x.m.raise(level.Highest)
+		for range 400 {
+			x.step()
+		}
+		x.m.Resettle(4)
+		x.m.reload()
+	}
+	for _, kind := range []replica.Kind{replica.Overflow, replica.Continued, replica.Direct, replica.Undeliverable, replica.Assign} {
+		if !seen[kind] {
+			t.Errorf("no effect of kind %d was drawn", kind)
+		}
+	}
+}
