@@ -7,10 +7,12 @@ import (
 )
 
 // A node that has lost its data fetches a checkpoint from nodes of the other program: one of the release from three of
-// today's, and one of today's from three of the release.
+// today's, and one of today's from three of the release. Then the cluster rises to the highest level, and that node starts again.
+// It still has the sessions and messages that the release has stored.
 func TestCheckpoints(t *testing.T) {
 	release, today := cluster.Program{Path: cluster.Release(t)}, cluster.Program{}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, release}})
+	names := store(t, c.Nodes[3])
 	c.Flood(0)
 	fetch(t, c, 3)
 	for i := range 2 {
@@ -20,6 +22,11 @@ func TestCheckpoints(t *testing.T) {
 		c.WaitReady(i)
 	}
 	fetch(t, c, 2)
+	upgradeAll(t, c)
+	c.Stop(2)
+	c.Restart(2)
+	c.WaitReady(2)
+	assertStored(t, c.Nodes[2], names)
 }
 
 // fetch lets a node lose its data, and fails unless it fetches a checkpoint.

@@ -1,0 +1,93 @@
+package upgrade
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// reserved are topics that are ordinary ones in the release only.
+var reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"}
+
+// store leaves a sleeping session, and retains messages that wait for it. It returns their topics.
+func store(t *testing.T, n *cluster.Node) []string {
+	t.Helper()
+	sleeper := resume(t, n, false)
+	expect(t, sleeper, "SUBACK 01 01 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
+		{Filter: "t/#", QoS: 1}, {Filter: "$to/#", QoS: 1}, {Filter: "$queue/#", QoS: 1},
+	}})
+	sleeper.Close()
+	names := slices.Clone(reserved)
+	for i := range 70 { // more than a block
+		names = append(names, fmt.Sprint("t/", i))
+	}
+	pub := kit.Dial(t, n.MQTT, client.Options{ClientID: "pub"})
+	for _, name := range names {
+		kit.Publish(t, pub, name, "x", 1, true)
+	}
+	return names
+}
+
+// assertStored fails unless a node has all that store has left, and can delete what is retained on reserved topics.
+func assertStored(t *testing.T, n *cluster.Node, names []string) {
+	t.Helper()
+	kit.Publish(t, kit.Dial(t, n.MQTT, client.Options{ClientID: "pub"}), "t/new", "x", 1, false)
+	sleeper := resume(t, n, true)
+	for _, name := range append(names, "t/new") {
+		expect(t, sleeper, "PUBLISH "+name+` "x" q1`)
+	}
+	kit.ExpectRetained(t, n.MQTT, "$to/nobody", "x")
+	for _, name := range reserved {
+		for _, want := range []int{http.StatusNoContent, http.StatusNotFound} {
+			if code, text := n.Request(n.Token(), "DELETE", "/v1/retained/"+url.PathEscape(name), nil); code != want {
+				t.Errorf("deleting %s: %d %s, want %d", name, code, text, want)
+			}
+		}
+	}
+}
+
+// upgradeAll kills all nodes, starts them with today's program, and waits for the rise.
+func upgradeAll(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	c.Kill(c.Present()...)
+	for i := range c.Nodes {
+		c.Use(i, cluster.Program{Path: cluster.Binary(t), Flags: []string{"--level-delay", "1s"}})
+		c.Restart(i)
+	}
+	for _, n := range c.Nodes {
+		n.Await("the rise", func() bool {
+			s, err := n.Status()
+			return err == nil && s.Node.Level.Level == level.Highest
+		})
+		n.WaitReady()
+	}
+}
+
+// resume connects the client with the lasting session.
+func resume(t *testing.T, n *cluster.Node, present bool) *kit.Peer {
+	t.Helper()
+	p, ack, err := kit.Enter(n.MQTT, &mqtt.Connect{ClientID: "sleeper", SessionExpiry: 3600})
+	if err != nil || ack.Code.Failed() || ack.SessionPresent != present {
+		t.Fatalf("CONNACK %+v, %v", ack, err)
+	}
+	t.Cleanup(func() { p.Close() })
+	return p
+}
+
+// expect sends packets, and checks the next one that comes.
+func expect(t *testing.T, p *kit.Peer, want string, after ...mqtt.Packet) {
+	t.Helper()
+	_ = p.Send(after...) // the answer tells
+	if got, err := p.Next(); err != nil || strings.TrimSuffix(kit.Describe(got), " dup") != want {
+		t.Fatalf("got %s, %v; want %s", kit.Describe(got), err, want)
+	}
+}
