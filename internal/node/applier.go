@@ -84,7 +84,7 @@ func newApplier(n *Node, c Consumer, jobs chan<- job) *applier {
 func (a *applier) adopt(m *replica.Machine) {
 	a.machine = m
 	m.Trust(a.node.signed)
-	m.Lend(a.loans[:])
+	m.Lend(nil) // until release: it would not clear the loans of a replay, which refer to whole events
 	m.Seat(a.node.list)
 }
 
