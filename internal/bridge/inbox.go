@@ -100,8 +100,6 @@ func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
 		case replica.Applied, replica.Repeated:
 		case replica.Full:
 			return errors.New("the cluster has no room for another retained message, or for the offset of another partition")
-		case replica.Invalid:
-			return fmt.Errorf("the name of a source exceeds %d bytes", replica.MaxBridgeSource)
 		default:
 			return errDeposed
 		}

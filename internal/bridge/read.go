@@ -116,6 +116,7 @@ func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.En
 		if rule == nil {
 			event := clientEvents[item.Kind]
 			r.Event, r.Reason, r.Place.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
+			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = outward(history.Message(item))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(plan.Fields{Topic: item.Topic, Client: item.ClientID})

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,6 +41,11 @@ func TestExamples(t *testing.T) {
 	kit.Publish(t, c, "alarms/oven", "hot", 1, false)
 	c.Disconnect()
 	arrives(t, kafka, "sensors", "180")
+	kit.Await(t, "the login", func() bool {
+		return slices.ContainsFunc(kafka.Read(), func(g sides.Got) bool {
+			return g.Target == "logins" && strings.Contains(g.Payload, `"clientid":"oven"`)
+		})
+	})
 	arrives(t, broker, "graz/oven/temperature", "180")
 	arrives(t, redis, "sensors:oven", "180")
 	arrives(t, hook, "alarms/oven", "hot")

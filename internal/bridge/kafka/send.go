@@ -66,7 +66,7 @@ func (c *conn) check(k *kgo.Record) error {
 	if most := int(c.settings.maxBytes()); size > most {
 		return fmt.Errorf("the record has %d bytes, and max-message-bytes is %d", size, most)
 	}
-	return checkTopic(k.Topic)
+	return CheckTopic(k.Topic)
 }
 
 // rejected reports whether Kafka objects to the content of a batch. It does not say which record is to blame, or whether

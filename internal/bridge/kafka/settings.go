@@ -41,12 +41,16 @@ var codecs = map[string]func() kgo.CompressionCodec{
 // Check implements side.Settings.
 func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 	for _, from := range b.In {
-		if err := checkTopic(from.Name); err != nil {
+		if err := CheckTopic(from.Name); err != nil {
 			return side.Traits{}, fmt.Errorf("in: %w", err)
 		}
 	}
 	invalid := func(broker string) bool { return side.Address(broker, "9092") == "" }
-	return side.Traits{Commits: s.transactional(), EndsLoops: true, Events: true}, cmp.Or(
+	traits := side.Traits{Commits: s.transactional(), EndsLoops: true, Events: true}
+	if s.TransactionalID != "" {
+		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
+	}
+	return traits, cmp.Or(
 		side.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid), `brokers: want a list such as ["HOST:9092"]`),
 		side.Want(s.mechanism("") != nil, "sasl: want plain, scram-sha-256 or scram-sha-512"),
 		side.Want(s.SASL == "" || s.Username != "", "sasl: needs username and password"),
@@ -102,7 +106,8 @@ func (s *Settings) mechanism(password string) sasl.Mechanism {
 	return nil
 }
 
-func checkTopic(name string) error {
+// CheckTopic returns an error unless Kafka allows the name for a topic.
+func CheckTopic(name string) error {
 	illegal := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/foxmq/foxmq/internal/bridge/kafka"
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/tomlfile"
@@ -24,6 +25,8 @@ const (
 
 // Defaults and bounds.
 const (
+	defaultEventsTo = "foxmq-events"
+	maxFrom         = replica.MaxBridgeSource - 64 // a source also names a partition or a database
 	defaultBatch    = 1000
 	kafkaBatch      = 10_000 // a transaction takes several round trips
 	maxBatch        = 20_000
@@ -86,10 +89,13 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if slices.ContainsFunc(before, func(other *Plan) bool { return other.Name == p.Name }) {
 		return errors.New("name: another bridge has it")
 	}
-	for _, step := range []func() error{p.checkKeys, p.checkSide, p.checkOut, p.checkIn} {
+	for _, step := range []func() error{p.checkKeys, p.checkSide, p.checkEvents, p.checkOut, p.checkIn} {
 		if err := step(); err != nil {
 			return err
 		}
+	}
+	if id := p.Traits.Exclusive; id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
+		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
 	}
 	// Without comments and with sorted keys, so that only a real change restarts the bridge.
 	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
@@ -119,8 +125,6 @@ func (p *Plan) checkKeys() error {
 		return fmt.Errorf("batch-size: want a number from 1 to %d", maxBatch)
 	case p.RetryMin.Duration() > p.RetryMax.Duration():
 		return errors.New("retry-min: want at most retry-max")
-	case slices.ContainsFunc(p.Events, func(e string) bool { return e != side.Connected && e != side.Disconnected }):
-		return fmt.Errorf("events: want %q or %q", side.Connected, side.Disconnected)
 	case len(p.Out)+len(p.In)+len(p.Events) == 0:
 		return errors.New("it has nothing to do; add [[bridge.out]] or [[bridge.in]]")
 	case max(len(p.Out), len(p.In)) > replica.MaxBridgeFilters:
@@ -146,8 +150,21 @@ func (p *Plan) checkSide() (err error) {
 	if p.Traits, err = p.Side.Check(p.Bridge("", "")); err != nil {
 		return fmt.Errorf("%s.%w", p.Kind, err)
 	}
-	if len(p.Events) > 0 && !p.Traits.Events {
+	return nil
+}
+
+func (p *Plan) checkEvents() error {
+	switch {
+	case slices.ContainsFunc(p.Events, func(e string) bool { return e != side.Connected && e != side.Disconnected }):
+		return fmt.Errorf("events: want %q or %q", side.Connected, side.Disconnected)
+	case len(p.Events) > 0 && !p.Traits.Events:
 		return errors.New("events: this kind of bridge takes no client events")
+	case p.EventsTo != "" && p.Kafka == nil && p.Redis == nil:
+		return errors.New("events-to: only for Kafka and Redis")
+	}
+	p.EventsTo = cmp.Or(p.EventsTo, defaultEventsTo)
+	if err := kafka.CheckTopic(p.EventsTo); err != nil && p.Kafka != nil {
+		return fmt.Errorf("events-to: %w", err)
 	}
 	return nil
 }
@@ -155,17 +172,8 @@ func (p *Plan) checkSide() (err error) {
 func (p *Plan) checkOut() error {
 	for i := range p.Out {
 		o := &p.Out[i]
-		if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
-			return fmt.Errorf(`out[%d].filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, i, replica.MaxBridgeFilter)
-		}
-		if p.Kafka != nil && (o.To == "" || strings.Contains(o.To, "/")) {
-			return fmt.Errorf("out[%d].to: want the name of a Kafka topic, which has no /", i)
-		}
-		if err := o.check(o.Filter, "client"); err != nil {
+		if err := cmp.Or(o.checkFilter(), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
 			return fmt.Errorf("out[%d].%w", i, err)
-		}
-		if p.MQTT != nil && !topic.ValidName(o.template.sample()) {
-			return fmt.Errorf("out[%d].to: want a topic without wildcards; {#} stands for what # has matched", i)
 		}
 		p.filters.Subscribe(o.Filter, i, struct{}{})
 		p.Spec.Filters = append(p.Spec.Filters, o.Filter)
@@ -173,16 +181,40 @@ func (p *Plan) checkOut() error {
 	return nil
 }
 
+func (o *Out) checkFilter() error {
+	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
+		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, replica.MaxBridgeFilter)
+	}
+	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) {
+		return errors.New("filter: topics below $SYS/ and $to/ cannot be bridged")
+	}
+	return nil
+}
+
+// checkTarget refuses a rule whose messages the other side would all refuse.
+func (p *Plan) checkTarget(o *Out) error {
+	switch sample := o.template.sample(o.Filter); {
+	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):
+		return errors.New("to: want the name of a Kafka topic: letters, digits, '.', '_' and '-', and no / from {topic}")
+	case p.MQTT != nil && !topic.ValidName(sample):
+		return errors.New("to: want a topic without wildcards; {#} stands for what # has matched")
+	}
+	return nil
+}
+
 func (p *Plan) checkIn() error {
 	for i := range p.In {
 		in := &p.In[i]
-		if in.From == "" {
-			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive", i)
+		if in.From == "" || len(in.From) > maxFrom {
+			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive, in up to %d bytes", i, maxFrom)
+		}
+		if slices.ContainsFunc(p.In[:i], func(earlier In) bool { return earlier.From == in.From }) {
+			return fmt.Errorf("in[%d].from: an earlier rule has it, and only the first applies", i)
 		}
 		if err := in.check(in.filter(), "name", "key"); err != nil {
 			return fmt.Errorf("in[%d].%w", i, err)
 		}
-		if sample := in.template.sample(); !topic.ValidName(sample) || sample[0] == '$' {
+		if sample := in.template.sample(cmp.Or(in.filter(), in.From)); !topic.ValidName(sample) || sample[0] == '$' {
 			return fmt.Errorf("in[%d].to: want a topic that has no wildcards and does not begin with $", i)
 		}
 	}

@@ -34,6 +34,7 @@ type Table struct {
 	Name      string   `toml:"name"`
 	Key       string   `toml:"key"`
 	Events    []string `toml:"events"`
+	EventsTo  string   `toml:"events-to"`
 	BatchSize *int     `toml:"batch-size"`
 	RetryMin  Delay    `toml:"retry-min"`
 	RetryMax  Delay    `toml:"retry-max"`

@@ -13,6 +13,10 @@ const (
 	all      = "out = [{ filter = '#' }]\n"
 	old      = "mqtt = { url = 'mqtt://localhost', version = '3.1.1' }\n"
 	plain    = "mqtt = { url = 'mqtt://localhost', version = '3.1.1', bridge-bit = false }\n"
+	lake     = "kafka = { brokers = ['localhost'], transactional-id = 't' }\n"
+	named    = "mqtt = { url = 'mqtt://localhost', client-id = 'c' }\n"
+	events   = "events = ['client.connected']\n"
+	second   = "[[bridge]]\nname = 'c'\n"
 	channels = "redis = { server = 'localhost', mode = 'channels' }\n"
 )
 
@@ -40,21 +44,29 @@ func TestMistakes(t *testing.T) {
 		"retry-min = '0s'":              "f:3: want a time",
 		"key = 'user'":                  "key: want",
 		"at-limit = 'block'":            "at-limit: want",
-		"events = ['x']":                "events: want",
+		hook + "events = ['x']":         "events: want",
 
-		"retry-min = 9\nretry-max = 1":                     "want at most retry-max",
-		all + hook + "[[bridge]]\nname = 'b'":              "f:6: bridge \"b\": name: another",
-		all + hook + "[[bridge]]\nname = 'a/b'":            "name: want",
-		all + "webhook.url = 'x'":                          "f:4: bridge \"b\": webhook.url:",
-		all + "kafka.brokers = ['localhost']":              "out[0].to: want the name of a Kafka topic",
-		hook + "[[bridge.out]]\nfilter = 'a/#/b'":          "f:5: bridge \"b\": out[0].filter:",
-		hook + "out = [{ filter = '$share/g/a' }]":         "not shared",
-		hook + "out = [{ filter = 'a', qos = 3 }]":         "qos: want",
-		hook + "out = [{ filter = 'a', to = '{#}' }]":      "needs a filter that ends in #",
-		hook + "out = [{ filter = 'a', to = '{key}' }]":    "unknown placeholder",
-		hook + "out = [{ filter = 'a', to = '{topic' }]":   "braces",
-		old + "out = [{ filter = 'a/#', to = 'b/#' }]":     "without wildcards",
-		old + "in = [{ from = 'a', to = '$SYS/{topic}' }]": "does not begin with $",
+		"retry-min = 9\nretry-max = 1":                      "want at most retry-max",
+		all + hook + "[[bridge]]\nname = 'b'":               "f:6: bridge \"b\": name: another",
+		all + hook + "[[bridge]]\nname = 'a/b'":             "name: want",
+		all + "webhook.url = 'x'":                           "f:4: bridge \"b\": webhook.url:",
+		all + "kafka.brokers = ['localhost']":               "out[0].to: want the name of a Kafka topic",
+		hook + "[[bridge.out]]\nfilter = 'a/#/b'":           "f:5: bridge \"b\": out[0].filter:",
+		hook + "out = [{ filter = '$share/g/a' }]":          "not shared",
+		hook + "out = [{ filter = 'a', qos = 3 }]":          "qos: want",
+		hook + "out = [{ filter = 'a', to = '{#}' }]":       "needs a filter that ends in #",
+		hook + "out = [{ filter = 'a', to = '{key}' }]":     "unknown placeholder",
+		hook + "out = [{ filter = 'a', to = '{topic' }]":    "braces",
+		old + "out = [{ filter = 'a/#', to = 'b/#' }]":      "without wildcards",
+		old + "in = [{ from = 'a', to = '$SYS/{topic}' }]":  "does not begin with $",
+		old + "in = [{ from = '$SYS/#' }]":                  "does not begin with $",
+		old + "in = [{ from = 'a' }, { from = 'a' }]":       "in[1].from: an earlier rule",
+		hook + "out = [{ filter = '$SYS/#' }]":              "cannot be bridged",
+		lake + "out = [{ filter = 'a', to = 'b c' }]":       "name of a Kafka topic",
+		lake + "out = [{ filter = 'a/+', to = '{topic}' }]": "name of a Kafka topic",
+		lake + events + "events-to = 'a/b'":                 "f:5: bridge \"b\": events-to:",
+		lake + events + second + lake + events:              "kafka.transactional-id: \"t\" is also",
+		named + all + second + named + all:                  "mqtt.client-id: \"c\" at mqtt://localhost",
 
 		old + all + "[[bridge]]\nname = 'c'\nin = [{ from = 'a' }]\n" + old: "would come back",
 	} {

@@ -86,10 +86,14 @@ func below(name string, levels int) (rest string, found bool) {
 	return name, found
 }
 
-// sample returns a name with the template's own text and harmless values.
-func (t template) sample() (name string) {
+// sample returns a name that the template could make of a filter's topics, with harmless values.
+func (t template) sample(filter string) (name string) {
 	for _, p := range t {
-		name += p.text + "x"
+		if name += p.text; p.field == "topic" {
+			name += strings.NewReplacer("+", "x", "#", "x").Replace(filter)
+		} else if p.field != "" {
+			name += "x"
+		}
 	}
 	return name
 }

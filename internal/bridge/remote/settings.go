@@ -46,6 +46,9 @@ func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 	if !s.v5() {
 		traits.Unmarked = server.String()
 	}
+	if s.ClientID != "" {
+		traits.Exclusive = fmt.Sprintf("client-id: %q at %s", s.ClientID, server)
+	}
 	return traits, cmp.Or(
 		side.Want(server.URL.User == nil, "url: must not contain a user; use username and password"),
 		side.Want(versions[s.Version] != 0, `version: want "5" or "3.1.1"`),

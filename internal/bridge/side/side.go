@@ -51,6 +51,8 @@ type Traits struct {
 	EndsLoops bool
 	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
 	Unmarked string
+	// Exclusive is a key with its value. Two bridges with the same one would shut each other out.
+	Exclusive string
 	// Events says that the side takes client events.
 	Events bool
 	// Replies says that Receive has to run without any From, and that its messages go to their own Topic.
