@@ -62,12 +62,15 @@ func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
 	return err
 }
 
-// Last implements side.Inbox.
-func (in *inbox) Last(source string) (side.Offset, bool) {
-	var last replica.Offset
-	var known bool
-	_ = in.cfg.Node.Do(func(m *replica.Machine) { last, known = m.BridgeOffset(in.spec.Name, source) }) // else nothing is ordered either
-	return side.Offset(last), known
+// Offsets implements side.Inbox. Its tick waits behind the imports that an earlier connection has left in the pool.
+func (in *inbox) Offsets(ctx context.Context) (map[string]side.Offset, error) {
+	if _, err := in.cfg.Stream.Order(ctx, in.submitter(), &replica.Tick{}); err != nil {
+		return nil, err
+	}
+	offsets := map[string]side.Offset{}
+	return offsets, in.cfg.Node.Do(func(m *replica.Machine) {
+		m.BridgeOffsets(in.spec.Name, func(source string, last replica.Offset) { offsets[source] = side.Offset(last) })
+	})
 }
 
 // command returns what publishes a message, or sets it aside if no client could have published it.
@@ -92,9 +95,12 @@ func (in *inbox) command(m *side.Incoming) (cmd *replica.Import, err error) {
 	return cmd, nil
 }
 
-// publish orders imports. They share the stream fairly with clients, whose numbers count upwards.
+// submitter returns the key under which imports share the stream fairly with clients, whose numbers count upwards.
+func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
+
+// publish orders imports.
 func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
-	outcomes, err := o.cfg.Stream.Order(ctx, fair.Key{Client: math.MaxUint64 - o.term}, imports...)
+	outcomes, err := o.cfg.Stream.Order(ctx, o.submitter(), imports...)
 	for _, outcome := range outcomes {
 		switch outcome {
 		case replica.Applied, replica.Repeated:

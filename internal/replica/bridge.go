@@ -157,10 +157,11 @@ func (m *Machine) Bridged(name string) (found bool) {
 	return found
 }
 
-// BridgeOffset returns the last offset of a bridge's source that has taken effect.
-func (m *Machine) BridgeOffset(name, source string) (last Offset, ok bool) {
+// BridgeOffsets calls f with the last offset that has taken effect for each source of a bridge, in no particular order.
+func (m *Machine) BridgeOffsets(name string, f func(source string, last Offset)) {
 	if b := m.bridges.byName[name]; b != nil {
-		last, ok = b.offsets[source]
+		for source, last := range b.offsets {
+			f(source, last)
+		}
 	}
-	return last, ok
 }

@@ -3,6 +3,7 @@
 package bridges_test
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -198,8 +199,8 @@ func (r *trial) settle() {
 	}) {
 		r.t.Fatalf("of %d messages, out %+v, in %+v\n%s", r.sent, out, in, r.run("", "list"))
 	}
-	r.t.Logf("%d messages; repeated on the way out: %d, in: %d", r.sent, out.repeated, in.doubled)
-	if out.doubled > 0 || r.exact && out.repeated+in.doubled > 0 {
+	r.t.Logf("%d messages; repeated on the way out: %d, in: %d", r.sent, out.repeated, in.repeated)
+	if out.doubled+in.doubled > 0 || r.exact && out.repeated > 0 {
 		r.t.Fatalf("out %+v, in %+v", out, in)
 	}
 }
@@ -216,6 +217,7 @@ func judge(t *testing.T, all []sides.Got, prefix string, keys int) (v verdict) {
 			continue
 		}
 		n, err := strconv.Atoi(got.Payload)
+		got.ID = cmp.Or(got.Origin, got.ID)
 		switch first, known := payloads[got.ID]; {
 		case err != nil || known && first != got.Payload || n/keys > next[n%keys]:
 			t.Fatalf("%+v arrived when the keys had %v messages; its ID was that of %q", got, next, first)

@@ -85,13 +85,12 @@ func (b *bridge) Take(_ context.Context, messages []side.Incoming) error {
 	return nil
 }
 
-func (b *bridge) Last(source string) (side.Offset, bool) {
-	for _, m := range slices.Backward(b.inbox()) {
-		if m.Source == source {
-			return m.Offset, true
-		}
+func (b *bridge) Offsets(context.Context) (map[string]side.Offset, error) {
+	offsets := map[string]side.Offset{}
+	for _, m := range b.inbox() {
+		offsets[m.Source] = m.Offset
 	}
-	return side.Offset{}, false
+	return offsets, nil
 }
 
 func (b *bridge) inbox() []side.Incoming {

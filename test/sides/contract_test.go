@@ -230,6 +230,7 @@ func TestThereAndBack(t *testing.T) {
 
 		m := there.expect("1")[0]
 		got, via := m.Forwarded("c2")
+		f.UserProperties = f.UserProperties.Add(side.OriginMark, r.Place.String())
 		equal(t, []any{got, via, m.Topic, m.Retain, m.HasExpiry}, []any{f, "c1,c2", "out", true, true})
 		end := record(8)
 		r.Message, r.Target, end.Target = m.Message, "back", "back"

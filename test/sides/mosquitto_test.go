@@ -1,11 +1,14 @@
 package sides
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -70,5 +73,27 @@ func TestAnEmptySessionIsNoticed(t *testing.T) {
 		b.settled("in")
 		s.Put("in", "a")
 		b.expect("a")
+	})
+}
+
+// dyingInbox orders messages, and fails before they are acknowledged.
+type dyingInbox struct{ *bridge }
+
+func (d dyingInbox) Take(ctx context.Context, messages []side.Incoming) error {
+	return errors.Join(d.bridge.Take(ctx, messages), errors.New("died"))
+}
+
+func TestARepetitionKeepsItsID(t *testing.T) {
+	each(t, "mqtt mqtt3", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		b.from("in")
+		conn := b.dial()
+		s.Put("in", "same")
+		fails(t, conn.Receive(kit.Context(t), dyingInbox{b}), "died")
+		conn.Close()
+		s.Put("in", "same")
+		b.receive()
+		m := b.expect("same", "same", "same")
+		equal(t, m[1].Properties, m[0].Properties)
+		equal(t, slices.Equal(m[2].Properties, m[0].Properties), false)
 	})
 }

@@ -32,6 +32,7 @@ type Got struct {
 	Target  string // the Kafka topic, stream or MQTT topic
 	Topic   string // the MQTT topic
 	ID      string // the idempotency key
+	Origin  string // the ID with which it came into the cluster; only at the webhook
 	Payload string
 }
 

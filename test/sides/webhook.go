@@ -39,14 +39,20 @@ func (s *WebhookServer) handle(w http.ResponseWriter, r *http.Request) {
 	if !bytes.HasPrefix(body, []byte("[")) {
 		body = fmt.Appendf(nil, "[%s]", body)
 	}
-	var objects []struct{ Event, ID, Topic, Payload, ClientID string }
+	var objects []struct {
+		Event, ID, Topic, Payload, ClientID string
+
+		Properties struct {
+			User map[string]string `json:"User-Property"`
+		} `json:"pub_props"`
+	}
 	if err := cmp.Or(err, json.Unmarshal(body, &objects)); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	var all []Got
 	for _, o := range objects {
-		got := Got{Target: o.Topic, Topic: o.Topic, ID: o.ID, Payload: o.Payload}
+		got := Got{Target: o.Topic, Topic: o.Topic, ID: o.ID, Origin: o.Properties.User["foxmq-origin"], Payload: o.Payload}
 		if o.Event != "message.publish" {
 			got.Target, got.Payload = o.Event, o.ClientID
 		}

@@ -22,9 +22,10 @@ const (
 // consumer reads all partitions of the bridge's topics. It joins no group: the offsets are in the replicated state.
 type consumer struct {
 	*conn
-	reader *kgo.Client
-	inbox  side.Inbox
-	topics map[string]*topic
+	reader  *kgo.Client
+	inbox   side.Inbox
+	offsets map[string]side.Offset // when reading began
+	topics  map[string]*topic
 }
 
 type topic struct {
@@ -34,6 +35,10 @@ type topic struct {
 }
 
 func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
+	offsets, err := inbox.Offsets(ctx)
+	if err != nil {
+		return err
+	}
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -42,7 +47,7 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 		return err
 	}
 	defer reader.Close()
-	r := &consumer{conn: c, reader: reader, inbox: inbox, topics: map[string]*topic{}}
+	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
 	for i, from := range slices.Backward(c.bridge.In) {
 		r.topics[from.Name] = &topic{from: i}
 	}
@@ -93,7 +98,7 @@ func (c *consumer) look(ctx context.Context) error {
 func recreated(name string) error { return fmt.Errorf("topic %s was deleted and created again", name) }
 
 func (c *consumer) start(source string) kgo.Offset {
-	if last, ok := c.inbox.Last(source); ok {
+	if last, ok := c.offsets[source]; ok {
 		return kgo.NewOffset().At(int64(last[0]) + 1)
 	}
 	if since := c.settings.Since; since.UnixMilli() > 0 {

@@ -23,9 +23,13 @@ func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+	offsets, err := inbox.Offsets(ctx)
+	if err != nil {
+		return err
+	}
 	var names, ids []any
 	for _, from := range c.bridge.In {
-		last, ok := inbox.Last(c.source(from.Name))
+		last, ok := offsets[c.source(from.Name)]
 		if since := c.settings.Since.UnixMilli(); !ok && since > 0 {
 			last = side.Offset{uint64(since - 1), math.MaxUint64}
 		}

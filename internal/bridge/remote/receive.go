@@ -21,6 +21,7 @@ const quietTime = 250 * time.Millisecond
 type delivery struct {
 	side.Incoming
 	packetID uint16
+	dup      bool
 }
 
 // arrive runs on the client's reader.
@@ -34,7 +35,7 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 		Expiry: p.Expiry, HasExpiry: p.HasExpiry, QoS: p.QoS, Retain: p.Retain,
 	}
 	in := side.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
-	c.queue.Put(ctx, delivery{in, p.PacketID}, len(p.Topic)+len(p.Payload)+len(p.Forward))
+	c.queue.Put(ctx, delivery{in, p.PacketID, p.Dup}, len(p.Topic)+len(p.Payload)+len(p.Forward))
 }
 
 // match returns the position of the first filter that matches, or -1.
@@ -46,9 +47,14 @@ func match(filters []side.From, name string) int {
 }
 
 func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
+	offsets, err := inbox.Offsets(ctx)
+	if err != nil {
+		return err
+	}
+	seen := recent{c.bridge.ID(), offsets}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, batch) })
+		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, seen, batch) })
 	})
 	group.Go(func() error {
 		if err := c.settle(ctx); err != nil {
@@ -64,10 +70,10 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 }
 
 // take has a batch ordered, and then acknowledges it.
-func (c *conn) take(ctx context.Context, inbox side.Inbox, batch []delivery) error {
+func (c *conn) take(ctx context.Context, inbox side.Inbox, seen recent, batch []delivery) error {
 	var messages []side.Incoming
 	for _, d := range batch {
-		if d.From >= 0 && !side.Passed(d.Properties, c.bridge.Cluster) {
+		if d.From >= 0 && !side.Passed(d.Properties, c.bridge.Cluster) && seen.admit(&d) {
 			messages = append(messages, d.Incoming)
 		}
 	}

@@ -87,8 +87,8 @@ type Inbox interface {
 	// Take returns nil once the messages have been ordered in this order, or dropped for good. Only then are they
 	// acknowledged. Their topics and sizes have not been checked.
 	Take(ctx context.Context, messages []Incoming) error
-	// Last returns the highest offset of a source that has been ordered.
-	Last(source string) (Offset, bool)
+	// Offsets returns the highest offset that has been ordered for each source. The caller owns the map.
+	Offsets(ctx context.Context) (map[string]Offset, error)
 }
 
 var (
