@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/history"
 )
 
-// settledAfter is how long an idle connection has to last until the bridge counts as working.
+// settledAfter is how long a connection has to last until the bridge counts as working. Sending may succeed while receiving fails.
 const settledAfter = time.Second
 
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
@@ -28,10 +28,12 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
 			return err
 		}
-		if len(batch) > 0 || time.Since(connected) > settledAfter {
-			if o.redial.reset(); !o.window.delayed() {
-				o.report(nil)
-			}
+		settled := time.Since(connected) > settledAfter
+		if settled || len(batch) > 0 {
+			o.redial.reset()
+		}
+		if settled && !o.window.delayed() {
+			o.report(nil)
 		}
 	}
 	return ctx.Err()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -50,7 +51,9 @@ func TestStoredAndNewRetainedMessages(t *testing.T) {
 func TestTheSessionFollowsTheFilters(t *testing.T) {
 	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
 		b.from("kept", "removed")
-		b.dial().Close()
+		_, stop := b.receive()
+		b.settled("removed")
+		stop()
 		b.from("kept", "added")
 		b.receive()
 		b.settled("added")
@@ -95,5 +98,32 @@ func TestARepetitionKeepsItsID(t *testing.T) {
 		m := b.expect("same", "same", "same")
 		equal(t, m[1].Properties, m[0].Properties)
 		equal(t, slices.Equal(m[2].Properties, m[0].Properties), false)
+	})
+}
+
+func TestTextsThatWouldCloseTheConnection(t *testing.T) {
+	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		conn, batch := b.dial(), records(1, 5)
+		batch[0].Target, batch[1].Target, batch[2].Properties = "a\tb", "\uffff", mqtt.UserProperties{}.Add("lines", "a\nb")
+		equal(t, send(t, conn, batch[:4]...), []uint64{1, 2, 3})
+		arrived(t, s, batch[3])
+		batch[4].Target = strings.Repeat("a/", 300) // too many levels
+		outcomes, err := conn.Send(kit.Context(t), batch[4:], side.Place{})
+		if !side.Refused(outcomes[0]) {
+			t.Errorf("got %v and %v, want a refusal", outcomes, err)
+		}
+	})
+}
+
+func TestALargeStoreBeforeTheNextFilter(t *testing.T) {
+	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+		want := slices.Repeat([]string{"stored"}, side.BatchSize+1)
+		for n := range want {
+			kit.Publish(t, s.Client, fmt.Sprint("in/", n), "stored", 0, true)
+		}
+		kit.Publish(t, s.Client, "next", "last", 1, true)
+		b.from("in/#", "next")
+		b.receive()
+		b.expect(append(want, "last")...)
 	})
 }

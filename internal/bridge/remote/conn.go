@@ -44,8 +44,8 @@ func open(ctx context.Context, s *Settings, b side.Bridge, socket net.Conn, o cl
 		}
 		return nil, err
 	}
-	// A session with a backlog leaves subscribing to Receive: the SUBACK may come behind more than the queue holds.
-	if len(b.In) == 0 || !c.client.Connack().SessionPresent {
+	// Receive subscribes if a SUBACK may come behind more than the queue holds: a backlog, or an earlier filter's retained messages.
+	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx); err != nil {
 			c.Close()
 			return nil, err

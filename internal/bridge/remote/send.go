@@ -3,28 +3,28 @@ package remote
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // Send publishes in waves. A wave has up to a window of records of each key, and a key drops out when one has to be repeated.
 func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
 	outcomes, window := side.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !side.Settled(outcomes[i]) }
-	for groups := side.ByKey(records); len(groups) > 0; {
+	for groups, began := side.ByKey(records), time.Now(); len(groups) > 0 && time.Since(began) < side.SendSlice; {
 		var wave []int
 		for _, group := range groups {
 			wave = append(wave, group[:min(window, len(group))]...)
 		}
 		slices.Sort(wave)
 		if err := c.publish(ctx, records, wave, outcomes); err != nil {
+			if refusal := refusalOf(err, fatal); refusal != nil && len(wave) == 1 && failed(wave[0]) {
+				outcomes[wave[0]] = refusal // the bridge halves its batch until the culprit is alone
+			}
 			return outcomes, err
 		}
 		rest := groups[:0]
@@ -47,8 +47,8 @@ func (c *conn) publish(ctx context.Context, records []side.Record, wave []int, o
 	var unconfirmed []int // sent at QoS 0
 	for _, i := range wave {
 		p := c.packet(&records[i])
-		if !topic.ValidName(p.Topic) { // the broker would close the connection
-			outcomes[i] = &side.Refusal{Reason: fmt.Sprintf("%.60q is not a topic name", p.Topic)}
+		if refusal := check(p); refusal != nil {
+			outcomes[i] = refusal
 			continue
 		}
 		answered.Add(1)
@@ -56,7 +56,7 @@ func (c *conn) publish(ctx context.Context, records []side.Record, wave []int, o
 			if err == nil && p.QoS == 0 { // called at once, on this goroutine
 				unconfirmed = append(unconfirmed, i)
 			} else {
-				outcomes[i] = outcome(err)
+				outcomes[i] = cmp.Or(refusalOf(err, final), err)
 			}
 			answered.Done()
 		}
@@ -91,14 +91,4 @@ func (c *conn) packet(r *side.Record) *mqtt.Publish {
 		p.Forward, p.Expiry, p.HasExpiry = f.Append(nil), r.Expiry, r.HasExpiry
 	}
 	return p
-}
-
-// final are the reason codes that another try does not change.
-var final = []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
-
-func outcome(err error) error {
-	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && slices.Contains(final, refusal.Code) {
-		return &side.Refusal{Reason: refusal.Code.String()}
-	}
-	return err
 }

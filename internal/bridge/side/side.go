@@ -5,6 +5,7 @@ package side
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // Settings are the keys that one kind of side has in bridges.toml. Errors begin with the key that is wrong.
@@ -64,6 +65,10 @@ type Lease func() bool
 
 // Dial connects, and shuts earlier owners out if the other side can do that. The context only bounds the call.
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
+
+// SendSlice is how long a Send that does not commit starts new exchanges. Then it returns, so that the bridge can store its progress
+// and a slow key does not hold up the others.
+const SendSlice = time.Second
 
 // Conn is a connection to the other side. One Send and one Receive may run at the same time. After either has returned an
 // error or lost its context, the only use of a Conn is to close it.

@@ -25,9 +25,6 @@ import (
 const (
 	maxAnswerBytes = 64 << 10
 	maxRetryAfter  = time.Minute
-	// sendSlice is how long a Send starts requests. Then it returns, so that the bridge can store its progress and a slow
-	// key does not hold up the others.
-	sendSlice = time.Second
 )
 
 type conn struct {
@@ -71,7 +68,7 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 	for _, group := range side.ByKey(records) {
 		requests.Go(func() (err error) {
 			for _, i := range group {
-				if failed.Err() != nil || i > 0 && time.Since(began) > sendSlice {
+				if failed.Err() != nil || i > 0 && time.Since(began) > side.SendSlice {
 					return ctx.Err()
 				}
 				outcomes[i], err = c.post(ctx, records[i].Place.String(), c.object(&records[i]))
