@@ -96,7 +96,7 @@ func (w *window) take(now time.Time, size int) []*side.Record {
 	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
 	for key, l := range w.lanes {
 		// A key that is failing tries one record, so that it does not crowd the others out of the batch.
-		for more := !now.Before(l.due); more && len(l.records) > 0 && fits(); more = l.due.IsZero() {
+		for more := !now.Before(l.due); more && len(l.records) > 0 && fits(); more = l.due.IsZero() || w.serial {
 			board(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 		}

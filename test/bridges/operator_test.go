@@ -86,6 +86,22 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 	s.await("hook", "nothing to be left", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 0 })
 }
 
+func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
+	t.Parallel()
+	s, kafka := start(t, 1), sides.Kafka(t)
+	late := kafka.Hide("late")
+	kafka.Hide("never")
+	s.apply(`bridge = [{ name = "b", retry-max = "200ms", out = [{ filter = "+", to = "{1}" }], kafka = { brokers = [%q], timeout = "2s" } }]`, kafka.Addr)
+	s.say("late", "waits")
+	s.await("b", "the message to outlast the timeout", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "topic late") && b.LagSeconds > 3 })
+	late.Remove()
+	arrives(t, kafka, "late", "waits")
+	s.say("never", "refused")
+	s.say("late", "passes")
+	arrives(t, kafka, "late", "passes")
+	s.await("b", "one refusal", func(b *bridge.Bridge) bool { return b.Refused == 1 })
+}
+
 var bulk = strings.Repeat("x", 64<<10)
 
 // The limit holds although no node has the secret.

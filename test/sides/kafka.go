@@ -41,6 +41,11 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	return s
 }
 
+// Hide has the broker deny that a topic exists, until the result is removed.
+func (s *KafkaServer) Hide(topic string) *kfake.FaultHandle {
+	return s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
+}
+
 // advertised makes the broker send its clients to the relay.
 type advertised struct {
 	net.Listener

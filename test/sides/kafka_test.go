@@ -54,6 +54,17 @@ func TestKafkaSizes(t *testing.T) {
 	})
 }
 
+func TestKafkaPassesAMissingTopic(t *testing.T) {
+	each(t, "plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+		batch := records(1, 2)
+		batch[0].Target = "missing"
+		s.Hide("missing")
+		_, err := trySend(t, b.dial(), batch...)
+		fails(t, err, "topic missing")
+		arrived(t, s, batch[1])
+	})
+}
+
 func TestKafkaIsNotReadyAtOnce(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		for key, err := range map[kmsg.Key]*kerr.Error{

@@ -23,6 +23,7 @@ type conn struct {
 	leased    context.Context // ends with the lease
 	client    *kgo.Client
 	id        string // the transactional id; empty without transactions
+	targets   map[string]*target
 	committed side.Place
 	serial    int64 // of the last place that was stored
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 )
@@ -63,16 +63,12 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 
 // look begins to read the partitions that are new.
 func (c *consumer) look(ctx context.Context) error {
-	request := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}, AllowAutoTopicCreation: true}
-	for name := range c.topics {
-		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	response, err := request.RequestWith(ctx, c.reader)
+	topics, err := describe(ctx, c.reader, maps.Keys(c.topics))
 	if err != nil {
 		return err
 	}
-	for _, found := range response.Topics {
-		if found.Topic == nil || c.topics[*found.Topic] == nil {
+	for _, found := range topics {
+		if c.topics[*found.Topic] == nil {
 			continue
 		}
 		name, t := *found.Topic, c.topics[*found.Topic]

@@ -35,7 +35,12 @@ func (c *conn) Send(ctx context.Context, records []side.Record, through side.Pla
 	if len(records) == 0 || slices.ContainsFunc(outcomes, side.Refused) {
 		return outcomes, nil
 	}
+	err := c.within(ctx, func(ctx context.Context) error { return c.findTargets(ctx, batch) })
+	if err != nil || c.holdMissing(batch) && c.id != "" {
+		return outcomes, err
+	}
 	if c.id == "" {
+		batch = slices.DeleteFunc(batch, func(e entry) bool { return c.targets[e.Topic].err != nil })
 		return outcomes, c.sift(ctx, batch, func() bool { return false })
 	}
 	return outcomes, c.sendTransaction(ctx, batch, outcomes, through)
