@@ -42,7 +42,7 @@ func (i *instance) checkBridges() error {
 	}
 	plans, err := plan.Parse(file, text)
 	for _, p := range plans {
-		if _, err := p.Side.Load(p.Bridge("", i.secretsDir())); err != nil {
+		if _, err := p.Load("", i.secretsDir(), nil); err != nil {
 			i.log.Warn("this node cannot take the bridge", zap.String("bridge", p.Name), zap.Error(err))
 		}
 	}

@@ -100,7 +100,7 @@ func (o *owner) renew(ctx context.Context) error {
 // connect keeps a connection to the other side. It returns an error if this node has lost a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
 	for await(ctx, func() bool { return o.leased() && !o.state().Paused }) {
-		dial, err := o.load(note{o})
+		dial, err := o.plan.Load(o.cfg.Cluster, o.cfg.SecretsDir, note{o})
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -84,22 +83,11 @@ func (r *runner) fitness() error {
 	if s := r.state(); s.Sends && !r.cfg.History.Has(s.Place) && r.state().Place == s.Place {
 		return errNoStream
 	}
-	_, err := r.load(nil)
+	_, err := r.plan.Load(r.cfg.Cluster, r.cfg.SecretsDir, nil)
 	return err
 }
 
 var errNoStream = errors.New("it lacks the stream from the bridge's place on")
-
-// load reads this node's secrets for the bridge. Only dialling needs the note.
-func (r *runner) load(note side.Note) (side.Dial, error) {
-	b := r.plan.Bridge(r.cfg.Cluster, r.cfg.SecretsDir)
-	b.Note = note
-	dial, err := r.plan.Side.Load(b)
-	if err != nil {
-		return nil, fmt.Errorf("%s.%w", r.plan.Kind, err)
-	}
-	return dial, nil
-}
 
 // judge records whether this node can run the bridge.
 func (r *runner) judge(err error) {

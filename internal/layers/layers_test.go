@@ -136,7 +136,7 @@ var packages = []struct {
 	{"internal/offload", []string{"internal/ask", "internal/broker", "internal/config"}},
 	{"internal/bridge/plan", []string{
 		"internal/bridge/kafka", "internal/bridge/redis", "internal/bridge/remote", "internal/bridge/side", "internal/bridge/webhook",
-		"internal/config", "internal/replica", "internal/tomlfile", "internal/topic",
+		"internal/config", "internal/replica", "internal/textfile", "internal/tomlfile", "internal/topic",
 	}},
 	{"internal/bridge", []string{
 		"internal/ask", "internal/bridge/plan", "internal/bridge/side", "internal/fair", "internal/history", "internal/ledger", "internal/mqtt",

@@ -147,7 +147,7 @@ func (p *Plan) checkSide() (err error) {
 	if sides != 1 {
 		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
 	}
-	if p.Traits, err = p.Side.Check(p.Bridge("", "")); err != nil {
+	if p.Traits, err = p.Side.Check(p.bridge()); err != nil {
 		return fmt.Errorf("%s.%w", p.Kind, err)
 	}
 	return nil

@@ -1,5 +1,5 @@
-// Package plan reads bridges.toml: which bridges there are, what each sends and receives, and under which names. It does no I/O,
-// so a file means the same on every node.
+// Package plan reads bridges.toml: which bridges there are, what each sends and receives, and under which names. Only Load does
+// I/O, so a file means the same on every node.
 package plan
 
 import (
@@ -77,9 +77,9 @@ type Mapping struct {
 	template template
 }
 
-// Bridge returns what the side has to know, in a cluster whose secrets are in dir.
-func (p *Plan) Bridge(cluster, dir string) side.Bridge {
-	b := side.Bridge{Name: p.Name, Cluster: cluster, Dir: dir, Out: len(p.Out)+len(p.Events) > 0}
+// bridge returns what the side has to know of the table.
+func (p *Plan) bridge() side.Bridge {
+	b := side.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
 	for i := range p.In {
 		b.In = append(b.In, side.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -72,6 +73,27 @@ func TestMistakes(t *testing.T) {
 	} {
 		if _, err := parse(keys); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %q", keys, err, want)
+		}
+	}
+}
+
+func TestAllowedServers(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, serversFile), []byte("\ufefflocalhost # both\r\n\r\n http://localhost\r\n#mqtt://localhost"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for table, allowed := range map[string]bool{
+		hook: true, lake: true, channels: true, old: false,
+		"webhook.url = 'http://localhost:1'":           false,
+		"redis.server = 'localhost:1'":                 false,
+		"kafka.brokers = ['localhost', 'localhost:1']": false,
+	} {
+		plans, err := parse("out = [{ filter = 'a', to = 'a' }]\n" + table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := plans[0].Load("", dir, nil); (err == nil) != allowed {
+			t.Errorf("%s: %v", table, err)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func (s *Settings) address() string { return side.Address(s.Server, "6379") }
 // Check implements side.Settings.
 func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 	mode, known := modes[s.mode()]
+	mode.traits.Servers = []string{s.Server}
 	if !mode.traits.EndsLoops {
 		mode.traits.Unmarked = s.address()
 	}

@@ -42,7 +42,7 @@ func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 			return side.Traits{}, fmt.Errorf("in: %.60q is not a topic filter", from.Name)
 		}
 	}
-	traits := side.Traits{EndsLoops: s.v5() || s.bridgeBit()}
+	traits := side.Traits{Servers: []string{s.URL}, EndsLoops: s.v5() || s.bridgeBit()}
 	if !s.v5() {
 		traits.Unmarked = server.String()
 	}

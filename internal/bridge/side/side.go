@@ -46,6 +46,8 @@ type From struct {
 
 // Traits say how a bridge has to treat its side.
 type Traits struct {
+	// Servers are the addresses to connect to, as the settings have them.
+	Servers []string
 	// Commits says that a batch is written entirely or not at all, together with its place. See Conn.Send.
 	Commits bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.

@@ -37,7 +37,7 @@ func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return side.Traits{}, errors.New("url: want an address such as https://example.org/path")
 	}
-	return side.Traits{EndsLoops: true, Events: true}, cmp.Or(
+	return side.Traits{Servers: []string{s.URL}, EndsLoops: true, Events: true}, cmp.Or(
 		side.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
 		side.Want(len(b.In) == 0, "in: a webhook only sends"),
 		side.Want(s.MaxRequests >= 0 && s.MaxRequests <= 256, "max-requests: want 1 to 256"),
