@@ -64,7 +64,9 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 	c := &Import{Name: d.bridgeName(), Term: d.uvarint()}
 	c.Source, c.Offset = d.offset()
 	c.IfAbsent = d.flags(2) != 0
-	d.message(&c.Message)
+	if d.message(&c.Message); topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
+		d.fail("reserved topic") // nobody could clear a retained message there
+	}
 	return c
 }
 

@@ -126,6 +126,9 @@ func TestBridgeImportsOnce(t *testing.T) {
 	b.expect(replica.Repeated, 0, stored)
 	stored.IfAbsent = false
 	b.expect(replica.Applied, 0, stored)
+	for _, stored.Message.Topic = range []string{"$to/a", "$queue/a/b"} {
+		b.expect(replica.Invalid, 0, stored)
+	}
 }
 
 // Whatever members submit, the state can be loaded and goes on the same.
