@@ -10,9 +10,9 @@ import (
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.
 var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
 
-// Prove returns the proof for the indexes in [from, to) in the tree that ends with the index last.
-func (s *Store) Prove(from, to, last uint64) ([]merkle.Hash, error) {
-	g, err := s.load(from)
+// Prove returns the audit path of an index in the tree that ends with the index last.
+func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
+	g, err := s.load(index)
 	if err != nil {
 		return nil, err
 	}
@@ -20,9 +20,9 @@ func (s *Store) Prove(from, to, last uint64) ([]merkle.Hash, error) {
 		return nil, ErrNoTree
 	}
 	p := prover{store: s, segment: g, known: map[merkle.Node]merkle.Hash{}}
-	before := p.edge(from)
-	p.first, p.edges = from-before.Size, []merkle.Edge{before, p.edge(last + 1)}
-	proof, err := merkle.Prove(p.node, from-p.first, to-p.first, last+1-p.first)
+	before := p.edge(index)
+	p.first, p.edges = index-before.Size, []merkle.Edge{before, p.edge(last + 1)}
+	proof, err := merkle.Prove(p.node, index-p.first, last+1-p.first)
 	return proof, cmp.Or(p.err, err)
 }
 

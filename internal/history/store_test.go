@@ -28,14 +28,14 @@ func TestReadAndProveFromAnyIndex(t *testing.T) {
 		}
 	}
 	for index := uint64(plain + 1); index <= 1900; index += 3 {
-		proof, err := store.Prove(index, index+1, 1900)
+		proof, err := store.Prove(index, 1900)
 		must(t, err)
-		want, _ := merkle.Prove(merkle.Leaves(s.leaves[plain+1:]), index-plain-1, index-plain, tree.Size)
+		want, _ := merkle.Prove(merkle.Leaves(s.leaves[plain+1:]), index-plain-1, tree.Size)
 		if !slices.Equal(proof, want) {
 			t.Fatalf("wrong proof for index %d", index)
 		}
 	}
-	if _, err := store.Prove(plain, plain+1, 1900); !errors.Is(err, ErrNoTree) {
+	if _, err := store.Prove(plain, 1900); !errors.Is(err, ErrNoTree) {
 		t.Errorf("before the tree: %v", err)
 	}
 	if _, err := store.Entry(2101); !errors.Is(err, ErrNotYet) {
@@ -77,7 +77,7 @@ func TestLimitOnSize(t *testing.T) {
 	}
 	first := gapAt(t, store, 1)
 	s.expect(store, first)
-	_, err := store.Prove(first, first+1, store.Last())
+	_, err := store.Prove(first, store.Last())
 	must(t, err)
 }
 

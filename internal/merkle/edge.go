@@ -1,4 +1,4 @@
-// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. Proofs may be for a range of leaves.
+// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256.
 package merkle
 
 import (

@@ -51,7 +51,7 @@ func TestRootsAndPathsAreThoseOfTheRFC(t *testing.T) {
 			t.Fatalf("wrong root of %d leaves", size)
 		}
 		for m := range size {
-			if path, err := Prove(Leaves(leaves), uint64(m), uint64(m+1), uint64(size)); err != nil || !slices.Equal(path, slowPath(m, leaves[:size])) {
+			if path, err := Prove(Leaves(leaves), uint64(m), uint64(size)); err != nil || !slices.Equal(path, slowPath(m, leaves[:size])) {
 				t.Fatalf("wrong path of leaf %d of %d: %v", m, size, err)
 			}
 		}
@@ -63,48 +63,44 @@ func TestRootsAndPathsAreThoseOfTheRFC(t *testing.T) {
 	}
 }
 
-func TestEveryRangeIsProven(t *testing.T) {
+func TestEveryLeafIsProven(t *testing.T) {
 	leaves, edges, _ := grow(21)
-	for size := range uint64(len(edges)) {
-		for to := range size + 1 {
-			for from := range to {
-				checkRange(t, leaves, &edges[from], to, &edges[size])
-			}
+	for size := range edges {
+		for position := range size {
+			checkLeaf(t, leaves, &edges[position], &edges[size])
 		}
 	}
 }
 
-// checkRange proves a range from the edge before it and the leaves behind it, and alters the result in every way.
-func checkRange(t *testing.T, all []Hash, before *Edge, to uint64, tree *Edge) {
-	from, leaves := before.Size, all[before.Size:to]
-	proof, err := Prove(func(n Node) (Hash, bool) {
-		if n.Number<<n.Height < to {
+// checkLeaf proves a leaf from the edge before it and the leaves behind it, and alters the result in every way.
+func checkLeaf(t *testing.T, all []Hash, before, tree *Edge) {
+	position := before.Size
+	path, err := Prove(func(n Node) (Hash, bool) {
+		if n.Number<<n.Height <= position {
 			return before.Lookup(n)
 		}
 		return Leaves(all)(n)
-	}, from, to, tree.Size)
-	if edge, ok := Verify(leaves, from, tree.Size, proof, tree.Root()); err != nil || !ok || edge != *before {
-		t.Fatalf("[%d, %d) of %d: %v, %v", from, to, tree.Size, ok, err)
-	}
-	refuse := func(what string, at uint64, proof []Hash) {
-		if _, ok := Verify(leaves, at, tree.Size, proof, tree.Root()); ok {
-			t.Fatalf("[%d, %d) of %d passes with %s", from, to, tree.Size, what)
+	}, position, tree.Size)
+	expect := func(valid bool, what string, at uint64, path []Hash) {
+		if root, ok := Climb(all[position], at, tree.Size, path); err != nil || valid != (ok && root == tree.Root()) {
+			t.Fatalf("leaf %d of %d with %s: valid %t, %v", position, tree.Size, what, !valid, err)
 		}
 	}
-	refuse("a later position", from+1, proof)
-	refuse("an earlier position", from-1, proof)
-	refuse("a spare hash", from, append(proof, Hash{}))
-	for _, hashes := range [][]Hash{leaves, proof} {
+	expect(true, "its path", position, path)
+	expect(false, "a later position", position+1, path)
+	expect(false, "an earlier position", position-1, path)
+	expect(false, "a spare hash", position, append(path, Hash{}))
+	for _, hashes := range [][]Hash{all[position:][:1], path} {
 		for i := range hashes {
 			hashes[i][0]++
-			refuse("an altered hash", from, proof)
+			expect(false, "an altered hash", position, path)
 			hashes[i][0]--
 		}
 	}
 }
 
 func TestMissingLeaf(t *testing.T) {
-	if _, err := Prove(Leaves(make([]Hash, 3)), 0, 1, 1<<60); !errors.Is(err, ErrMissing) {
+	if _, err := Prove(Leaves(make([]Hash, 3)), 0, 1<<60); !errors.Is(err, ErrMissing) {
 		t.Error(err)
 	}
 }

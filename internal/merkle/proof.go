@@ -3,6 +3,7 @@ package merkle
 import (
 	"errors"
 	"math/bits"
+	"slices"
 )
 
 // Source returns the hash of a node, if it has it. For a node that it lacks it is asked for the children.
@@ -10,8 +11,6 @@ type Source func(Node) (Hash, bool)
 
 // ErrMissing is returned by Prove if the source lacks a leaf and all nodes above it.
 var ErrMissing = errors.New("a hash for the proof is missing")
-
-var errRange = errors.New("the leaves are not in the tree")
 
 // span is the leaves in [from, to).
 type span struct{ from, to uint64 }
@@ -24,22 +23,17 @@ func (s span) split() (left, right span) {
 	return span{s.from, middle}, span{middle, s.to}
 }
 
-// fold computes the hash of a subtree from those of its largest subtrees that are wholly inside or outside of proven. It visits
-// the latter in the order of a proof: each after everything below its sibling.
-func (s span) fold(proven span, inside, outside func(span) Hash) Hash {
-	switch {
-	case s.to <= proven.from || proven.to <= s.from:
-		return outside(s)
-	case proven.from <= s.from && s.to <= proven.to:
-		return inside(s)
+// siblings returns the subtrees beside the way from a leaf to the root, the lowest first.
+func siblings(position, size uint64) (all []span) {
+	for s := (span{0, size}); s.size() > 1; {
+		if left, right := s.split(); position < left.to {
+			s, all = left, append(all, right)
+		} else {
+			s, all = right, append(all, left)
+		}
 	}
-	var l, r Hash
-	if left, right := s.split(); left.to <= proven.from {
-		r, l = right.fold(proven, inside, outside), outside(left)
-	} else {
-		l, r = left.fold(proven, inside, outside), right.fold(proven, inside, outside)
-	}
-	return parent(&l, &r)
+	slices.Reverse(all)
+	return all
 }
 
 // hash returns the hash of a subtree.
@@ -68,48 +62,34 @@ func Leaves(leaves []Hash) Source {
 	}
 }
 
-// Prove returns the hashes that lead from the leaves in [from, to) to the root of the tree of size leaves. For one leaf that is
-// the audit path of RFC 6962.
-func Prove(src Source, from, to, size uint64) (proof []Hash, err error) {
-	if from >= to || to > size {
-		return nil, errRange
+// Prove returns the audit path of the leaf at a position in the tree of size leaves.
+func Prove(src Source, position, size uint64) (path []Hash, err error) {
+	if position >= size {
+		return nil, errors.New("the leaf is not in the tree")
 	}
-	span{0, size}.fold(span{from, to}, func(span) Hash { return Hash{} }, func(s span) Hash {
+	for _, s := range siblings(position, size) {
 		h, ok := src.hash(s)
-		if proof = append(proof, h); !ok {
-			err = ErrMissing
+		if !ok {
+			return nil, ErrMissing
 		}
-		return h
-	})
-	return proof, err
-}
-
-// Climb returns the root to which a proof leads from consecutive leaves in a tree of size leaves, and that tree's edge before
-// the first of them, which is at position from. Ok is false if the leaves do not fit there, or the proof has the wrong length.
-func Climb(leaves []Hash, from, size uint64, proof []Hash) (root Hash, before Edge, ok bool) {
-	proven := span{from, from + uint64(len(leaves))}
-	if proven.to <= from || proven.to > size {
-		return root, before, false
+		path = append(path, h)
 	}
-	used := 0
-	root = span{0, size}.fold(proven, func(s span) Hash {
-		h, _ := Leaves(leaves[s.from-from:]).hash(span{0, s.size()})
-		return h
-	}, func(s span) (h Hash) {
-		if used++; used <= len(proof) {
-			h = proof[used-1]
-		}
-		if s.to <= from {
-			before.peaks[bits.TrailingZeros64(s.size())] = h
-		}
-		return h
-	})
-	before.Size = from
-	return root, before, used == len(proof)
+	return path, nil
 }
 
-// Verify is Climb for a known root.
-func Verify(leaves []Hash, from, size uint64, proof []Hash, root Hash) (before Edge, ok bool) {
-	reached, before, ok := Climb(leaves, from, size, proof)
-	return before, ok && reached == root
+// Climb returns the root to which an audit path leads. Ok is false if the leaf is not in the tree, or the path has the wrong length.
+func Climb(leaf Hash, position, size uint64, path []Hash) (root Hash, ok bool) {
+	beside := siblings(position, size)
+	if position >= size || len(path) != len(beside) {
+		return root, false
+	}
+	root = leaf
+	for i, s := range beside {
+		if s.from < position {
+			root = parent(&path[i], &root)
+		} else {
+			root = parent(&root, &path[i])
+		}
+	}
+	return root, true
 }

@@ -25,8 +25,8 @@ type Cluster interface {
 // History is the stored stream.
 type History interface {
 	Entry(index uint64) (*ledger.Entry, error)
-	// Prove returns the proof for the indexes in [from, to), in the tree that ends at the index last.
-	Prove(from, to, last uint64) ([]merkle.Hash, error)
+	// Prove returns the audit path of an index in the tree that ends at the index last.
+	Prove(index, last uint64) ([]merkle.Hash, error)
 }
 
 const (
@@ -109,7 +109,7 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 			return merkle.Hash{}, false
 		}
 		return h.Item(&e.Items[n.Number]), true
-	}, r.Item, r.Item+1, r.Items)
+	}, r.Item, r.Items)
 	return r, err
 }
 
@@ -120,7 +120,7 @@ func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	}
 	s.working.Lock()
 	defer s.working.Unlock()
-	if r.Path, err = s.history.Prove(r.Index, r.Index+1, r.Head.Last); err != nil {
+	if r.Path, err = s.history.Prove(r.Index, r.Head.Last); err != nil {
 		return nil, fmt.Errorf("this node lacks a part of the proof; try again, or ask another node: %w", err)
 	}
 	if !r.included() {

@@ -73,7 +73,7 @@ func listOf(book *addressbook.Book) *membership.List {
 // included reports whether the paths lead from the message to the root in the head.
 func (r *Receipt) included() bool {
 	var h ledger.Hasher
-	items, _, ok := merkle.Climb([]merkle.Hash{h.Item(r.Message())}, r.Item, r.Items, r.ItemPath)
+	items, ok := merkle.Climb(h.Item(r.Message()), r.Item, r.Items, r.ItemPath)
 	if !ok || r.Index < r.Head.First || r.Index > r.Head.Last {
 		return false
 	}
@@ -81,8 +81,8 @@ func (r *Receipt) included() bool {
 	if r.Items == 1 {
 		leaf = h.Leaf(&r.Entry)
 	}
-	_, ok = merkle.Verify([]merkle.Hash{leaf}, r.Index-r.Head.First, r.Head.Last-r.Head.First+1, r.Path, r.Head.Root)
-	return ok
+	root, ok := merkle.Climb(leaf, r.Index-r.Head.First, r.Head.Last-r.Head.First+1, r.Path)
+	return ok && root == r.Head.Root
 }
 
 // follow returns the list to which the links lead from the founding one. They must not bypass the trusted list.

@@ -125,8 +125,8 @@ func (w *world) Certify(_ context.Context, index uint64) (*Certificate, error) {
 
 func (w *world) Entry(index uint64) (*ledger.Entry, error) { return &w.entries[index-firstIndex], nil }
 
-func (w *world) Prove(from, to, last uint64) ([]merkle.Hash, error) {
-	return merkle.Prove(merkle.Leaves(w.leaves), from-firstIndex, to-firstIndex, last-firstIndex+1)
+func (w *world) Prove(index, last uint64) ([]merkle.Hash, error) {
+	return merkle.Prove(merkle.Leaves(w.leaves), index-firstIndex, last-firstIndex+1)
 }
 
 func (w *world) issue(q Request) ([]byte, error) {
