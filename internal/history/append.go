@@ -77,7 +77,7 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	r.Entry(&s.entry)
 	for i := range s.entry.Items {
 		if item := &s.entry.Items[i]; item.Kind == ledger.Message && !s.needs(m, item.Topic) {
-			item.Erase()
+			s.hasher.Erase(item)
 		}
 	}
 	s.mu.Lock()

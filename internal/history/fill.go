@@ -1,9 +1,9 @@
 package history
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -136,8 +135,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	if err != nil {
 		return err
 	}
-	failure := errNobody
-	var unproven []*segment
+	failure, offered := errNobody, offers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
 	for _, member := range f.peers() {
 		p, err := f.question.One(ctx, member, &wish{gap.Last})
 		if err != nil {
@@ -146,24 +144,24 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		if err != nil || p.First == 0 {
 			continue
 		}
-		g, err := f.check(&p, gap, edge)
-		if err != nil {
-			f.store.count(&f.store.counts.Refused, 1)
-			if above.sought.IsZero() {
-				f.store.cfg.Log.Warn("history from a member is refused", zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
-			}
-			continue
-		}
-		if !g.inTree() {
-			unproven = append(unproven, g)
-			g = agreed(unproven, (len(f.members.Numbers())-1)/3+1)
-		}
-		if g != nil {
+		switch g, err := f.check(&offered, &p); {
+		case g != nil:
 			f.source = member
 			return f.store.adopt(g)
+		case err != nil:
+			f.store.count(&f.store.counts.Refused, 1)
+			if above.sought.IsZero() && !errors.Is(err, errWithheld) {
+				f.store.cfg.Log.Warn("history from a member is refused", zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
+			}
 		}
 	}
-	return failure
+	if len(offered.partial) == 0 || !errors.Is(failure, errNobody) {
+		return failure
+	}
+	if g := offered.bestPartial(); g != nil {
+		return f.store.adopt(g)
+	}
+	return fmt.Errorf("%w with the payloads that this node keeps", errNobody)
 }
 
 // peers returns the other members in the order in which they are asked.
@@ -174,91 +172,6 @@ func (f *Filler) peers() []int {
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers
-}
-
-// check returns the part of a piece that lies in the gap, as this node would have stored it.
-func (f *Filler) check(p *piece, gap Range, edge merkle.Edge) (*segment, error) {
-	theirs := &segment{first: p.First, last: gap.Last, data: p.Data}
-	if theirs.empty() || theirs.inTree() != (edge.Size > 0) {
-		return nil, errMalformed
-	}
-	gap.First = max(gap.First, p.First)
-	needed, err := f.needed(theirs)
-	if err != nil {
-		return nil, err
-	}
-	withheld := false
-	g, err := theirs.rebuild(gap, func(index uint64, e *ledger.Entry) {
-		for i := range e.Items {
-			switch item := &e.Items[i]; {
-			case item.Kind != ledger.Message:
-			case needed[item.Topic] && !f.store.Erased(Place{index, item.Number}):
-				withheld = withheld || item.Erased
-			case !item.Erased:
-				item.Erase()
-			}
-		}
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case !g.leadsTo(edge):
-		return nil, errors.New("it differs from what the members voted on")
-	case withheld:
-		return nil, errors.New("it lacks payloads that this node keeps")
-	}
-	return g, nil
-}
-
-// needed tells for each topic of a segment whether this node stores its payloads.
-func (f *Filler) needed(g *segment) (map[string]bool, error) {
-	needed := map[string]bool{}
-	var doubtful []string
-	var e ledger.Entry
-	for c := g.seek(g.first); c.next(&e); {
-		for i := range e.Items {
-			name := e.Items[i].Topic
-			if _, known := needed[name]; !known && name != "" {
-				if needed[name] = !f.store.LeavesOut(name); !needed[name] {
-					doubtful = append(doubtful, name)
-				}
-			}
-		}
-	}
-	for some := range slices.Chunk(doubtful, 1024) {
-		err := f.do(func(m *replica.Machine) {
-			for _, name := range some {
-				needed[name] = f.store.cfg.Bridged(m, name)
-			}
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return needed, nil
-}
-
-// agreed returns the entries that enough of the segments have in common with the last one, or nil. It is for what was ordered before
-// there was a tree. All segments end at the same index.
-func agreed(segments []*segment, enough int) *segment {
-	common := Range{0, segments[0].last}
-	for _, g := range segments {
-		common.First = max(common.First, g.first)
-	}
-	var last *segment
-	for _, g := range slices.Backward(segments) {
-		part, _ := g.rebuild(common, unchanged) // check has built it
-		if last == nil {
-			last = part
-		}
-		if bytes.Equal(part.data, last.data) {
-			enough--
-		}
-	}
-	if enough > 0 {
-		return nil
-	}
-	return last
 }
 
 // adopt adds a fetched segment.

@@ -6,10 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"sync"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -90,7 +94,7 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 	p, err := store.serve(t.Context(), &wish{24})
 	must(t, err)
 	check := func(first uint64, data []byte) error {
-		_, err := (&Filler{store: store}).check(&piece{first, data}, Range{1, 24}, s.m.Tree())
+		_, err := (&Filler{store: store}).check(&offers{gap: Range{1, 24}, edge: s.m.Tree()}, &piece{first, data})
 		return err
 	}
 	must(t, check(p.First, p.Data))
@@ -99,6 +103,35 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 		altered[i] ^= 1
 		if check(p.First, altered) == nil || check(p.First, p.Data[:i]) == nil || uint64(i+1) != p.First && check(uint64(i+1), p.Data) == nil {
 			t.Errorf("byte %d", i)
+		}
+	}
+}
+
+func TestWhatAllLeftOutIsNotWaitedFor(t *testing.T) {
+	before := Config{Size: 1 << 20, Except: []string{"t/1"}}
+	s := newStream(t, before, before, before, small)
+	s.until(100)
+	for want, members := range map[int][]*Store{45: s.stores[:3], 0: s.stores[1:4]} {
+		store := s.open(small)
+		s.fillFrom(store, slices.Clone(members)...)
+		if got := s.expect(store, 11); got != want {
+			t.Errorf("%d messages have no payload, want %d", got, want)
+		}
+	}
+}
+
+func TestForgedPieceIsNotDecoded(t *testing.T) {
+	e := ledger.Entry{Items: slices.Repeat([]ledger.Item{{Kind: ledger.Ended}}, 50_000)}
+	for size := range uint64(2) {
+		g := newSegment(1, 0, size > 0, &merkle.Edge{})
+		g.add(&e, nil)
+		f, o := &Filler{store: Open(Config{Dir: t.TempDir()})}, &offers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		taken, _ := f.check(o, &piece{1, g.data})
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; taken != nil || used > uint64(len(g.data)) {
+			t.Errorf("taken: %t; %d bytes allocated for %d", taken != nil, used, len(g.data))
 		}
 	}
 }

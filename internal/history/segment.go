@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"time"
@@ -127,16 +128,22 @@ func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge 
 	if c.err == nil {
 		_, c.err = edge.Decode(c.edge)
 	}
-	var e ledger.Entry
+	if g.inTree() {
+		c.extend(&edge, index, seen)
+	}
+	return edge, c.err
+}
+
+// extend adds the leaves of the next entries to a tree, up to the one before an index.
+func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node, merkle.Hash)) {
 	var hasher ledger.Hasher
-	for g.inTree() && c.index < index && c.next(&e) {
-		leaf := hasher.Leaf(&e)
-		if seen != nil {
+	for c.index < index && c.err == nil {
+		leaf, err := hasher.LeafOfEncoded(c.skip())
+		if c.err = cmp.Or(c.err, err); seen != nil {
 			seen(merkle.Node{Number: edge.Size}, leaf)
 		}
 		edge.Add(leaf, seen)
 	}
-	return edge, c.err
 }
 
 // rebuild returns a new segment with a range of the entries, after edit has seen them. All edges but the first are computed anew.

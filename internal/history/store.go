@@ -72,6 +72,7 @@ type Store struct {
 	// Used by the apply goroutine.
 	recording bool
 	entry     ledger.Entry
+	hasher    ledger.Hasher
 
 	disk   sync.Mutex // held while files change; taken before mu
 	holds  [holdTicks]uint64

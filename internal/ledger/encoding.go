@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/merkle"
 )
@@ -102,12 +103,10 @@ func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
 
 func (e *Entry) decode(b []byte, maxItems uint64) ([]byte, error) {
 	d := decoder{rest: b}
-	var time [8]byte
-	d.fill(time[:])
-	d.fill(e.Event[:])
-	e.Time, e.Gaps, e.Items = int64(binary.BigEndian.Uint64(time[:])), int64(d.number(math.MaxUint64)), e.Items[:0]
-	for count := d.number(maxItems); count > 0 && d.err == nil; count-- {
-		e.Items = append(e.Items, d.item())
+	e.Items = e.Items[:0]
+	for count := d.stamp(e, maxItems); count > 0 && d.err == nil; count-- {
+		e.Items = slices.Grow(e.Items, 1)[:len(e.Items)+1]
+		d.item(&e.Items[len(e.Items)-1])
 	}
 	return d.rest, d.err
 }
@@ -120,27 +119,36 @@ type decoder struct {
 
 func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
 
-func (d *decoder) item() (it Item) {
-	flags := byte(d.number(flagsEnd - 1))
-	it.Node, it.ClientID, it.User = int(d.number(math.MaxUint16)), string(d.block()), string(d.block())
+// stamp reads what precedes the items, and returns their count.
+func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
+	var time [8]byte
+	d.fill(time[:])
+	d.fill(e.Event[:])
+	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.number(math.MaxUint64))
+	return d.number(maxItems)
+}
+
+// item overwrites an item.
+func (d *decoder) item(it *Item) {
+	flags, topic := byte(d.number(flagsEnd-1)), it.Topic
+	*it = Item{Node: int(d.number(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
 	if it.Kind = Kind(flags); it.Kind > Message && it.Kind <= Dismissed {
-		return it
+		return
 	}
 	it.Kind, it.QoS, it.Retain, it.HasExpiry = Kind(flags&kindMask), flags>>qosShift&3, flags&flagRetain != 0, flags&flagExpiry != 0
 	if it.Kind != Message || it.QoS == 3 {
 		d.fail()
 	}
-	it.Number, it.Topic = uint32(d.number(math.MaxUint32)), string(d.block())
+	it.Number, it.Topic = uint32(d.number(math.MaxUint32)), d.text(topic)
 	if it.HasExpiry {
 		it.Expiry = uint32(d.number(math.MaxUint32))
 	}
 	if it.Erased = d.number(formErased) == formErased; it.Erased {
 		d.fill(it.Content[:])
-		return it
+		return
 	}
 	d.fill(it.Salt[:])
 	it.Properties, it.Payload = d.block(), d.block()
-	return it
 }
 
 // number reads a uvarint in its shortest form.
@@ -166,3 +174,11 @@ func (d *decoder) bytes(n int) (b []byte) {
 func (d *decoder) fill(b []byte) { copy(b, d.bytes(len(b))) }
 
 func (d *decoder) block() []byte { return d.bytes(int(d.number(math.MaxInt32))) }
+
+// text reads a string. It does not allocate if that equals the previous one, which is common.
+func (d *decoder) text(previous string) string {
+	if b := d.block(); string(b) != previous {
+		return string(b)
+	}
+	return previous
+}

@@ -54,12 +54,7 @@ type Item struct {
 }
 
 // Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays the same.
-func (it *Item) Erase() {
-	if it.Kind == Message {
-		it.Content = new(Hasher).content(it)
-		it.Erased, it.Salt, it.Properties, it.Payload = true, Salt{}, nil, nil
-	}
-}
+func (it *Item) Erase() { new(Hasher).Erase(it) }
 
 // Head identifies the tree over the indexes from First to Last. The zero value means that there is no tree.
 type Head struct {

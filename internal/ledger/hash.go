@@ -3,6 +3,7 @@ package ledger
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 
 	"github.com/foxmq/foxmq/internal/merkle"
 )
@@ -10,7 +11,10 @@ import (
 // Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready for use.
 //
 // Concurrency: for one goroutine.
-type Hasher struct{ buffer []byte }
+type Hasher struct {
+	buffer  []byte
+	decoded [1]Item
+}
 
 // Leaf returns the entry's leaf. A single item is hashed within the leaf, which saves a hash for nearly every message. Several
 // form a tree of their own, so that the proof for one stays short and does not show the others.
@@ -31,6 +35,26 @@ func (h *Hasher) leafOfSeveral(e *Entry) merkle.Hash {
 		items.Add(h.Item(&e.Items[i]), nil)
 	}
 	return h.LeafOver(e, items.Size, items.Root())
+}
+
+// LeafOfEncoded is Leaf for an encoded entry that is not trusted yet. It holds one item at a time, since an item may take fifty
+// times as much memory as its encoding.
+func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
+	d, e, it := decoder{rest: b}, Entry{}, &h.decoded[0]
+	count := d.stamp(&e, math.MaxUint32)
+	if count == 1 {
+		d.item(it)
+		e.Items = h.decoded[:]
+	}
+	if count <= 1 {
+		return h.Leaf(&e), d.err
+	}
+	var items merkle.Edge
+	for items.Size < count && d.err == nil {
+		d.item(it)
+		items.Add(h.Item(it), nil)
+	}
+	return h.LeafOver(&e, count, items.Root()), d.err
 }
 
 // LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
@@ -56,6 +80,14 @@ func (h *Hasher) add(it *Item) {
 	if it.Kind == Message {
 		content := h.content(it)
 		h.buffer = append(h.buffer, content[:]...)
+	}
+}
+
+// Erase is Item.Erase without an allocation.
+func (h *Hasher) Erase(it *Item) {
+	if it.Kind == Message {
+		it.Content = h.content(it)
+		it.Erased, it.Salt, it.Properties, it.Payload = true, Salt{}, nil, nil
 	}
 }
 

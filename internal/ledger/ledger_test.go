@@ -26,6 +26,9 @@ func TestLeafCoversEveryBit(t *testing.T) {
 			if rest, err := got.Decode(b); err != nil || len(rest) > 0 || !reflect.DeepEqual(got, e) || h.Leaf(&got) != leaf {
 				t.Fatalf("%+v comes back as %+v, or with another leaf: %v", e, got, err)
 			}
+			if got, err := h.LeafOfEncoded(b); err != nil || got != leaf {
+				t.Fatalf("the encoding of %+v has another leaf: %v", e, err)
+			}
 			for bit := range 8 * len(b) {
 				b[bit/8] ^= 1 << (bit % 8)
 				if _, err := got.Decode(b); err == nil && h.Leaf(&got) == leaf {

@@ -1,0 +1,152 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+var errWithheld = errors.New("it lacks payloads that this node keeps")
+
+// offers is what the members have sent for the end of a gap.
+type offers struct {
+	gap    Range
+	edge   merkle.Edge // after the gap
+	enough int         // so many members include a correct one
+
+	unproven []*segment // from before the tree, as they were sent
+	partial  []*segment // proven, but without some payloads that this node keeps
+}
+
+// check returns the part of a piece that lies in the gap, as this node would have stored it. The result is nil if more members have
+// to send the same. No entry is decoded as a whole before it is proven.
+func (f *Filler) check(o *offers, p *piece) (*segment, error) {
+	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
+	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
+		return nil, errMalformed
+	}
+	first, err := o.prove(theirs)
+	if first == 0 {
+		return nil, err
+	}
+	needed, err := f.needed(theirs, first)
+	if err != nil {
+		return nil, err
+	}
+	withheld := false
+	g, err := theirs.rebuild(Range{first, theirs.last}, func(index uint64, e *ledger.Entry) {
+		for i := range e.Items {
+			if item := &e.Items[i]; needed[item.Topic] && !f.store.Erased(Place{index, item.Number}) {
+				withheld = withheld || item.Erased
+			} else {
+				item.Erase()
+			}
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case withheld:
+		o.partial = append(o.partial, g)
+		return nil, errWithheld
+	}
+	return g, nil
+}
+
+// prove returns the index from which on a member's segment is known to be right, or 0.
+func (o *offers) prove(g *segment) (first uint64, err error) {
+	if first = max(o.gap.First, g.first); !g.inTree() {
+		o.unproven = append(o.unproven, g)
+		first = o.common(o.unproven)
+	}
+	edge, err := g.recompute(first)
+	switch {
+	case err != nil:
+		return 0, err
+	case g.inTree() && edge != o.edge:
+		return 0, errors.New("it differs from what the members voted on")
+	case !g.inTree() && !o.agree(o.unproven, func(other *segment) bool {
+		theirs, err := other.recompute(first)
+		return err == nil && theirs == edge
+	}):
+		return 0, nil
+	}
+	return first, nil
+}
+
+// recompute returns the tree's edge after the segment, from the edge before an index and the entries. It ignores later stored edges.
+func (g *segment) recompute(from uint64) (merkle.Edge, error) {
+	edge, err := g.tree(from, nil)
+	if err != nil {
+		return edge, err
+	}
+	c := g.seek(from)
+	c.extend(&edge, g.last+1, nil)
+	return edge, c.err
+}
+
+// bestPartial returns entries for which enough members lack the same payloads, or nil. That happens when a topic was left out at
+// the time, and a bridge or a new setting needs it now.
+func (o *offers) bestPartial() *segment {
+	common := Range{o.common(o.partial), o.gap.Last}
+	for i, g := range o.partial {
+		o.partial[i], _ = g.rebuild(common, unchanged) // check has built it
+	}
+	for _, g := range o.partial {
+		if o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) }) {
+			return g
+		}
+	}
+	return nil
+}
+
+// common returns the first index of the gap that all the segments have.
+func (o *offers) common(segments []*segment) uint64 {
+	first := o.gap.First
+	for _, g := range segments {
+		first = max(first, g.first)
+	}
+	return first
+}
+
+// agree reports whether enough of the segments are the same.
+func (o *offers) agree(segments []*segment, same func(*segment) bool) bool {
+	count := 0
+	for _, g := range segments {
+		if same(g) {
+			count++
+		}
+	}
+	return count >= o.enough
+}
+
+// needed tells for each topic of a segment, from an index on, whether this node stores its payloads.
+func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
+	needed := map[string]bool{}
+	var doubtful []string
+	var e ledger.Entry
+	for c := g.seek(from); c.next(&e); {
+		for i := range e.Items {
+			name := e.Items[i].Topic
+			if _, known := needed[name]; !known && name != "" {
+				if needed[name] = !f.store.LeavesOut(name); !needed[name] {
+					doubtful = append(doubtful, name)
+				}
+			}
+		}
+	}
+	for some := range slices.Chunk(doubtful, 1024) {
+		err := f.do(func(m *replica.Machine) {
+			for _, name := range some {
+				needed[name] = f.store.cfg.Bridged(m, name)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return needed, nil
+}
