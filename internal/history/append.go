@@ -66,8 +66,10 @@ func (s *Store) join(index uint64, edge merkle.Edge) {
 
 // Append records the transaction that the machine has just applied.
 func (s *Store) Append(m *replica.Machine, r *replica.Result) {
-	if n := len(r.Effects); n > 0 && r.Effects[n-1].Kind == replica.Changed {
-		s.noteErasure(r.Effects[n-1].Entry)
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.Kind == replica.Changed {
+			s.noteErasure(e.Entry)
+		}
 	}
 	held := s.cfg.Held(m)
 	if !s.recording && held == 0 {

@@ -73,6 +73,8 @@ func (s *Store) erase() {
 	if err == nil {
 		due = slices.DeleteFunc(due, func(index uint64) bool { return index >= done.First && index <= done.Last })
 		s.wake()
+	} else {
+		due = append(due[1:], due[0]) // a file that cannot be read must not hold up the others
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -60,6 +60,7 @@ func (s *stream) apply(cmd replica.Command) {
 		s.t.Fatalf("%T: outcome %d", cmd, r.Outcome)
 	}
 	s.leaves = append(s.leaves, r.Leaf)
+	r.Effects = append(r.Effects, replica.Effect{Kind: replica.Assign}) // jobs of queues may follow any transaction
 	for _, store := range s.stores {
 		store.Append(s.m, &r)
 	}
