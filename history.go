@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
@@ -17,12 +19,43 @@ import (
 
 // openHistory opens the store of the ordered stream. Now tells the cluster's time.
 func (i *instance) openHistory(now func() int64) *history.Store {
-	age, size, _ := config.ParseRetention(i.options.KeepStream) // resolve has checked it
+	dir, log := filepath.Join(i.id.DataDir, store.HistoryDir), i.log.Named("history")
+	i.kept = historySettings(i.options, dir, log)
+	age, size, _ := config.ParseRetention(i.kept.Keep) // it has been checked
+	if age == 0 && size == 0 {
+		i.kept = history.Settings{}
+	}
+	if err := i.kept.Save(dir); err != nil {
+		log.Warn("cannot save keep-stream; set it at the next start, too", zap.Error(err))
+	}
 	return history.Open(history.Config{
-		Dir: filepath.Join(i.id.DataDir, store.HistoryDir), Age: age, Size: size, Except: i.options.KeepStreamExcept,
+		Dir: dir, Age: age, Size: size, Except: i.kept.Except,
 		Held: i.held, Bridged: (*replica.Machine).Bridged,
-		Now: now, Free: i.store.Free, Log: i.log.Named("history"),
+		Now: now, Free: i.store.Free, Log: log,
 	})
+}
+
+// historySettings returns the settings in the options, or those of the last start if KeepStream is not set.
+func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
+	if o.KeepStream != "" {
+		return history.Settings{Keep: o.KeepStream, Except: o.KeepStreamExcept}
+	}
+	last, err := history.LoadSettings(dir)
+	if err == nil {
+		_, _, err = config.ParseRetention(last.Keep)
+	}
+	switch {
+	case err != nil:
+		log.Error("keep-stream is not set and its last value is unreadable; keeping no history", zap.Error(err))
+	case last.Keep != "":
+		log.Warn("keep-stream is not set; using its last value. Set it to off to remove the history", zap.String("keep_stream", last.Keep))
+	case len(o.KeepStreamExcept) > 0:
+		log.Warn("keep-stream-except has no effect without keep-stream")
+	}
+	if len(o.KeepStreamExcept) > 0 {
+		last.Except = o.KeepStreamExcept
+	}
+	return last
 }
 
 // runNode runs the node and its history, which ends last so that it saves all that was applied.
@@ -41,7 +74,7 @@ type keptStream struct{ *instance }
 
 // Kept implements admin.History.
 func (k keptStream) Kept() admin.Kept {
-	return admin.Kept{Keep: k.options.KeepStream, Bytes: k.history.Stats().Bytes, Ranges: k.history.Ranges()}
+	return admin.Kept{Keep: k.kept.Keep, Bytes: k.history.Stats().Bytes, Ranges: k.history.Ranges()}
 }
 
 // Erase implements admin.History.

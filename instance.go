@@ -54,6 +54,7 @@ type instance struct {
 	guard        *guard.Guard
 	store        *store.Store
 	history      *history.Store
+	kept         history.Settings
 	filler       *history.Filler
 	node         *node.Host
 	gossip       *peers

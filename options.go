@@ -136,8 +136,8 @@ type Options struct {
 	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"becomes of messages without a quorum: hold, or local, which hands them to this node's clients unordered"`
 
 	// How much of the ordered stream this node keeps for subscribers to read back, and for receipts: a time, a size, or both, of which
-	// the smaller holds. Default: nothing.
-	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much of the ordered stream is kept to be read back, such as 24h, 10GiB or 24h,10GiB"`
+	// the smaller holds. "off" removes what is kept. Default: as at the last start, and off at the first.
+	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much of the ordered stream is kept to be read back, such as 24h, 10GiB, 24h,10GiB or off"`
 
 	// Topics whose payloads are left out of it. Give all nodes the same filters.
 	KeepStreamExcept []string `flag:"keep-stream-except" is:"filters" like:"camera/#,private/#" help:"topics that are left out of it, between commas"`

@@ -24,7 +24,7 @@ func ParseRetention(s string) (age time.Duration, size int64, err error) {
 			ok = true
 		}
 		if !ok || err != nil {
-			return 0, 0, errors.New("want a time from 1s, a size from 1MiB, or both, with units: 24h, 10GiB or 7d,500MiB")
+			return 0, 0, errors.New("want a time from 1s, a size from 1MiB, or both, with units: 24h, 10GiB or 7d,500MiB; or off")
 		}
 	}
 	return age, size, nil

@@ -40,7 +40,7 @@ func onDisk(bytes int64) int64 {
 // scan lists the segments, and removes what a crash has left: temporary files, and the shorter of two versions of a segment.
 func (s *Store) scan() {
 	files, err := os.ReadDir(s.cfg.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if unlessMissing(err) != nil {
 		s.cfg.Log.Error("cannot list the history; continuing without it", zap.Error(err))
 	}
 	for _, f := range slices.Backward(files) {
@@ -84,7 +84,7 @@ func (s *Store) unlink(file string) {
 	if file == "" {
 		return
 	}
-	if err := os.Remove(filepath.Join(s.cfg.Dir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(s.cfg.Dir, file)); unlessMissing(err) != nil {
 		s.cfg.Log.Warn("cannot remove a file of the history", zap.Error(err))
 	}
 }
