@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -86,17 +87,17 @@ func (h *historian) join() {
 
 // recall submits the next messages of a lasting session, and waits until they are queued. Without any, it only moves the bookmark now
 // and then.
-func (h *historian) recall() {
+func (h *historian) recall() error {
 	c := h.client
 	messages, to := h.take()
 	near := h.begun && h.failed == nil && to.Index+nearIndexes > h.store.Last()
 	if len(messages) == 0 && !near && h.anchored() && time.Since(h.recalled) < idleRecall {
-		return
+		return nil
 	}
 	h.recalled = time.Now()
 	cmd := &replica.Recall{Connection: c.number, Version: h.version, To: to, Near: near, Messages: messages}
 	if c.broker.config.Stream.Submit(c.ctx, c.from, cmd, replica.Token{Owner: h}) != nil {
-		return // the connection or the node ends
+		return h.notSubmitted(len(messages))
 	}
 	clear(messages)
 	select {
@@ -109,19 +110,32 @@ func (h *historian) recall() {
 		}
 	case <-c.ctx.Done():
 	}
+	return nil
+}
+
+// notSubmitted has the messages of a Recall read again, and fewer of them taken. Unless the connection or the node ends, they were
+// more than may wait to be ordered.
+func (h *historian) notSubmitted(messages int) error {
+	h.forget()
+	h.most /= 2
+	if messages > 1 || h.client.ctx.Err() != nil {
+		return nil
+	}
+	return errors.New("cannot order the next message of the history; it may exceed --max-pending-bytes")
 }
 
 // idleRecall is how often a bookmark moves while nothing matches.
 const idleRecall = 10 * time.Second
 
 func (h *historian) applied(d *dispatcher, r *replica.Result) {
-	own := len(r.Effects) // where those of the Recall begin
-	for own > 0 && r.Effects[own-1].Kind == replica.Send && r.Effects[own-1].ClientID == h.client.id {
+	effects := withoutJobs(r.Effects)
+	own := len(effects) // where those of the Recall begin
+	for own > 0 && effects[own-1].Kind == replica.Send && effects[own-1].ClientID == h.client.id {
 		own--
 	}
-	d.effects(r, r.Effects[:own])
+	d.effects(r, effects[:own])
 	d.replay = true
-	d.effects(r, r.Effects[own:])
+	d.effects(r, effects[own:])
 	d.replay = false
-	h.ordered <- len(r.Effects) - own
+	h.ordered <- len(effects) - own
 }

@@ -38,6 +38,7 @@ type historian struct {
 	oldest uint64          // the index at which subscriptions to the oldest message begin
 	batch  []replica.Past  // read and not delivered
 	bytes  int             // of batch
+	most   int             // bytes that are delivered at once
 	failed error           // why nothing follows batch
 	held   int             // its part of readers.bytes
 
@@ -50,7 +51,8 @@ type historian struct {
 func (c *client) startHistorian() {
 	if !c.routes.historian {
 		c.routes.historian = true
-		h := &historian{client: c, store: c.broker.config.History, ordered: make(chan int, 1)}
+		c.gapless.Store(true) // a lasting session may go on without a SUBSCRIBE
+		h := &historian{client: c, store: c.broker.config.History, most: batchBytes, ordered: make(chan int, 1)}
 		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
 	}
 }
@@ -151,10 +153,9 @@ func (h *historian) step() error {
 		return nil
 	}
 	if h.hold(h.bytes); h.client.lasting {
-		h.recall()
-	} else {
-		h.queue()
+		return h.recall()
 	}
+	h.queue()
 	return nil
 }
 
@@ -227,7 +228,7 @@ func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.Clien
 // take removes the first messages from the batch, and returns them with the place that follows them.
 func (h *historian) take() (messages []replica.Past, to replica.Start) {
 	n, bytes := 0, 0
-	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= batchBytes) {
+	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= h.most) {
 		bytes += pastSize(&h.batch[n])
 		n++
 	}

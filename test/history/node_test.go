@@ -190,3 +190,16 @@ func TestResumeWithinAnIndex(t *testing.T) {
 		t.Errorf("%v; read back:\n%sretained:\n%s", err, got, retained)
 	}
 }
+
+func TestLastingReaderWithLittleRoomToOrder(t *testing.T) {
+	t.Parallel()
+	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1h", "--max-packet-size", "32KiB", "--max-pending-bytes", "64KiB")
+	p := kit.Dial(t, c.Nodes[0].MQTT, client.Options{})
+	topics := strings.Fields("t/0 t/1 t/2 t/3 t/4 t/5")
+	for _, name := range topics {
+		kit.Publish(t, p, name, strings.Repeat("x", 30<<10), 1, false)
+	}
+	r := enter(t, c, "lasting")
+	r.subscribe("t/#", "0")
+	r.expect(topics...)
+}
