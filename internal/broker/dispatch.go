@@ -31,6 +31,7 @@ type dispatcher struct {
 	onMatch  func(*client, subscription) // match
 	woken    []*client                   // whose writers have something to do
 
+	published int64  // messages that were ordered
 	handed    uint64 // messages handed over before they were ordered
 	localOnly bool   // the message being delivered is not ordered
 	repeats   uint64 // which of those handed over it is; 0 is none
@@ -91,6 +92,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 			runtime.Gosched()
 		}
 	}
+	d.broker.readers.published.Store(d.published)
 	if d.newBans {
 		d.closeBanned()
 	}
@@ -111,6 +113,7 @@ func (d *dispatcher) effects(r *replica.Result, some []replica.Effect) {
 func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	switch e.Kind {
 	case replica.Deliver:
+		d.published++
 		if d.broker.config.Tracer.On() {
 			e.Message = e.Message.Keep() // deliveries are traced by its address
 			d.traceOrdered(r, e)
@@ -119,6 +122,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	case replica.Send:
 		d.sendTo(e, d.now)
 	case replica.Direct, replica.Undeliverable:
+		d.published++
 		if d.broker.config.Tracer.On() {
 			d.traceOrdered(r, e)
 		}

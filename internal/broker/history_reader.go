@@ -40,7 +40,8 @@ type historian struct {
 	bytes  int             // of batch
 	most   int             // bytes that are delivered at once
 	failed error           // why nothing follows batch
-	held   int             // its part of readers.bytes
+	lag    lag
+	held   int // its part of readers.bytes
 
 	recalled time.Time     // when the last Recall was submitted
 	ordered  chan int      // capacity 1: it was applied, and has sent so many messages
@@ -53,6 +54,7 @@ func (c *client) startHistorian() {
 		c.routes.historian = true
 		c.gapless.Store(true) // a lasting session may go on without a SUBSCRIBE
 		h := &historian{client: c, store: c.broker.config.History, most: batchBytes, ordered: make(chan int, 1)}
+		h.lag.published = c.broker.published
 		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
 	}
 }
@@ -175,8 +177,7 @@ func (h *historian) read() {
 			}
 			h.failed = gap
 		case err == nil:
-			h.reader.Batch = turnBytes
-			c.broker.readers.turn(c.ctx, h.store.Last(), h.scan)
+			h.pacedScan()
 		case ctx.Err() == nil:
 			h.fail(err)
 		}
@@ -204,6 +205,7 @@ func (h *historian) scan() {
 			if item.Kind != ledger.Message || h.failed != nil {
 				continue
 			}
+			h.lag.scanned++
 			envelope.Topic = item.Topic
 			p := replica.Past{
 				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
