@@ -71,12 +71,16 @@ func (l *load) fill(messages int, qos byte) {
 	}
 }
 
-// steady publishes up to 1,000 messages a second until stop is called.
+// steady publishes up to 1,000 messages a second until stop is called, or 40 without -full.
 func (l *load) steady() (stop func()) {
+	every := 50 * time.Millisecond
+	if *full {
+		every = 2 * time.Millisecond
+	}
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
-		for tick := time.Tick(2 * time.Millisecond); !stopped.Load() && l.publish(1) == nil && l.publish(1) == nil; {
+		for tick := time.Tick(every); !stopped.Load() && l.publish(1) == nil && l.publish(1) == nil; {
 			<-tick
 		}
 	})

@@ -203,3 +203,28 @@ func TestLastingReaderWithLittleRoomToOrder(t *testing.T) {
 	r.subscribe("t/#", "0")
 	r.expect(topics...)
 }
+
+func TestOnlyOffRemovesTheHistory(t *testing.T) {
+	t.Parallel()
+	c := start(t, cluster.Config{Nodes: 1, Programs: []cluster.Program{{Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"}}}})
+	restart := func(flags ...string) {
+		c.Stop(0)
+		c.Use(0, cluster.Program{Flags: flags})
+		c.Restart(0)
+		c.WaitReady(0)
+	}
+	kit.Publish(t, kit.Dial(t, c.Nodes[0].MQTT, client.Options{}), "t/before", "", 1, false)
+	restart()
+	for _, name := range []string{"t/camera", "t/after"} {
+		kit.Publish(t, kit.Dial(t, c.Nodes[0].MQTT, client.Options{}), name, "", 1, false)
+	}
+	r := enter(t, c, "")
+	r.subscribe("t/#", "1")
+	r.expect("t/before", "t/after")
+	r.Close()
+	restart("--keep-stream", "off")
+	kit.Await(t, "the files to go", func() bool {
+		files, err := os.ReadDir(filepath.Join(c.DataDir(0), "history"))
+		return err == nil && len(files) == 0
+	})
+}
