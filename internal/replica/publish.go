@@ -123,7 +123,11 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 	for _, s := range g.sessions {
 		h := &s.hit
 		slices.Sort(h.ids)
-		m.send(s, pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}, res)
+		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
+		if s.bookmark != nil {
+			m.fallBehind(s, &p)
+		}
+		m.send(s, p, res)
 		h.ids = nil // the delivery owns them now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })

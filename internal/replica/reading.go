@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/topic"
 )
 
-// MaxBehind is how many subscriptions of a session may read the history at a time.
+// MaxBehind is how many subscriptions of a session may read the history at a time. In a lasting session, those that have caught up
+// count too.
 const MaxBehind = 64
 
 // Start is where a subscription reads the history from. It gets the messages from Index and Number on that are not older than Time.

@@ -12,7 +12,8 @@ import (
 // messages when the client has taken the last ones. They are queued like new ones, so QoS and takeover work as always.
 //
 // The stream moves on while a Recall is ordered, so Recalls alone never catch up. Near the end the machine therefore parks new messages,
-// and sends them when the Recalls have reached the first of them.
+// and sends them when the Recalls have reached the first of them. From then on the subscriptions are ordinary ones, until the
+// session's queue is full.
 const levelWithHistory = 6
 
 // MaxRecall is the most messages in a Recall.
@@ -36,13 +37,14 @@ type Recall struct {
 
 func (r *Recall) connection() uint64 { return r.Connection }
 
-// bookmark is a lasting session's place in the history. Its subscriptions are not in Machine.plain.
+// bookmark is a lasting session's place in the history.
 type bookmark struct {
 	mark
 	session *session
-	reading Reading
-	version uint64 // index of the last change of the subscriptions
-	parks   uint64 // the index from which messages are parked; 0: they are not
+	reading Reading  // these subscriptions are not in Machine.plain
+	live    []string // filters of those that have caught up
+	version uint64   // index of the last change of the subscriptions
+	parks   uint64   // the index from which messages are parked; 0: they are not
 	parked  []Past
 	bytes   int // of parked
 }
@@ -75,7 +77,7 @@ func (h *holding) behind(from Start) Behind {
 func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
 	if s.subscriptions[want.Filter] == nil {
 		reading, _ := m.Reading(s.client)
-		if len(reading) == MaxBehind || !m.roomForSubscription(s, want.Filter) {
+		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.roomForSubscription(s, want.Filter) {
 			m.counts.SubscriptionsRefused++
 			return mqtt.QuotaExceeded
 		}
@@ -97,15 +99,31 @@ func (m *Machine) staysBehind(h *holding) bool {
 
 // stopReading removes a subscription from the bookmark, if it is in it.
 func (m *Machine) stopReading(h *holding) {
-	if b := h.session.bookmark; b != nil && b.reading.Find(h.filter) >= 0 {
+	if b := h.session.bookmark; b != nil && (b.reading.Find(h.filter) >= 0 || slices.Contains(b.live, h.filter)) {
+		b.live = slices.DeleteFunc(b.live, func(filter string) bool { return filter == h.filter })
 		m.setReading(h.session, b.reading.Without(h.filter))
 	}
 }
 
-// setReading replaces the subscriptions of a session's bookmark. Without any the bookmark is removed.
+// fallBehind makes the subscriptions that had caught up read the history again if the queue has no room for a new message.
+func (m *Machine) fallBehind(s *session, p *pending) {
+	b := s.bookmark
+	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.own()) {
+		return
+	}
+	reading := slices.Clone(b.reading)
+	for _, filter := range b.live {
+		m.plain.Unsubscribe(filter, s)
+		reading = append(reading, s.subscriptions[filter].behind(Start{Index: m.index, Number: m.messages}))
+	}
+	b.live = nil
+	m.setReading(s, reading)
+}
+
+// setReading replaces the subscriptions of a session that read the history. A bookmark without any subscription is removed.
 func (m *Machine) setReading(s *session, r Reading) {
 	m.stopParking(s.bookmark)
-	if len(r) == 0 {
+	if len(r) == 0 && len(s.bookmark.live) == 0 {
 		m.changes.drop(s.bookmark)
 		s.bookmark = nil
 		return
@@ -122,7 +140,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	switch {
 	case r.To.Index > m.index:
 		return Invalid
-	case b == nil || b.version != r.Version:
+	case b == nil || len(b.reading) == 0 || b.version != r.Version:
 		return Stale
 	}
 	m.changes.touch(b)
@@ -135,6 +153,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, res):
 		for _, one := range b.reading {
 			m.plain.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscription)
+			b.live = append(b.live, one.Filter)
 		}
 		m.setReading(s, nil)
 	}

@@ -78,7 +78,10 @@ const recordBookmark = 31
 func (b *bookmark) appendKey(dst []byte) []byte { return appendEpoch(dst, recordBookmark, b.session) }
 
 func (b *bookmark) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.session.epoch, b.version, b.parks, uint64(len(b.reading)))
+	dst = appendNumbers(dst, b.session.epoch, b.version, b.parks, uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
+	for _, filter := range b.live {
+		dst = appendString(dst, filter)
+	}
 	for _, one := range b.reading {
 		dst = one.From.append(appendString(dst, one.Filter))
 	}
@@ -88,14 +91,18 @@ func (b *bookmark) appendValue(dst []byte) []byte {
 func (l *loader) bookmark() record {
 	d, m := &l.decoder, l.machine
 	b := &bookmark{session: l.epoch(), version: l.past()}
-	parks, count := d.uvarint(), d.uvarint()
-	if !l.check(count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
+	parks, live, count := d.uvarint(), d.uvarint(), d.uvarint()
+	if !l.check(m.Recalls() && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
 		return nil
 	}
-	for range count {
+	for i := range count {
 		h := b.session.subscriptions[string(d.block(math.MaxUint16))]
-		if !l.check(h != nil && h.joined == 0, "bookmark without its subscription") {
+		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "bookmark without its subscription") {
 			return nil
+		}
+		if i < live {
+			b.live = append(b.live, h.filter)
+			continue
 		}
 		b.reading = b.reading.With(h.behind(d.start()))
 		m.plain.Unsubscribe(h.filter, b.session)

@@ -77,7 +77,7 @@ func (r *recalling) restart() {
 // next returns what a node would submit now, or nil if the session is live.
 func (r *recalling) next(connection uint64) *replica.Recall {
 	reading, version := r.m.Reading("sub")
-	if reading == nil {
+	if len(reading) == 0 {
 		return nil
 	}
 	cmd := &replica.Recall{Connection: connection, Version: version, To: replica.Start{Index: r.m.Index() + 1}, Near: true}
@@ -138,6 +138,31 @@ func TestRecallsCatchUp(t *testing.T) {
 		if !slices.EqualFunc(r.got, r.history[10:], func(got replica.Place, want replica.Past) bool { return got == want.Place }) {
 			t.Fatalf("seed %d: got %v", seed, r.got)
 		}
+	}
+}
+
+func TestFullQueueFallsBackOnTheHistory(t *testing.T) {
+	r := newRecalling(t, 6)
+	catchUp := func() {
+		for cmd := r.next(1); cmd != nil && r.m.Index() < 1000; cmd = r.next(1) {
+			r.apply(1, &replica.Ack{Connection: 1, Done: r.unacked})
+			r.unacked = nil
+			r.apply(1, cmd)
+			r.restart()
+		}
+	}
+	r.apply(1, subscribeFrom(1, 1))
+	for _, filter := range []string{"+/1", "t/#"} {
+		catchUp()
+		for range 3 * r.limits.Queue {
+			r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t/1", QoS: 1}})
+		}
+		catchUp()
+		r.apply(1, &replica.Unsubscribe{Connection: 1, Filters: []string{filter}})
+		r.restart()
+	}
+	if !slices.EqualFunc(r.got, r.history, func(got replica.Place, want replica.Past) bool { return got == want.Place }) {
+		t.Errorf("got %d of %d messages: %v", len(r.got), len(r.history), r.got)
 	}
 }
 

@@ -21,7 +21,7 @@ type session struct {
 
 	subscriptions map[string]*holding // by filter, shared ones included
 	queue         queue
-	bookmark      *bookmark      // nil unless subscriptions read the history
+	bookmark      *bookmark      // nil unless subscriptions began in the history
 	cursors       []*cursor      // by ascending numbers
 	duties        *duties        // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
