@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/merkle"
