@@ -47,11 +47,15 @@ func newBridgeApply() *cobra.Command {
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		file := append(args, filepath.Join(config.DefaultDir, plan.File))[0]
 		text, err := textfile.Read(file)
-		if err == nil {
-			_, err = plan.Parse(file, text) // the node would not know the file's name
-		}
 		if err != nil {
 			return err
+		}
+		plans, err := plan.Parse(file, text) // the node would not know the file's name
+		if err != nil {
+			return err
+		}
+		if len(plans) == 0 && !request.Remove {
+			return fmt.Errorf("%s has no [[bridge]]; add one, or remove all bridges with --remove", file)
 		}
 		request.TOML = string(text)
 		var applied bridge.Applied

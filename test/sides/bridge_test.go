@@ -3,6 +3,7 @@ package sides
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,7 +26,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "6") // the tests mostly wait
+	goleak.VerifyTestMain(m)
+}
 
 // bridge plays the cluster's part towards a side. Its inbox takes everything, so that repetitions show.
 type bridge struct {

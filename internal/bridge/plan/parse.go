@@ -45,7 +45,7 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 	var typed document[Table]
 	var plain document[map[string]any]
 	if err := cmp.Or(tomlfile.Decode(file, data, &typed), toml.Unmarshal(data, &plain)); err != nil {
-		return nil, err
+		return nil, withRemedy(err)
 	}
 	if len(typed.Bridges) > replica.MaxBridges {
 		return nil, &tomlfile.Error{File: file, Err: fmt.Errorf("%d bridges: want at most %d", len(typed.Bridges), replica.MaxBridges)}

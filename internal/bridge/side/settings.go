@@ -24,9 +24,6 @@ func (d *Duration) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// MarshalText implements encoding.TextMarshaler.
-func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
-
 // Or returns the duration, or the default if it is zero.
 func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.Duration, fallback) }
 
