@@ -10,6 +10,7 @@ import (
 // today's, and one of today's from three of the release. Then the cluster rises to the highest level, and that node starts again.
 // It still has the sessions and messages that the release has stored.
 func TestCheckpoints(t *testing.T) {
+	t.Parallel()
 	release, today := cluster.Program{Path: cluster.Release(t)}, cluster.Program{}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, release}})
 	names := store(t, c.Nodes[3])
