@@ -74,7 +74,7 @@ func settle(book []byte, receipts [][]byte) {
 			continue
 		}
 		fmt.Printf("proven in %d bytes: %q has index %d, signed by members %v\n", len(encoded), r.Payload, r.Index, r.Signers)
-		if r.Topic == lot && (first == nil || r.Index < first.Index) {
+		if r.Topic == lot && (first == nil || r.Index < first.Index || r.Index == first.Index && r.Number < first.Number) {
 			first = r
 		}
 	}
