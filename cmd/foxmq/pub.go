@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqttcli"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 const pubLong = `Publish messages, to one server or to several that take over from each other.
@@ -73,6 +75,8 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	if err != nil {
 		return err
 	}
+	var unmatched atomic.Bool
+	link.Options.OnUnmatched = func() { unmatched.Store(true) }
 	publisher := client.NewPublisher(link)
 	work := func(r *rates) error {
 		done := make(chan error, 1)
@@ -94,6 +98,9 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 		err = work(newRates())
 	}
 	publisher.Close()
+	if err == nil && unmatched.Load() && topic.IsDirect(p.Topic) {
+		return fmt.Errorf("not delivered: client %q is not connected and has no session", topic.Recipient(p.Topic))
+	}
 	return p.connection.Explain(err)
 }
 

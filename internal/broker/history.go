@@ -27,7 +27,7 @@ const lookWithin = 2 * time.Second
 var (
 	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
 	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
-	errNoHistory = errors.New("foxmq-from is not for shared subscriptions and $SYS topics")
+	errNoHistory = errors.New("foxmq-from is not for shared subscriptions, queues and $SYS topics")
 	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
 	errReaders   = errors.New("too many clients read the history of this node")
 )

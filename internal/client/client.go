@@ -44,6 +44,8 @@ type Options struct {
 	ManualAck bool
 	// Places asks a server in another process for the places of publishes at QoS 1 and 2.
 	Places bool
+	// OnUnmatched, if set, is called before a publish ends that the server has accepted, but has nobody for (0x10).
+	OnUnmatched func()
 	// Inflight bounds the publishes at QoS 1 and 2 that wait for their acknowledgement; 0: 100. The server's
 	// Receive Maximum holds too.
 	Inflight int

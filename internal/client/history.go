@@ -20,10 +20,10 @@ func (p Place) String() string {
 	return fmt.Sprintf("%d.%d", p.Index, p.Number)
 }
 
-// refusal returns the error for a reason code. The text is kept where the code says nothing.
+// refusal returns the error for a reason code. The text is kept where the code says too little.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
-	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError {
+	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {
 		e.Reason = text
 		e.First, _ = strconv.ParseUint(property(properties, "foxmq-first"), 10, 64) // 0 if it is none
 	}

@@ -178,8 +178,11 @@ func (c *Client) Flush(ctx context.Context) error {
 	}
 }
 
-// notePlace keeps the place in an acknowledgement until its publish ends.
-func (c *Client) notePlace(ack *mqtt.Ack) {
+// noteAck takes what PUBACK or PUBREC says beside success: that nobody gets the message, and its place.
+func (c *Client) noteAck(ack *mqtt.Ack) {
+	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
+		c.options.OnUnmatched()
+	}
 	if !c.options.Places {
 		return
 	}

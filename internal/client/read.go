@@ -32,10 +32,10 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.deliver(p)
 		return nil
 	case *mqtt.Puback:
-		c.notePlace((*mqtt.Ack)(p))
+		c.noteAck((*mqtt.Ack)(p))
 		return c.acknowledged(p.Type(), p.PacketID, p.Code)
 	case *mqtt.Pubrec:
-		c.notePlace((*mqtt.Ack)(p))
+		c.noteAck((*mqtt.Ack)(p))
 		if p.Code.Failed() {
 			return c.acknowledged(p.Type(), p.PacketID, p.Code)
 		}

@@ -62,10 +62,22 @@ func TestQueuesAndDirectMessages(t *testing.T) {
 	t.Run("queue", func(t *testing.T) { testQueue(t, c) })
 }
 
+// failsWith runs a client command of foxmq that must fail.
+func failsWith(t *testing.T, c *cluster.Cluster, want string, args ...string) {
+	t.Helper()
+	out, err := exec.CommandContext(kit.Context(t), cluster.Binary(t), append(args, "--server", c.Nodes[0].MQTT)...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), want) {
+		t.Errorf("foxmq %v: %v: %s; want %q", args, err, out, want)
+	}
+}
+
 func testDirect(t *testing.T, c *cluster.Cluster) {
 	sender := talk(t, c.Nodes[0], "sender", 0)
 	sender.gets("SUBACK 01", subscriptionTo("$to/#"))
 	sender.gets("PUBACK 10", messageOn("$to/truck%2F7/orders"))
+	for _, qos := range []string{"1", "2"} {
+		failsWith(t, c, `client "truck/7" is not connected`, "pub", "$to/truck%2F7/orders", "x", "-q", qos)
+	}
 	talk(t, c.Nodes[1], "truck/7", 600).Close()
 	sender.gets("PUBACK", messageOn("$to/truck%2F7/orders"))
 	sender.gets("PUBACK 87", messageOn("$to/truck%2F7/other"))
@@ -87,6 +99,7 @@ func testQueue(t *testing.T, c *cluster.Cluster) {
 	first.gets("SUBACK 87", subscriptionTo("$queue/closed"))
 	first.gets("SUBACK 8f", subscriptionTo("$queue/closed/open"))
 	first.gets("SUBACK 8f", subscriptionTo("$queue/work"))
+	failsWith(t, c, "there is no such queue", "sub", "$queue/work")
 	create := subscriptionTo("$queue/work/jobs/#")
 	create.UserProperties = create.UserProperties.Add("foxmq-queue-max-attempts", "2")
 	first.gets("SUBACK 01", create)
