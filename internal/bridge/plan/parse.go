@@ -185,8 +185,8 @@ func (o *Out) checkFilter() error {
 	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
 		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, replica.MaxBridgeFilter)
 	}
-	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) {
-		return errors.New("filter: topics below $SYS/ and $to/ cannot be bridged")
+	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter) {
+		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
 	}
 	return nil
 }

@@ -69,6 +69,8 @@ func TestMistakes(t *testing.T) {
 		old + "in = [{ from = '$SYS/#' }]":                  "does not begin with $",
 		old + "in = [{ from = 'a' }, { from = 'a' }]":       "in[1].from: an earlier rule",
 		hook + "out = [{ filter = '$SYS/#' }]":              "cannot be bridged",
+		hook + "out = [{ filter = '$queue/q/a' }]":          "cannot be bridged",
+		old + "out = [{ filter = 'a', to = 'b/${topic}' }]": "without $",
 		lake + "out = [{ filter = 'a', to = 'b c' }]":       "name of a Kafka topic",
 		lake + "out = [{ filter = 'a/+', to = '{topic}' }]": "name of a Kafka topic",
 		lake + events + "events-to = 'a/b'":                 "f:5: bridge \"b\": events-to:",

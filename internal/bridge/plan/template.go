@@ -36,6 +36,8 @@ func parseTemplate(text, filter string, fields []string) (t template, err error)
 		switch {
 		case opened != closed || strings.Contains(p.text, "}"):
 			return nil, errors.New("the braces do not match")
+		case opened && strings.HasSuffix(p.text, "$"): // as EMQX writes them
+			return nil, errors.New("write placeholders without $, such as {topic}")
 		case !opened, p.field == "topic", slices.Contains(fields, p.field):
 		case p.field == "#" && !strings.HasSuffix(filter, "#"):
 			return nil, errors.New("{#} needs a filter that ends in #")
