@@ -87,7 +87,7 @@ func (o *owner) renew(ctx context.Context) error {
 		}
 		o.window.skip(side.Place{Index: s.Place})
 		place, finished := o.window.progress()
-		moved := place > s.Place && (finished > reported || place-s.Place > idleStride)
+		moved := place > s.Place && (finished > reported || o.farApart(s.Place, place))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
 			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: place}) {
 				o.renewed.Store(&now)
@@ -95,6 +95,12 @@ func (o *owner) renew(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// farApart reports whether the place must be ordered although no record was finished. Other traffic would otherwise count as backlog,
+// and take a bridge that has nothing to send to its limit.
+func (o *owner) farApart(ordered, reached uint64) bool {
+	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
 }
 
 // connect keeps a connection to the other side. It returns an error if this node has lost a secret.

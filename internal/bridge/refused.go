@@ -89,7 +89,7 @@ func (o *owner) setAside(ctx context.Context, batch []*side.Record, outcomes []e
 // deadLetter returns the command that retains a message under an ID. Repeating it has no effect.
 func (o *owner) deadLetter(id string, m side.Message, client string, cause error) (*replica.Import, error) {
 	reason := printable(cause.Error())
-	notes := mqtt.UserProperties(nil).Add("foxmq-reason", reason).Add("foxmq-topic", m.Topic).Add("foxmq-client", client)
+	notes := mqtt.UserProperties(nil).Add("foxmq-reason", reason).Add(replica.RefusedFrom, m.Topic).Add("foxmq-client", client)
 	if len(m.Payload) == 0 { // it could not be retained
 		m.Payload, notes = []byte{'-'}, notes.Add("foxmq-empty", "1")
 	}

@@ -211,7 +211,8 @@ func (h *historian) scan() {
 				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
 			}
 			switch _, matches := h.reading.Match(c.id, &p); {
-			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now, !c.mayReceive(item.Topic):
+			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
+				!c.mayReceive(item.Topic, item.Properties):
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)

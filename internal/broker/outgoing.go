@@ -114,7 +114,7 @@ func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
 	if c.broker.config.Tracer.On() {
 		c.broker.traceDelivery(c, &e.Message, index)
 	}
-	if m := e.Message.message; !m.Direct && !c.mayReceive(m.Topic) {
+	if m := e.Message.message; !m.Direct && !c.mayReceive(m.Topic, m.Properties) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return false
 	}

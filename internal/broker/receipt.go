@@ -85,7 +85,8 @@ func (c *client) permitReceipt(m *ledger.Item) error {
 		_, all := c.may.MayRead(c.user, c.id, m.Topic, qos)
 		return all
 	})
-	if qos < 0 || !c.may.MayReceive(c.user, c.id, m.Topic) || strings.HasPrefix(m.Topic, "$to/") { // no subscription matches these
+	if qos < 0 || !c.may.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
+		strings.HasPrefix(m.Topic, "$to/") { // no subscription matches these
 		return errReceiptDenied
 	}
 	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -97,15 +98,25 @@ func (c *client) unsubscribe(filters []string) {
 	})
 }
 
-// mayReceive reports whether the client may be sent a message on the topic. That needs checking only if a
+// mayReceive reports whether the client may be sent a message on the topic. The topic needs checking only if a
 // subscription is wider than the permissions, or permissions have changed.
-func (c *client) mayReceive(name string) bool {
-	if !c.screened.Load() {
-		return true
-	}
-	if c.may.MayReceive(c.user, c.id, name) {
+func (c *client) mayReceive(name string, properties []byte) bool {
+	if (!c.screened.Load() || c.may.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
 	}
 	c.broker.counters.deniedDeliveries.Add(1)
 	return false
+}
+
+// mayReceiveOriginal returns false for a message that a bridge has set aside, if the client may not read the topic that it had.
+func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if !strings.HasPrefix(name, replica.RefusedPrefix) {
+		return true
+	}
+	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's come before all other properties
+		if key == replica.RefusedFrom {
+			return c.may.MayReceive(c.user, c.id, original)
+		}
+	}
+	return true
 }

@@ -72,8 +72,14 @@ type Offset [2]uint64
 // BridgeClient returns the client ID under which a bridge publishes. No client on the network can have it.
 func BridgeClient(name string) string { return "$foxmq/bridge/" + name }
 
+// What bridges set aside is retained below RefusedPrefix. Its first user property named RefusedFrom has the original topic.
+const (
+	RefusedPrefix = "$foxmq/refused/"
+	RefusedFrom   = "foxmq-topic"
+)
+
 // RefusedTopics returns the prefix of the topics that retain what a bridge's other side has refused.
-func RefusedTopics(name string) string { return "$foxmq/refused/" + name + "/" }
+func RefusedTopics(name string) string { return RefusedPrefix + name + "/" }
 
 // bridges holds the bridges.
 type bridges struct {

@@ -48,7 +48,11 @@ type site struct {
 }
 
 func start(t *testing.T, nodes int, flags ...string) *site {
-	s := &site{Cluster: cluster.Start(t, nodes, flags...), t: t}
+	return siteOf(t, cluster.Start(t, nodes, flags...))
+}
+
+func siteOf(t *testing.T, c *cluster.Cluster) *site {
+	s := &site{Cluster: c, t: t}
 	s.Nodes[0].Await("the level for bridges", func() bool { status, _ := s.Status(0); return status.Node.Level.Level >= 6 })
 	return s
 }

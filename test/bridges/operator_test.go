@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/sides"
 )
@@ -87,6 +88,35 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 	s.await("hook", "nothing to be left", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 0 })
 }
 
+func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
+	t.Parallel()
+	s, hook := siteOf(t, cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--keep-stream", "1h"}, Files: map[string]string{
+		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
+	}})), sides.Webhook(t)
+	hook.Answer(func(sides.Got) int { return http.StatusGone })
+	s.apply(hookConfig, hook.Addr, "")
+	live := s.listen("$foxmq/refused/#")
+	s.say("out/secret", "secret")
+	s.await("hook", "the refusal", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 1 })
+	retained := s.listen("$foxmq/refused/#")
+	s.say("out/open", "open")
+	if a, b := live().Payload, retained().Payload; string(a) != "open" || string(b) != "open" {
+		t.Errorf("got %q live and %q from the store", a, b)
+	}
+	receipts := make(chan bool, 100) // whether each has the secret
+	c := kit.Dial(t, s.Nodes[0].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { receipts <- bytes.Contains(p.Payload, []byte("secret")) }})
+	for index, granted := 1, 0; granted < 2; index++ { // out/open and its copy
+		if index > 1000 {
+			t.Fatalf("got %d receipts", granted)
+		}
+		if c.Subscribe(kit.Context(t), fmt.Sprint("$SYS/receipts/", index), 0) == nil {
+			if granted++; <-receipts {
+				t.Errorf("the receipt of index %d has the secret", index)
+			}
+		}
+	}
+}
+
 func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 	t.Parallel()
 	s, kafka := start(t, 1), sides.Kafka(t)
@@ -104,6 +134,16 @@ func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 }
 
 var bulk = strings.Repeat("x", 64<<10)
+
+// The lease is too long to move the place.
+func TestOtherTrafficIsNoBacklogOfAnIdleBridge(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1, "--keep-stream", "16MiB", "--node-timeout", "1h"), sides.Webhook(t)
+	s.apply(hookConfig, hook.Addr, `limit = "16MiB"`)
+	before := s.await("hook", "an owner", idle).Place
+	s.publish(0, 100, func(int) (string, string) { return "other", bulk })
+	s.await("hook", "the place to follow", func(b *bridge.Bridge) bool { return b.Place > before+50 })
+}
 
 // The limit holds although no node has the secret.
 func TestOldestGoAtTheLimit(t *testing.T) {
