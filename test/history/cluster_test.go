@@ -208,7 +208,7 @@ func TestLiveLatency(t *testing.T) {
 	l := newLoad(t, c)
 	l.fill(400_000, 0)
 	defer l.steady()()
-	const rounds, window = 4, 2 * time.Second
+	const rounds, window = 8, 2 * time.Second
 	var without, with []time.Duration
 	var read atomic.Int64
 	for range rounds {
