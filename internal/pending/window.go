@@ -4,7 +4,7 @@ package pending
 const (
 	leastWindow  = 16 << 10  // some 50 small messages
 	firstWindow  = 128 << 10 // what may at first
-	plentyWindow = 512 << 10 // beyond this an event costs hardly more than what it carries
+	plentyWindow = 256 << 10 // beyond this an event costs hardly more than what it carries
 )
 
 // window bounds how many bytes of small transactions are in events (fly), to keep latency low: just enough to keep the applier busy. It
