@@ -37,6 +37,9 @@ type client struct {
 	since   int64   // when it was accepted, on the broker's clock
 	terms   *Config // the limits of that moment, for those that the client is told
 
+	served  bool // the client was let in; the reader's
+	lasting bool // the session is a lasting one; constant once admitted
+
 	// What CONNECT said: set by the reader before the client is known to any other goroutine, then constant.
 	version    mqtt.Version
 	bridge     bool   // it is another broker and speaks MQTT 3
@@ -60,9 +63,6 @@ type client struct {
 
 	info     *ClientInfo // for hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
-	served   bool        // the client was let in; the reader's
-
-	lasting bool // the session is a lasting one; constant once admitted
 
 	announced atomic.Bool // the CONNECT has been submitted, or will be
 	over      atomic.Bool // the stream has ended the connection
@@ -70,8 +70,8 @@ type client struct {
 	works     atomic.Bool // it has got jobs from a work queue
 	screened  atomic.Bool // its subscriptions may be wider than what it may read
 
-	socket  syscall.RawConn // under conn; nil: there is none that can be looked at
 	handled atomic.Uint32   // packets
+	socket  syscall.RawConn // under conn; nil: there is none that can be looked at
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages for which its queue had no room
