@@ -13,7 +13,7 @@ const (
 	maxReaders = 1024
 	// While messages are published, all of them together use one part in usualShare of the processors' time. Readers that would
 	// never catch up with that use one part in laggingShare.
-	usualShare   = 32
+	usualShare   = 50
 	laggingShare = 2
 	// Sending happens on other goroutines, so its time is estimated. For a lasting session it includes ordering.
 	sendMessage   = 1500 * time.Nanosecond
