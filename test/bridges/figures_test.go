@@ -59,12 +59,13 @@ func TestLongOutage(t *testing.T) {
 	kit.Await(t, "the disk to be freed", func() bool { return s.disk() < 4<<20 })
 }
 
-// disk returns the size of the stream's files.
+// disk returns the space that the stream's files take, in whole blocks.
 func (s *site) disk() (bytes int64) {
+	const block = 4096
 	files, _ := os.ReadDir(filepath.Join(s.DataDir(s.at), store.HistoryDir))
 	for _, f := range files {
 		if info, err := f.Info(); err == nil {
-			bytes += info.Size()
+			bytes += (info.Size() + block - 1) / block * block
 		}
 	}
 	return bytes
