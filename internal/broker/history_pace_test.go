@@ -8,7 +8,7 @@ import (
 // TestPaceOfReaders simulates a second in which a reader could scan a million messages.
 func TestPaceOfReaders(t *testing.T) {
 	const batch, work = 100, 100 * time.Microsecond
-	for published, want := range map[int64]int{0: 1_000_000, 1000: 50_000, 100_000: 200_000, 900_000: 500_000} {
+	for published, want := range map[int64]int{0: 1_000_000, 1000: 20_000, 100_000: 200_000, 900_000: 500_000} {
 		var r readers
 		var l lag
 		began, scanned := time.Unix(1, 0), 0

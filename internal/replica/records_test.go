@@ -258,7 +258,7 @@ func TestWhatChanges(t *testing.T) {
 		{"0@1#42 ban client eve, 0@1#43 unban client eve", ""},
 		{"0@1#44 ban user eve why", "+ban"},
 		{"0@1#45 unban user eve", "-ban"},
-		{"level 4, 0@1#46 put user/eve x", "+entry"},
+		{"level 4, 0@1#46 put user/eve x", "+retained +entry"}, // the rise gives the retained message its place
 		{"0@1#47 put user/eve y, 0@1#48 put user/bob x, 0@1#49 put user/bob", "+entry"},
 		{"0@1#50 put user/eve", "-entry"},
 		{"1@1#0 suspect 0@1", "+member"},
