@@ -75,8 +75,8 @@ type level1Round struct {
 }
 
 // rounds has a member read the graph as from its log.
-func (g *level1Graph) rounds(t *testing.T) (all []level1Round) {
-	d := driver.New(driver.Config{Members: g.Members, Source: idle{}, Engine: consensus.Config{SnapshotEvery: 32}})
+func (g *level1Graph) rounds(t *testing.T, alone bool) (all []level1Round) {
+	d := driver.New(driver.Config{Members: g.Members, Source: idle{}, Engine: consensus.Config{SnapshotEvery: 32, Alone: alone}})
 	for i, ev := range g.events(t) {
 		d.Replay([]*event.Event{ev}, 1)
 		ready := d.Ready()
@@ -94,6 +94,20 @@ func (g *level1Graph) rounds(t *testing.T) (all []level1Round) {
 		d.Advance()
 	}
 	return all
+}
+
+// checkAlone: with Config.Alone the rounds are the same, and a lone member decides each of them one event sooner.
+func (g *level1Graph) checkAlone(t *testing.T, want []level1Round) {
+	got := g.rounds(t, true)
+	if g.Members == 1 {
+		got = got[:len(got)-1]
+		for i := range got {
+			got[i].By++
+		}
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Error("Config.Alone changes the rounds")
+	}
 }
 
 func hashRound(r *consensus.Round) []byte {
@@ -114,13 +128,14 @@ func TestLevel1(t *testing.T) {
 	graphs := level1.Load[[]level1Graph](t, "testdata/level1/graphs.json.gz", nil)
 	want := level1.Load(t, "testdata/level1/rounds.json.gz", func() (all [][]level1Round) {
 		for i := range graphs {
-			all = append(all, graphs[i].rounds(t))
+			all = append(all, graphs[i].rounds(t, false))
 		}
 		return all
 	})
 	for i := range graphs {
 		t.Run(graphs[i].Kind, func(t *testing.T) {
-			got := graphs[i].rounds(t)
+			got := graphs[i].rounds(t, false)
+			graphs[i].checkAlone(t, want[i])
 			for k, was := range want[i] {
 				if k == len(got) || fmt.Sprint(got[k]) != fmt.Sprint(was) {
 					t.Fatalf("round %d is\n%+v and was\n%+v", k+1, got[k:min(k+1, len(got))], was)
