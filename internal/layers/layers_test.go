@@ -116,8 +116,12 @@ var packages = []struct {
 	{"internal/assembly", []string{
 		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level", "internal/membership",
 	}},
+	{"internal/apply", []string{
+		"internal/checkpoint", "internal/consensus", "internal/consensus/driver", "internal/event", "internal/graph", "internal/level",
+		"internal/membership", "internal/pending", "internal/replica",
+	}},
 	{"internal/node", []string{
-		"internal/ledger",
+		"internal/apply", "internal/ledger",
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
 		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues", "internal/receipt",

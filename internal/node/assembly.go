@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
@@ -27,10 +28,11 @@ func (n assembled) Wake()                              { n.wake() }
 func (n assembled) Fail(err error)                     { n.fail(err) }
 
 func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
-	_ = n.call(ctx, func(a *applier) { // fails when the node stops
+	n.calls.Do(ctx, n.over, func(a *apply.Applier) {
 		if ok = n.backlog.Bytes() == 0; ok { // else it may be in the middle of a round
-			p, _ := a.beginning()
-			round, state = a.at.round, p.Digest()
+			p, _ := n.beginning(a)
+			round, _ = a.Round()
+			state = p.Digest()
 		}
 	})
 	return round, state, ok

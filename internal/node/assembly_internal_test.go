@@ -75,7 +75,7 @@ func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	if disk.written != nil {
 		t.Fatal("something is written before there is anything")
 	}
-	go newApplier(n, nil, nil).run(t.Context())
+	go func() { _ = n.newApplier(nil, nil).Run(t.Context()) }()
 	n.picture.Store(&driver.Status{Memory: driver.Forgotten, Pending: 1})
 	for !n.assembly.Settled() {
 		stand(t, n) // has it look again

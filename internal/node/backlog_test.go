@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
@@ -22,12 +23,12 @@ func (deaf) Request(context.Context, int, []byte) (io.ReadCloser, error) {
 }
 
 // laggard returns the loop of a node of which nothing runs, and a round of the weight.
-func laggard(t *testing.T, weight int) (*loop, []stage) {
+func laggard(t *testing.T, weight int) (*loop, []apply.Stage) {
 	t.Helper()
 	l := newLoop(newTestNode(t, 2, nil), deaf{})
 	t.Cleanup(func() { l.timer.Stop() })
-	heavy := &event.Event{Payload: make([]byte, weight-eventOverhead)}
-	return l, []stage{{Round: consensus.Round{Events: []consensus.Ordered{{Event: heavy}}}}}
+	heavy := &event.Event{Payload: make([]byte, weight-apply.EventOverhead)}
+	return l, []apply.Stage{{Round: consensus.Round{Events: []consensus.Ordered{{Event: heavy}}}}}
 }
 
 // awake reports whether the loop was told to take a turn.
@@ -42,7 +43,7 @@ func awake(l *loop) bool {
 
 // While the applier lags, what clients submitted waits in the pool, which is bounded; then it goes into events again.
 func TestLagHoldsBackPayload(t *testing.T) {
-	l, round := laggard(t, softBacklog)
+	l, round := laggard(t, apply.SoftBacklog)
 	s := source{l.node}
 	if err := l.node.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
 		t.Fatal(err)
@@ -50,12 +51,12 @@ func TestLagHoldsBackPayload(t *testing.T) {
 	if !s.Waiting() {
 		t.Fatal("what was submitted does not wait")
 	}
-	l.node.backlog.put(round)
+	l.node.backlog.Put(round)
 	if s.Waiting() || len(s.Fill(nil, 1, 1<<20)) > 0 {
 		t.Error("payload goes into events while the applier lags")
 	}
 	awake(l)
-	l.node.backlog.done(1)
+	l.node.backlog.Done(1)
 	if !s.Waiting() || !awake(l) {
 		t.Error("nobody was told that the applier lags no longer")
 	}
@@ -63,15 +64,15 @@ func TestLagHoldsBackPayload(t *testing.T) {
 
 // When it lags a lot, peers have to wait, too.
 func TestLagHoldsBackPeers(t *testing.T) {
-	l, round := laggard(t, hardBacklog)
+	l, round := laggard(t, apply.HardBacklog)
 	box := l.node.peers[1]
 	l.node.Connected(1)
-	l.node.backlog.put(round)
+	l.node.backlog.Put(round)
 	if l.hear(); len(box.mail) != 1 {
 		t.Error("a peer's message was taken while the applier lags far behind")
 	}
 	awake(l)
-	l.node.backlog.done(1)
+	l.node.backlog.Done(1)
 	if l.hear(); len(box.mail) != 0 || !awake(l) {
 		t.Error("a peer's message waits, and the applier no longer lags far behind")
 	}

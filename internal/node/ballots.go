@@ -217,7 +217,7 @@ func (n *Node) compare(round uint64) {
 		n.disputes.Add(1)
 		n.disputed.Do(func() {
 			n.cfg.Logger.Warn("members disagree about the state", zap.Uint64("round", round),
-				zap.Uint64("index", n.applied.Load()))
+				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case outvoted:
 		n.fail(n.divergence(round))
@@ -227,7 +227,7 @@ func (n *Node) compare(round uint64) {
 // divergence returns the error for a node that is outvoted at a round. The index is unknown while the log is being replayed.
 func (n *Node) divergence(round uint64) error {
 	err := fmt.Errorf("%w: at round %d", ErrDiverged, round)
-	if index := n.applied.Load(); index > 0 {
+	if index := n.applied.Index.Load(); index > 0 {
 		err = fmt.Errorf("%w, at or before index %d", err, index)
 	}
 	return err

@@ -145,7 +145,7 @@ func TestVoteIsReplaced(t *testing.T) {
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
 		n := &Node{boot: &boot{}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
-		n.applied.Store(index)
+		n.applied.Index.Store(index)
 		n.compare(32)
 		if err := <-n.fatal; !errors.Is(err, ErrDiverged) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("at index %d it ends with: %v", index, err)

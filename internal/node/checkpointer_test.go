@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
@@ -99,8 +100,8 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 	if err := l.persist(r); err != nil || disk.rotated != 1 || disk.appended != 1 {
 		t.Fatalf("%v; %d segments begun, %d events written", err, disk.rotated, disk.appended)
 	}
-	list := stages(r, l.segment)
-	if list[0].snapshot != nil || list[1].snapshot == nil || list[1].segment != 1 {
+	list := apply.Stages(r, l.segment)
+	if list[0].Snapshot != nil || list[1].Snapshot == nil || list[1].Segment != 1 {
 		t.Errorf("the segment belongs to %+v", list)
 	}
 	l.segment = 0
@@ -110,22 +111,6 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 	empty.Persist = nil
 	if err := l.persist(empty); err != nil || l.segment != 0 {
 		t.Errorf("%v; segment %d was begun with nothing to come into it", err, l.segment)
-	}
-}
-
-// TestStagesOfManySnapshots: the segment leads on from the last one alone.
-func TestStagesOfManySnapshots(t *testing.T) {
-	r := &driver.Ready{}
-	for round := uint64(30); round <= 70; round++ {
-		r.Ordered = append(r.Ordered, consensus.Round{Number: round})
-		if round%32 == 0 {
-			r.Snapshots = append(r.Snapshots, driver.Snapshot{Snapshot: consensus.Snapshot{Round: round}})
-		}
-	}
-	for _, s := range stages(r, 9) {
-		if (s.snapshot != nil) != (s.Number%32 == 0) || (s.segment == 9) != (s.Number == 64) {
-			t.Errorf("round %d: snapshot %v, segment %d", s.Number, s.snapshot != nil, s.segment)
-		}
 	}
 }
 

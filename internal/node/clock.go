@@ -10,7 +10,7 @@ import (
 
 // SystemTime converts a time of the machine (replica.Result.Time) to that of the system's clock.
 func (n *Node) SystemTime(at int64) time.Time {
-	return time.Unix(0, n.cfg.Clock.System(at+n.gaps.Load())).UTC()
+	return time.Unix(0, n.cfg.Clock.System(at+n.applied.Gaps.Load())).UTC()
 }
 
 // ClockTolerance is how far the system's clock may differ from those of the other members before a warning is logged.

@@ -1,12 +1,11 @@
-// Package node runs one member of the cluster: it has the commands of its clients ordered by consensus, applies the ordered
-// stream to the replicated machine, passes the results to the broker, and stores everything on disk.
+// Package node runs one member of the cluster: it has the commands of its clients ordered by consensus, and stores everything on
+// disk.
 //
-// A command takes this path: Submit puts it into the pool of pending transactions (package pending). The loop runs the consensus driver,
-// which packs transactions from the pool into events. Events, own and received, are written to the log before anything is
-// sent, and the rounds that the driver decides go to the backlog. The applier takes them from there, applies every
-// transaction to the machine, tells the pool which of its own are done, and passes the results to the Consumer. Messages of
-// peers arrive through Message, which verifies signatures on the peer's own goroutine and then puts the message into the
-// peer's mailbox for the loop.
+// The loop (loop.go) is this package's part in the path of a command. It runs the consensus driver, which packs transactions from
+// the pool (package pending) into events. Events, own and received, are written to the log before anything is sent, and the rounds
+// that the driver decides go to the applier (package apply), which calls the Consumer. Messages of peers arrive through Message,
+// which verifies signatures on the peer's own goroutine and then puts the message into the peer's mailbox for the loop. What the
+// node does about the applied state is in state.go.
 //
 // Every queue on this path is bounded, and a full one slows down whoever fills it. A full pool blocks Submit. A growing
 // backlog first stops the packing of own transactions, then the reading of mailboxes. A full mailbox blocks that peer alone.

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
@@ -76,8 +77,8 @@ func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
 // cross begins the next epoch with the restored state, if that is the one that the members have sealed. It returns ErrEpoch
 // when the disk has it.
-func (n *Node) cross(a *applier) error {
-	p, base := a.beginning()
+func (n *Node) cross(a *apply.Applier) error {
+	p, base := n.beginning(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
 		return ErrPast
 	}
@@ -89,7 +90,7 @@ func (n *Node) cross(a *applier) error {
 }
 
 // begin writes the checkpoint with which the next epoch begins.
-func (n *Node) begin(a *applier, p *checkpoint.Position, base *driver.Snapshot) error {
+func (n *Node) begin(a *apply.Applier, p *checkpoint.Position, base *driver.Snapshot) error {
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {
 		return fmt.Errorf("begin a log: %w", err)
@@ -97,7 +98,7 @@ func (n *Node) begin(a *applier, p *checkpoint.Position, base *driver.Snapshot) 
 	n.cfg.History.Sync(context.Background())
 	m := p.Meta(nil)
 	err = n.cfg.Disk.Commit(store.Checkpoint{
-		Segment: segment, Base: base.Append(nil), Meta: m.Append(nil), Changes: a.changes, Begins: true,
+		Segment: segment, Base: base.Append(nil), Meta: m.Append(nil), Changes: a.Changes(), Begins: true,
 		Untrimmed: n.Restored(), // clients wait; the next node removes the old graph
 	})
 	if err != nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -10,8 +11,7 @@ import (
 type History interface {
 	// Resume is called first, with the state of the last checkpoint.
 	Resume(m *replica.Machine)
-	// Append is called after each transaction, also while the log is replayed. It must not block.
-	Append(m *replica.Machine, r *replica.Result)
+	apply.History
 	// Sync is called before a checkpoint is written, since what precedes it is never replayed.
 	Sync(ctx context.Context)
 }

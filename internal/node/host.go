@@ -8,11 +8,10 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/pending"
-	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // boot is what the nodes of one start share. A Node is a member of one list; when the members change, the next one takes over
@@ -21,21 +20,17 @@ type boot struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
 	pool    *pending.Pool
 	graph   *graph.Recorder
-	calls   chan call     // functions for the applier
+	applied *apply.Progress
+	calls   apply.Calls
 	wakes   chan struct{} // capacity 1: something happened that the loop should look at
 	over    chan struct{} // closed when the last node has stopped
 
-	proof    proof                            // that the cluster orders what this node submits
-	chain    atomic.Pointer[checkpoint.Chain] // after the last applied event
-	applied  atomic.Uint64                    // index of the last transaction that the Consumer has seen
-	reached  atomic.Int64                     // consensus time of the last transaction
-	gaps     atomic.Int64                     // Machine.Gaps at that time
-	level    atomic.Uint64                    // of the machine
-	counts   atomic.Pointer[replica.Counts]   // after the applier's last batch
-	deadline atomic.Pointer[deadline]         // likewise; nil: nothing will fall due
-	stale    atomic.Uint64                    // own events that went stale
-	disputes atomic.Uint64                    // votes by which a member disagreed with this node or others
-	restored atomic.Bool                      // the data on disk has been read
+	proof    proof                    // that the cluster orders what this node submits
+	level    atomic.Uint64            // of the machine
+	deadline atomic.Pointer[deadline] // after the applier's last batch; nil: nothing will fall due
+	stale    atomic.Uint64            // own events that went stale
+	disputes atomic.Uint64            // votes by which a member disagreed with this node or others
+	restored atomic.Bool              // the data on disk has been read
 
 	ticking    atomic.Bool  // a tick of this node is not applied yet; set by the loop, reset by the applier
 	suspecting atomic.Int32 // suspicions of this node that are not applied yet; added by the loop, subtracted by the applier
@@ -43,12 +38,10 @@ type boot struct {
 }
 
 func newBoot(cfg *Config) *boot {
-	b := &boot{calls: make(chan call), wakes: make(chan struct{}, 1), over: make(chan struct{})}
+	b := &boot{applied: apply.NewProgress(), calls: make(apply.Calls), wakes: make(chan struct{}, 1), over: make(chan struct{})}
 	b.pool = pending.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)
-	b.counts.Store(&replica.Counts{})
-	b.chain.Store(&checkpoint.Chain{})
 	return b
 }
 

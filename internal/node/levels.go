@@ -66,7 +66,7 @@ func newLevels(n *Node) *levels {
 // run asks the peers which levels they support, raises the level when all are ready, and lets older programs into the data
 // directory again when this node's promise has expired.
 func (v *levels) run(ctx context.Context) error {
-	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Load()
+	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Index.Load()
 	every := askEvery
 	if !v.held {
 		every = min(askEvery, max(askSoonest, v.node.cfg.RiseAfter/4))
@@ -148,7 +148,7 @@ func (v *levels) carry(ctx context.Context, next uint64) {
 	if !v.freshen(ctx) {
 		return
 	}
-	now := v.node.reached.Load()
+	now := v.node.applied.Time.Load()
 	words := make([]*event.Word, len(v.node.peers))
 	var all sync.WaitGroup
 	for member := range words {
@@ -208,8 +208,8 @@ func (v *levels) wordOf(ctx context.Context, member int, next uint64, now int64)
 
 // freshen advances the consensus time, which the promises contain: in an idle cluster it stands still.
 func (v *levels) freshen(ctx context.Context) bool {
-	before := v.node.applied.Load()
-	for v.node.applied.Load() == before {
+	before := v.node.applied.Index.Load()
+	for v.node.applied.Index.Load() == before {
 		v.node.nudge()
 		select {
 		case <-ctx.Done():

@@ -91,12 +91,12 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
-	n.reached.Store(1)
+	n.applied.Time.Store(1)
 	if _, err := n.levels.give(context.Background(), 2, 0); err != nil {
 		t.Fatal(err)
 	}
 	disk.hook = func(uint64) error { n.level.Store(2); return nil }
-	n.reached.Store(2 + level.Lifetime)
+	n.applied.Time.Store(2 + level.Lifetime)
 	n.levels.release()
 	if err := n.levels.secure(2); err != nil || !slices.Equal(disk.levels, []uint64{2, 1, 2}) {
 		t.Errorf("levels written: %v, %v", disk.levels, err)
@@ -108,7 +108,7 @@ func TestRiseWhileTheWayBackOpens(t *testing.T) {
 func TestPromiseOfBeforeTheStart(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
-	n.reached.Store(1)
+	n.applied.Time.Store(1)
 	n.levels.opened(2)
 	n.levels.release()
 	lost := 10 * level.Lifetime
@@ -116,8 +116,8 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 		reached int64
 		opened  bool
 	}{{lost, false}, {lost + level.Lifetime, false}, {lost + level.Lifetime + 1, true}} {
-		n.reached.Store(c.reached)
-		n.applied.Add(1)
+		n.applied.Time.Store(c.reached)
+		n.applied.Index.Add(1)
 		if n.levels.release(); len(disk.levels) > 0 != c.opened {
 			t.Errorf("at %v after the start levels %v are written", time.Duration(c.reached), disk.levels)
 		}
@@ -129,7 +129,7 @@ func TestFewWordsAreVerified(t *testing.T) {
 	n := promising(t, &versionFile{}, nil)
 	words := map[int64]*event.Word{}
 	for at := int64(1); at <= level.Lifetime; at += level.Lifetime / 1000 {
-		n.reached.Store(at)
+		n.applied.Time.Store(at)
 		w, err := n.levels.give(context.Background(), 2, 0)
 		if err != nil {
 			t.Fatal(err)

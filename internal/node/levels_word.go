@@ -25,7 +25,7 @@ const renewEvery = level.Lifetime / 4
 // older programs out of the data directory, until the promise expires.
 func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word, error) {
 	n := v.node
-	for n.reached.Load() < now {
+	for n.applied.Time.Load() < now {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -39,7 +39,7 @@ func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word,
 	if !n.member() || next <= n.Level() || !ready || v.keep(next) != nil {
 		return nil, errNotReady
 	}
-	at := n.reached.Load()
+	at := n.applied.Time.Load()
 	if w := p.word; w != nil && w.Level == next && at-w.Time < renewEvery && slices.Equal(w.Without, without) {
 		return w, nil
 	}
@@ -106,8 +106,8 @@ func (v *levels) release() {
 	if p.kept <= is || !n.Quorum() {
 		return
 	}
-	now := n.reached.Load()
-	if p.given == 0 && n.applied.Load() > p.since {
+	now := n.applied.Time.Load()
+	if p.given == 0 && n.applied.Index.Load() > p.since {
 		p.given = now
 	}
 	if p.given == 0 || now <= p.given+level.Lifetime {

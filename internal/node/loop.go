@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
@@ -123,14 +124,14 @@ func (l *loop) hear() {
 	if l.node.assembly.Founded() {
 		l.driver.Found(now)
 	}
-	if l.node.backlog.Bytes() < hardBacklog {
+	if l.node.backlog.Bytes() < apply.HardBacklog {
 		for peer, box := range l.node.peers {
 			for range len(box.mail) {
 				l.open(peer, <-box.mail, now)
 			}
 		}
 	}
-	if l.node.backlog.Bytes() < softBacklog && l.node.pool.News() {
+	if l.node.backlog.Bytes() < apply.SoftBacklog && l.node.pool.News() {
 		l.driver.Submitted(now)
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
@@ -214,7 +215,7 @@ func (l *loop) act() {
 	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
 	l.node.feed.add(r.Persist)
-	l.node.backlog.put(stages(&r, l.segment))
+	l.node.backlog.Put(apply.Stages(&r, l.segment))
 	l.segment = 0
 	l.again(r.Stale)
 	l.driver.Advance()

@@ -51,8 +51,8 @@ func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
 func (n *Node) livePoll() *membership.Poll { return n.poll.Load().At(n.clusterTime()) }
 
 // watchPoll publishes the machine's poll. Once a list is decided it keeps rounds going up to the last one.
-func (a *applier) watchPoll() {
-	n, p := a.node, a.machine.Poll()
+func (n *Node) watchPoll(m *replica.Machine) {
+	p := m.Poll()
 	if n.poll.Swap(p) != p {
 		n.change.news.raise()
 	}

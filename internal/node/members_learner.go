@@ -91,13 +91,13 @@ func (n *Node) learn(ctx context.Context) {
 // of an idle cluster is too old to count, but goes on by that very transaction.
 func (n *Node) sayReady(ctx context.Context) {
 	for turn := 0; rest(ctx, lookChange); turn++ {
-		for _, t := range n.poll.Load().At(n.reached.Load()).Tallies() {
+		for _, t := range n.poll.Load().At(n.applied.Time.Load()).Tallies() {
 			place := t.List.Find(&n.cfg.Key.PublicKey)
 			if place < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[place].Number) {
 				continue
 			}
 			_ = within(ctx, time.Second, func(ctx context.Context) error { // another member is told if this fails
-				w, err := membership.SignReady(t.List, n.cfg.Key, n.reached.Load())
+				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
 					_, err = n.talk(ctx, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
 				}

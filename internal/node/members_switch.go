@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
@@ -68,10 +69,10 @@ func rest(ctx context.Context, d time.Duration) bool { return signal(nil).await(
 func (n *Node) ended() bool { return n.change.end.Load() != nil }
 
 // end ends the graph after the round that has just been applied.
-func (a *applier) end(next *membership.List) {
-	n := a.node
-	p, _ := a.beginning()
-	n.change.end.Store(&ending{*membership.End(n.domain, next, a.at.round, p.Digest()), n.assembly.End()})
+func (n *Node) end(a *apply.Applier, next *membership.List) {
+	round, _ := a.Round()
+	p, _ := n.beginning(a)
+	n.change.end.Store(&ending{*membership.End(n.domain, next, round, p.Digest()), n.assembly.End()})
 	n.wake()
 }
 
@@ -164,11 +165,11 @@ func (n *Node) tellProposals() {
 }
 
 // switchOver puts the link and the state on the disk, and makes the node of the next list. No other goroutine of Run is left.
-func (n *Node) switchOver(ctx context.Context, a *applier) error {
+func (n *Node) switchOver(ctx context.Context, a *apply.Applier) error {
 	began, link := n.cfg.Now(), n.links.known()[0]
 	ready, _ := n.Ready()
 	var notes epoch.Notes
-	p, base := a.beginning()
+	p, base := n.beginning(a)
 	for _, step := range []func() error{
 		func() error { return n.levels.secure(p.Level) },
 		func() (err error) { notes, err = n.assembly.Switch(link); return err },
@@ -181,7 +182,7 @@ func (n *Node) switchOver(ctx context.Context, a *applier) error {
 	next := &Node{boot: n.boot, cfg: n.cfg, founders: n.founders, notes: notes, epoch: n.epoch + 1}
 	next.cfg.Prove = link.Change.List.Size() > 1
 	next.init()
-	next.heritage, next.switched, next.wasReady = &heritage{a.machine, base}, n.cfg.Now(), ready
+	next.heritage, next.switched, next.wasReady = &heritage{a.Machine(), base}, n.cfg.Now(), ready
 	next.levels.opened(n.levels.secured())
 	next.remains.Store(n.feed)
 	n.next = next
@@ -216,10 +217,9 @@ type heritage struct {
 }
 
 // inherit is restore for a node that follows another.
-func (n *Node) inherit(l *loop, a *applier) (err error) {
+func (n *Node) inherit(l *loop, a *apply.Applier) (err error) {
 	base := n.heritage.base
-	a.adopt(n.heritage.machine)
-	a.at = standpoint{base.Round, base.Time}
+	a.Adopt(n.heritage.machine, base.Round, base.Time)
 	n.kept.Store(&checkpoint.OwnVote{Round: base.Round, Digest: n.begun})
 	n.pool.Again()
 	l.orphans, l.checkpointed = true, n.cfg.Now()

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/clock"
@@ -42,9 +43,7 @@ type Transport interface {
 type Consumer interface {
 	// Restored is called first, with the state that the node starts with. The Consumer must not keep the machine.
 	Restored(m *replica.Machine)
-	// Applied is called with consecutive results of the stream, on one goroutine, and must not block. The slice
-	// and its Effects are valid until it returns, and so are messages unless they are kept (replica.Message.Keep).
-	Applied(results []replica.Result)
+	apply.Consumer
 }
 
 // Errors of Run after which the node can start again.
@@ -129,7 +128,7 @@ type Node struct {
 	domain   event.Domain       // under which its events are signed
 	begun    [sha256.Size]byte  // digest of the state with which the epoch began, which is certified by the link to the epoch; zero in the first
 	quorum   int                // size of a supermajority
-	backlog  *backlog
+	backlog  *apply.Backlog
 	peers    []*mailbox    // by member; this node's is unused
 	stopped  chan struct{} // closed when Run returns
 
@@ -213,7 +212,7 @@ func (n *Node) init() {
 	n.served.keep, n.tails.keep = servedFor, tailKept
 	n.verifier = signatures.NewVerifier(n.cfg.Keys)
 	n.ballots = newBallots(n.cfg.Self, len(n.peers))
-	n.backlog = newBacklog(n.wake)
+	n.backlog = apply.NewBacklog(n.wake)
 	n.levels = newLevels(n)
 	n.assembly = n.newAssembly()
 	n.graph.Seat(n.number(), membership.Numbers(n.list.Members))
@@ -249,18 +248,18 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	n.turn = rand.IntN(len(n.peers))
 	c := &checkpointer{node: n, jobs: make(chan job, 1)}
 	l := newLoop(n, n.transport)
-	a := newApplier(n, consumer, c.jobs)
+	a := n.newApplier(consumer, c.jobs)
 	switch err := n.restore(ctx, l, a); {
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
 		return fmt.Errorf("run node: %w", err)
 	}
-	n.rose(a.machine.Level())
-	a.watchMembers()
-	a.watchPoll()
+	n.rose(a.Machine().Level())
+	n.watchMembers(a.Machine())
+	n.watchPoll(a.Machine())
 	if !n.Restored() {
-		consumer.Restored(a.machine)
+		consumer.Restored(a.Machine())
 		n.restored.Store(true)
 	}
 	err := n.work(ctx, l, a, c)
@@ -268,7 +267,7 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	n.served.close()
 	n.tails.close()
 	if errors.Is(err, errSwitch) {
-		c.giveBack(a.changes)
+		c.giveBack(a.Changes())
 		err = n.switchOver(ctx, a)
 	}
 	if err != nil {
@@ -278,10 +277,10 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 }
 
 // work runs the node's goroutines until one of them fails.
-func (n *Node) work(ctx context.Context, l *loop, a *applier, c *checkpointer) error {
+func (n *Node) work(ctx context.Context, l *loop, a *apply.Applier, c *checkpointer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return l.run(ctx) })
-	group.Go(func() error { a.run(ctx); return nil })
+	group.Go(func() error { return a.Run(ctx) })
 	group.Go(func() error { c.run(ctx); return nil })
 	group.Go(func() error { return n.fetch(ctx) })
 	group.Go(func() error { return n.awaitFatal(ctx) })

@@ -1,6 +1,9 @@
 package node
 
-import "github.com/foxmq/foxmq/internal/consensus/driver"
+import (
+	"github.com/foxmq/foxmq/internal/apply"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+)
 
 // wait records since when a transaction has been the oldest in the pool.
 type wait struct {
@@ -36,7 +39,7 @@ func (l *loop) showProgress(s *driver.Status) {
 	} else if w == nil || w.number != number {
 		n.waiting.Store(&wait{number, n.cfg.Now()})
 	}
-	if s.State != driver.Behind && n.backlog.Bytes() < softBacklog {
+	if s.State != driver.Behind && n.backlog.Bytes() < apply.SoftBacklog {
 		n.lagging.Store(0)
 	} else if n.lagging.Load() == 0 {
 		n.lagging.Store(n.cfg.Now())

@@ -16,7 +16,7 @@ const lookVotes = 5 * time.Millisecond
 
 // Reach implements receipt.Cluster.
 func (h *Host) Reach(ctx context.Context, index uint64) error {
-	if index > h.applied.Load() { // the client may have it from a faster node
+	if index > h.applied.Index.Load() { // the client may have it from a faster node
 		reached, err := h.Node().barrier(ctx)
 		if err != nil {
 			return err

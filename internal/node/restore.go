@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
@@ -61,7 +62,7 @@ var ErrCorrupt = errors.New("the data directory is corrupt")
 const replayPiece = 256
 
 // restore restores the driver and the machine from the disk.
-func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
+func (n *Node) restore(ctx context.Context, l *loop, a *apply.Applier) error {
 	if n.cfg.Disk == nil {
 		return nil
 	}
@@ -81,9 +82,9 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 			return fmt.Errorf("restore the checkpoint: %w", err)
 		}
 	}
-	n.cfg.History.Resume(a.machine)
+	n.cfg.History.Resume(a.Machine())
 	events, err := n.replay(ctx, l, a)
-	if err == nil && a.beyond() {
+	if err == nil && a.Beyond() {
 		err = level.ErrUnsupported
 	}
 	if err != nil {
@@ -96,16 +97,16 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier) error {
 	if err := n.recollect(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
-	l.orphans = n.member() && (a.machine.Serves(n.number()) || n.list.Number > 1)
-	a.publishProgress()
-	n.cfg.Clock.Agreed(a.machine.Time())
-	n.watchDeadline(a.machine)
+	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)
+	n.applied.Show(a.Machine())
+	n.cfg.Clock.Agreed(a.Machine().Time())
+	n.watchDeadline(a.Machine())
 	own := uint64(0)
 	if last := n.last.Load(); last != nil {
 		own = last.Seq
 	}
-	n.cfg.Logger.Info("restored from disk", zap.Uint64("index", a.machine.Index()),
-		zap.Uint64("level", a.machine.Level()), zap.Uint64("round", l.driver.Status().Pending), zap.Uint64("own", own))
+	n.cfg.Logger.Info("restored from disk", zap.Uint64("index", a.Machine().Index()),
+		zap.Uint64("level", a.Machine().Level()), zap.Uint64("round", l.driver.Status().Pending), zap.Uint64("own", own))
 	return ctx.Err()
 }
 
@@ -128,7 +129,7 @@ func (n *Node) report(r *store.Recovered) error {
 }
 
 // restoreCheckpoint restores the driver and the machine from the last checkpoint, whose parts must belong together.
-func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier, r *store.Recovered) error {
+func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *apply.Applier, r *store.Recovered) error {
 	m, err := checkpoint.DecodeMeta(r.Meta)
 	if err != nil {
 		return corrupt(err)
@@ -144,13 +145,12 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier, r *st
 	if err != nil {
 		return err
 	}
-	a.adopt(machine)
+	a.Adopt(machine, base.Round, base.Time)
 	n.feed.add(base.Events)
-	n.chain.Store(&m.Chain)
-	if a.position(m.Epoch, base).Digest() != m.Digest {
+	n.applied.Chain.Store(&m.Chain)
+	if a.Position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
 	}
-	a.at = standpoint{base.Round, base.Time}
 	_ = base.EachEvent(func(e *event.Event) error { n.note(e); return nil })
 	for _, v := range m.Votes {
 		n.vote(v.Round, v.Digest)
@@ -194,9 +194,8 @@ func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 	return m, err
 }
 
-// replay replays the log since the checkpoint, and applies the rounds that this decides. Their effects are dropped, since
-// nobody is connected yet. It returns the number of events.
-func (n *Node) replay(ctx context.Context, l *loop, a *applier) (events int, err error) {
+// replay replays the log since the checkpoint, and applies the rounds that this decides. It returns the number of events.
+func (n *Node) replay(ctx context.Context, l *loop, a *apply.Applier) (events int, err error) {
 	err = n.pieces(ctx, n.cfg.Disk.Replay, func(piece []*event.Event) {
 		events += len(piece)
 		for _, e := range piece {
@@ -205,11 +204,13 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier) (events int, err
 		n.feed.add(piece)
 		l.driver.Replay(piece, n.cfg.Now())
 		r := l.driver.Ready()
-		for _, s := range stages(&r, 0) {
-			a.again(&s)
+		for _, s := range apply.Stages(&r, 0) {
+			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later ones are not in the next epoch
+				a.Replay(&s)
+			}
 		}
 		l.driver.Advance()
-		n.replayed.Store(a.machine.Index())
+		n.replayed.Store(a.Machine().Index())
 	})
 	return events, err
 }
@@ -243,31 +244,5 @@ func (n *Node) pieces(ctx context.Context, read func(func(record []byte) error) 
 func (n *Node) note(e *event.Event) {
 	if last := n.last.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
 		n.last.Store(e)
-	}
-}
-
-// again applies a round of the replayed log. Rounds after the state with which the next epoch began do not count.
-func (a *applier) again(s *stage) {
-	if n := a.node; n.ended() || n.outdated() && s.Number > n.notes.Links[n.epoch].Round() {
-		return
-	}
-	for i := range s.Events {
-		o := &s.Events[i]
-		var res replica.Result
-		a.machine.Enter(o.Event.ID())
-		a.effects = a.effects[:0]
-		o.Event.EachTransaction(func(i int, tx []byte) {
-			if a.beyond() {
-				return
-			}
-			a.machine.Apply(o.Time+int64(i)*tick, a.node.list.Members[o.Event.Creator].Number, tx, &res)
-			a.node.cfg.History.Append(a.machine, &res)
-			a.effects = res.AppendDigest(a.effects)
-		})
-		a.link(o)
-	}
-	a.at.pass(&s.Round)
-	if s.snapshot != nil {
-		a.take(s)
 	}
 }

@@ -32,13 +32,13 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	n.notes, n.behind = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
 	n.init()
 	n.cfg.Self = -1 // it casts no votes
-	a := newApplier(n, nil, nil)
+	a := n.newApplier(nil, nil)
 	if err := n.restore(ctx, newLoop(n, nil), a); err != nil {
 		return nil, err
 	}
-	if a.machine.Index() == 0 {
+	if a.Machine().Index() == 0 {
 		return nil, errors.New("the node has no data")
 	}
-	p, base := a.beginning()
-	return &Salvage{List: n.list, Machine: a.machine, Position: *p, Time: base.Time}, nil
+	p, base := n.beginning(a)
+	return &Salvage{List: n.list, Machine: a.Machine(), Position: *p, Time: base.Time}, nil
 }

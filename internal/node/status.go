@@ -87,15 +87,15 @@ func (n *Node) Status() Status {
 		State:         "starting",
 		List:          n.listStatus(),
 		Epoch:         n.epoch - (n.list.Number - 1),
-		Index:         n.applied.Load(),
-		Stream:        markOf(n.chain.Load()),
+		Index:         n.applied.Index.Load(),
+		Stream:        markOf(n.applied.Chain.Load()),
 		BacklogBytes:  n.backlog.Bytes(),
 		OrderLatency:  n.pool.Latency(),
 		StaleEvents:   n.stale.Load(),
 		BadSignatures: n.verifier.Refused.Load(),
 		Level:         n.levels.status(),
 		ClockAhead:    n.clocks.ahead.Load(),
-		Machine:       *n.counts.Load(),
+		Machine:       *n.applied.Counts.Load(),
 	}
 	s.PoolCount, s.PoolBytes = n.pool.Load()
 	if reason := n.disk.Load(); reason != nil {
@@ -132,7 +132,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 }
 
 // Index returns the index of the last transaction that the Consumer has seen.
-func (b *boot) Index() uint64 { return b.applied.Load() }
+func (b *boot) Index() uint64 { return b.applied.Index.Load() }
 
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
 func (b *boot) Restored() bool { return b.restored.Load() }

@@ -19,14 +19,13 @@ type standing struct {
 
 // watchMembers publishes the standings of the members, and logs who was declared dead since the last call. The applier calls it
 // before ownDone, so that a suspicion is not submitted twice.
-func (a *applier) watchMembers() {
-	n, m := a.node, a.machine
+func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.standings.Load()
-	a.standings = a.standings[:0]
+	now := make([]standing, 0, 16) // on the stack, since they seldom change
 	for place := range n.peers {
 		member := n.list.Members[place].Number
 		by := m.Suspected(member)
-		a.standings = append(a.standings, standing{
+		now = append(now, standing{
 			incarnation: m.Incarnation(member),
 			connections: m.Serves(member),
 			suspected:   len(by) > 0,
@@ -34,10 +33,10 @@ func (a *applier) watchMembers() {
 			deaths:      m.Deaths(member),
 		})
 	}
-	if last != nil && slices.Equal(*last, a.standings) {
+	if last != nil && slices.Equal(*last, now) {
 		return
 	}
-	next := slices.Clone(a.standings)
+	next := slices.Clone(now)
 	n.standings.Store(&next)
 	if last != nil {
 		n.logDeaths(*last, next)

@@ -43,7 +43,7 @@ var rules = [][]rule{{
 	{"verify", regexp.MustCompile(`internal/signatures/`)},
 	{"decide", regexp.MustCompile(`/consensus/(election|order|recompute|preview)\.go`)},
 	{"insert", regexp.MustCompile(`/consensus/(engine|driver/intake)\.go`)},
-	{"apply", regexp.MustCompile(`/node/applier\w*\.go|/replica/machine\.go|/broker/dispatch\.go`)},
+	{"apply", regexp.MustCompile(`/apply/\w+\.go|/replica/machine\.go|/broker/dispatch\.go`)},
 	{"write", regexp.MustCompile(`/broker/write\w*\.go`)},
 	{nodeLoop, regexp.MustCompile(`/node/loop\w*\.go`)},
 }, {

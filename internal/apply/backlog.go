@@ -1,4 +1,4 @@
-package node
+package apply
 
 import (
 	"sync"
@@ -7,23 +7,23 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// Bounds on the backlog in bytes of payload and eventOverhead for each event.
+// Bounds on the backlog in bytes of payload and EventOverhead for each event.
 const (
-	softBacklog   = 8 << 20  // from here on no own payload goes into events
-	hardBacklog   = 64 << 20 // from here on nothing is taken from the peers' mailboxes
-	eventOverhead = 512
+	SoftBacklog   = 8 << 20  // from here on no own payload goes into events
+	HardBacklog   = 64 << 20 // from here on nothing is taken from the peers' mailboxes
+	EventOverhead = 512
 )
 
-// stage is a decided round on its way to the machine.
-type stage struct {
+// Stage is a decided round on its way to the machine.
+type Stage struct {
 	consensus.Round
-	snapshot *driver.Snapshot // after the round; nil except at every snapshotEvery-th
-	segment  uint64           // of the log that begins after the snapshot; 0: none
+	Snapshot *driver.Snapshot // after the round; nil except where members vote
+	Segment  uint64           // of the log that begins after the snapshot; 0: none
 }
 
-// stages combines the rounds and snapshots of Ready. The segment, unless it is 0, begins after the last snapshot.
-func stages(r *driver.Ready, segment uint64) []stage {
-	list := make([]stage, len(r.Ordered))
+// Stages combines the rounds and snapshots of Ready. The segment, unless it is 0, begins after the last snapshot.
+func Stages(r *driver.Ready, segment uint64) []Stage {
+	list := make([]Stage, len(r.Ordered))
 	snapshots := r.Snapshots
 	for i := range r.Ordered {
 		list[i].Round = r.Ordered[i]
@@ -31,33 +31,34 @@ func stages(r *driver.Ready, segment uint64) []stage {
 			continue
 		}
 		snapshot := snapshots[0] // the slice is the driver's
-		list[i].snapshot = &snapshot
+		list[i].Snapshot = &snapshot
 		if snapshots = snapshots[1:]; len(snapshots) == 0 {
-			list[i].segment = segment
+			list[i].Segment = segment
 		}
 	}
 	return list
 }
 
-// backlog holds the decided rounds that are not applied yet. The loop never blocks on it: the larger it is, the less input
+// Backlog holds the decided rounds that are not applied yet. The loop never blocks on it: the larger it is, the less input
 // the loop accepts.
 //
 // Concurrency: put by the loop, taken by the applier; Bytes from anywhere.
-type backlog struct {
+type Backlog struct {
 	ready chan struct{} // capacity 1: there are rounds to take
 	wake  func()        // called without mu held when Bytes has fallen below a bound
 
 	mu     sync.Mutex
-	stages []stage // guarded by mu
+	stages []Stage // guarded by mu
 	bytes  int     // of the rounds put and not done; guarded by mu
 }
 
-func newBacklog(wake func()) *backlog {
-	return &backlog{ready: make(chan struct{}, 1), wake: wake}
+// NewBacklog returns an empty backlog. It calls wake when it has fallen below one of its bounds.
+func NewBacklog(wake func()) *Backlog {
+	return &Backlog{ready: make(chan struct{}, 1), wake: wake}
 }
 
-// put adds rounds to the end.
-func (b *backlog) put(stages []stage) {
+// Put adds rounds to the end.
+func (b *Backlog) Put(stages []Stage) {
 	if len(stages) == 0 {
 		return
 	}
@@ -76,7 +77,7 @@ func (b *backlog) put(stages []stage) {
 }
 
 // take removes and returns all rounds.
-func (b *backlog) take() []stage {
+func (b *Backlog) take() []Stage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	stages := b.stages
@@ -84,14 +85,14 @@ func (b *backlog) take() []stage {
 	return stages
 }
 
-// done records that events of that weight have been applied.
-func (b *backlog) done(weight int) {
+// Done records that events of that weight have been applied.
+func (b *Backlog) Done(weight int) {
 	b.mu.Lock()
 	before := b.bytes
 	b.bytes -= weight
 	after := b.bytes
 	b.mu.Unlock()
-	for _, bound := range [...]int{softBacklog, hardBacklog} {
+	for _, bound := range [...]int{SoftBacklog, HardBacklog} {
 		if before >= bound && after < bound {
 			b.wake()
 		}
@@ -99,16 +100,16 @@ func (b *backlog) done(weight int) {
 }
 
 // Bytes returns the weight of the rounds that are decided and not applied yet.
-func (b *backlog) Bytes() int {
+func (b *Backlog) Bytes() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.bytes
 }
 
 // weight is the size at which an event counts in the backlog.
-func weight(o *consensus.Ordered) int { return len(o.Event.Payload) + eventOverhead }
+func weight(o *consensus.Ordered) int { return len(o.Event.Payload) + EventOverhead }
 
-func (s *stage) weight() (sum int) {
+func (s *Stage) weight() (sum int) {
 	for i := range s.Events {
 		sum += weight(&s.Events[i])
 	}

@@ -1,0 +1,49 @@
+package apply
+
+import (
+	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Adopt replaces the machine by one that has applied a round, whose last transaction had that consensus time.
+func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
+	a.machine, a.round, a.time = m, round, time
+	m.Trust(a.cfg.Signed)
+	m.Lend(a.loans[:])
+	m.Seat(a.cfg.List)
+}
+
+// Machine returns the replicated state.
+func (a *Applier) Machine() *replica.Machine { return a.machine }
+
+// Round returns the last round that was applied, and the consensus time of the last transaction up to there.
+func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
+
+// Collect brings the machine's hash and the Changes up to date.
+func (a *Applier) Collect() {
+	a.machine.Flush(func(key, value []byte) {
+		if a.cfg.Durable {
+			a.changes[string(key)] = value
+		}
+	})
+}
+
+// Position returns what members vote on after the round of a consensus snapshot. The machine must be freshly loaded or collected.
+func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
+	return &checkpoint.Position{
+		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
+		Base: base.Anchor(), Tree: a.machine.TreeHead(),
+	}
+}
+
+// Changes returns the records of the machine that have changed between the last TakeChanges and the last Collect. A nil value
+// means that the record is gone. The caller may add to them.
+func (a *Applier) Changes() map[string][]byte { return a.changes }
+
+// TakeChanges returns the Changes for a checkpoint, and forgets them.
+func (a *Applier) TakeChanges() map[string][]byte {
+	taken := a.changes
+	a.changes = map[string][]byte{}
+	return taken
+}

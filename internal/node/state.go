@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/apply"
+	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Do runs f on the goroutine that owns the machine, between two transactions: every result up to Machine.Index has
+// been given to the Consumer, and none after. It returns when f has; ErrStopped if f is never run.
+func (b *boot) Do(f func(*replica.Machine)) error {
+	if !b.calls.Do(context.Background(), b.over, func(a *apply.Applier) { f(a.Machine()) }) {
+		return ErrStopped
+	}
+	return nil
+}
+
+// watcher is the node as its Applier sees it. Its methods run on the applier's goroutine.
+type watcher struct {
+	*Node
+	jobs chan<- job // to the checkpointer, which is idle when one is due
+}
+
+func (n *Node) newApplier(c Consumer, jobs chan<- job) *apply.Applier {
+	return apply.New(apply.Config{
+		List: n.list, Self: n.number(), Signed: n.signed, Durable: n.cfg.Disk != nil,
+		Backlog: n.backlog, Calls: n.calls, Progress: n.applied,
+		Node: watcher{n, jobs}, History: n.cfg.History, Pool: n.pool, Graph: n.graph, Consumer: c,
+	}, replica.New(len(n.founders), replica.DefaultLimits))
+}
+
+func (n watcher) Ended() bool { return n.ended() }
+
+// Watch publishes what the loop needs to know of the machine. Then the results of the node's own commands allow further ones.
+func (n watcher) Watch(m *replica.Machine, results []replica.Result) {
+	n.rose(m.Level())
+	if n.cfg.Clock.Agreed(m.Time()) {
+		n.wake()
+	}
+	n.watchDeadline(m)
+	n.watchMembers(m)
+	n.watchPoll(m)
+	n.ownDone(results)
+}
+
+// Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
+// checkpointer. If the next list of members is decided, the graph ends instead.
+func (n watcher) Vote(a *apply.Applier, s *apply.Stage) {
+	if next := a.Machine().Poll().Decided; next != nil {
+		n.end(a, next)
+		return
+	}
+	a.Collect()
+	p := a.Position(n.epoch, s.Snapshot)
+	earlier := n.ballots.own()
+	n.keepPosition(p)
+	n.vote(p.Round, p.Digest())
+	if s.Segment == 0 {
+		return
+	}
+	m := p.Meta(earlier)
+	j := job{
+		segment: s.Segment, level: m.Level, base: s.Snapshot, meta: m.Append(nil), changes: a.TakeChanges(), full: n.cfg.Disk.Damaged(),
+		kept: checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
+	}
+	if j.full {
+		a.Machine().EachRecord(func(key, value []byte) { j.changes[string(key)] = value })
+	}
+	n.jobs <- j
+}
+
+// beginning returns the position with which the next epoch would begin if it began now, and its consensus snapshot. The round
+// is the next one at which members compare their states, so that they can certify it.
+func (n *Node) beginning(a *apply.Applier) (*checkpoint.Position, *driver.Snapshot) {
+	a.Collect()
+	round, time := a.Round()
+	base := driver.Beginning((round/snapshotEvery+1)*snapshotEvery, time)
+	return a.Position(n.epoch+1, &base), &base
+}
