@@ -85,7 +85,7 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.recording {
-		if !s.open.inTree() && r.Leaf != (merkle.Hash{}) {
+		if !s.open.inTree() && r.InTree {
 			s.begin(newSegment(r.Index, max(s.open.after, s.open.until), true, &merkle.Edge{}))
 		}
 		s.open.add(&s.entry, m.Tree)

@@ -59,7 +59,9 @@ func (s *stream) apply(cmd replica.Command) {
 	if r.Outcome != replica.Applied {
 		s.t.Fatalf("%T: outcome %d", cmd, r.Outcome)
 	}
-	s.leaves = append(s.leaves, r.Leaf)
+	var e ledger.Entry
+	r.Entry(&e)
+	s.leaves = append(s.leaves, new(ledger.Hasher).Leaf(&e))
 	r.Effects = append(r.Effects, replica.Effect{Kind: replica.Assign}) // jobs of queues may follow any transaction
 	for _, store := range s.stores {
 		store.Append(s.m, &r)

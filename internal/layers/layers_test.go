@@ -38,8 +38,9 @@ var packages = []struct {
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
 	{"internal/latency", nil},
-	{"internal/merkle", nil},
-	{"internal/ledger", []string{"internal/merkle"}},
+	{"internal/multisha", nil},
+	{"internal/merkle", []string{"internal/multisha"}},
+	{"internal/ledger", []string{"internal/merkle", "internal/multisha"}},
 	{"internal/signatures", []string{"internal/event"}},
 	{"internal/nowait", nil},
 	{"internal/udp", []string{"internal/nowait"}},
@@ -200,6 +201,7 @@ var packages = []struct {
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
 	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session", "internal/merkle", "internal/ledger",
+	"internal/multisha",
 }
 
 var banned = map[string]string{

@@ -16,25 +16,24 @@ type Hasher struct {
 	decoded [1]Item
 }
 
-// Leaf returns the entry's leaf. A single item is hashed within the leaf, which saves a hash for nearly every message. Several
-// form a tree of their own, so that the proof for one stays short and does not show the others.
-func (h *Hasher) Leaf(e *Entry) merkle.Hash {
+// Leaf returns the entry's leaf.
+func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
+
+// leafData returns the bytes that Leaf hashes, in the buffer. A single item is among them, which saves a hash for nearly every
+// message. Several form a tree of their own, so that the proof for one stays short and does not show the others.
+func (h *Hasher) leafData(e *Entry) []byte {
 	if len(e.Items) > 1 {
-		return h.leafOfSeveral(e)
+		var items merkle.Edge
+		for i := range e.Items {
+			items.Add(h.Item(&e.Items[i]), nil)
+		}
+		return h.leafDataOver(e, items.Size, items.Root())
 	}
 	h.begin(e, uint64(len(e.Items)))
 	if len(e.Items) == 1 {
 		h.add(&e.Items[0])
 	}
-	return sha256.Sum256(h.buffer)
-}
-
-func (h *Hasher) leafOfSeveral(e *Entry) merkle.Hash {
-	var items merkle.Edge
-	for i := range e.Items {
-		items.Add(h.Item(&e.Items[i]), nil)
-	}
-	return h.LeafOver(e, items.Size, items.Root())
+	return h.buffer
 }
 
 // LeafOfEncoded is Leaf for an encoded entry that is not trusted yet. It holds one item at a time, since an item may take fifty
@@ -59,9 +58,13 @@ func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 
 // LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
 func (h *Hasher) LeafOver(e *Entry, count uint64, root merkle.Hash) merkle.Hash {
+	return sha256.Sum256(h.leafDataOver(e, count, root))
+}
+
+func (h *Hasher) leafDataOver(e *Entry, count uint64, root merkle.Hash) []byte {
 	h.begin(e, count)
 	h.buffer = append(h.buffer, root[:]...)
-	return sha256.Sum256(h.buffer)
+	return h.buffer
 }
 
 // Item returns an item's leaf in the tree of its entry's items.
@@ -94,14 +97,24 @@ func (h *Hasher) Erase(it *Item) {
 // copied is the size up to which it is faster to copy a message and hash it in one call.
 const copied = 1024
 
+// short reports whether the item is a message whose content is there, and is copied to be hashed.
+func (it *Item) short() bool {
+	return it.Kind == Message && !it.Erased && len(it.Properties)+len(it.Payload) <= copied
+}
+
+// appendContentHead appends what is hashed before a message's properties and payload.
+func (it *Item) appendContentHead(dst []byte) []byte {
+	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
+}
+
 // content returns the hash of the part of a message that can be erased. It keeps what is in the buffer.
 func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	if it.Erased {
 		return it.Content
 	}
 	kept := len(h.buffer)
-	b := binary.AppendUvarint(append(h.buffer, it.Salt[:]...), uint64(len(it.Properties)))
-	if len(it.Properties)+len(it.Payload) <= copied {
+	b := it.appendContentHead(h.buffer)
+	if it.short() {
 		b = append(append(b, it.Properties...), it.Payload...)
 		sum = sha256.Sum256(b[kept:])
 	} else {

@@ -2,8 +2,12 @@ package ledger
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
+
+	"github.com/foxmq/foxmq/internal/merkle"
 )
 
 func someEntries() []Entry {
@@ -39,6 +43,32 @@ func TestLeafCoversEveryBit(t *testing.T) {
 			for i := range e.Items {
 				e.Items[i].Erase()
 			}
+		}
+	}
+}
+
+// However the batches fall, the tree is that of the entries' leaves.
+func TestTreeHasTheLeaves(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var tree Tree
+	var want merkle.Edge
+	for i := range 20_000 {
+		e := someEntries()[max(1, random.IntN(8)-4)]
+		switch it := &e.Items[0]; random.IntN(10) {
+		case 0:
+			e.Items = nil
+		case 1:
+			it.Erase()
+		case 2:
+			it.Topic = strings.Repeat("t", random.IntN(30_000))
+		default:
+			it.Salt[0], it.Payload = byte(i), bytes.Repeat([]byte{byte(i)}, random.IntN(copied+100))
+		}
+		want.Add(new(Hasher).Leaf(&e), nil)
+		tree.Add(&e)
+		clear(e.Items)
+		if random.IntN(100) == 0 && *tree.Edge() != want {
+			t.Fatalf("wrong edge after %d entries", i+1)
 		}
 	}
 }

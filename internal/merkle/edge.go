@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
+
+	"github.com/foxmq/foxmq/internal/multisha"
 )
 
 // Hash is the hash of a leaf or a subtree.
@@ -48,6 +50,27 @@ func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	}
 	e.peaks[height] = top
 	e.Size++
+}
+
+// AddAll appends leaves, and overwrites them. It hashes the inner nodes of each height together, in b, which must be empty.
+func (e *Edge) AddAll(leaves []Hash, b *multisha.Batch) {
+	join := func(left, right *Hash) {
+		b.Buffer = append(append(append(b.Buffer, nodePrefix), left[:]...), right[:]...)
+		b.End()
+	}
+	for height, nodes := 0, leaves; len(nodes) > 0; height, nodes = height+1, b.Sum(leaves) {
+		if e.has(height) {
+			join(&e.peaks[height], &nodes[0])
+			e.peaks[height], nodes = Hash{}, nodes[1:]
+		}
+		for ; len(nodes) >= 2; nodes = nodes[2:] {
+			join(&nodes[0], &nodes[1])
+		}
+		if len(nodes) == 1 {
+			e.peaks[height] = nodes[0]
+		}
+	}
+	e.Size += uint64(len(leaves))
 }
 
 func (e *Edge) has(height int) bool { return e.Size>>height&1 == 1 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/foxmq/foxmq/internal/multisha"
 )
 
 // slowRoot and slowPath are MTH and PATH as RFC 6962 defines them.
@@ -114,6 +116,19 @@ func TestEdgeEncoding(t *testing.T) {
 		}
 		if _, err := got.Decode(b[:len(b)-1]); err == nil {
 			t.Errorf("size %d: a truncated edge passes", e.Size)
+		}
+	}
+}
+
+func TestAddAllIsAddForEach(t *testing.T) {
+	leaves, edges, _ := grow(70)
+	var b multisha.Batch
+	for from := range edges {
+		for to := from; to < len(edges); to++ {
+			edge := edges[from]
+			if edge.AddAll(slices.Clone(leaves[from:to]), &b); edge != edges[to] {
+				t.Fatalf("wrong edge after the leaves from %d to %d", from, to)
+			}
 		}
 	}
 }

@@ -13,12 +13,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // If the transaction has a leaf in the tree, the digest leaves out the messages that the leaf covers.
 func (r *Result) AppendDigest(dst []byte) []byte {
 	d := digest{buffer: append(dst, byte(r.Outcome))}
-	if r.inTree {
+	if r.InTree {
 		d.covered = r.Index
 	}
 	d.numbers(uint64(len(r.Effects)))
 	for i := range r.Effects {
-		if e := &r.Effects[i]; r.inTree && e.Kind == Deliver {
+		if e := &r.Effects[i]; r.InTree && e.Kind == Deliver {
 			d.buffer = append(d.buffer, byte(Deliver))
 		} else {
 			d.effect(e)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -162,8 +161,7 @@ type Result struct {
 	Own   bool
 	Token Token
 
-	Event  [8]byte     // start of the ID of the event that carried the transaction
-	Leaf   merkle.Hash // in the tree over the stream; zero below ledger.Level
+	Event  [8]byte // start of the ID of the event that carried the transaction
+	InTree bool    // the transaction has a leaf in the tree over the stream, as all have from ledger.Level on
 	salt   ledger.Salt
-	inTree bool // the transaction has a leaf
 }

@@ -112,7 +112,7 @@ func (m *Machine) gather() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
 	}
-	if m.tree.edge.Size > 0 {
+	if m.tree.Edge().Size > 0 {
 		m.changes.touch(&m.tree)
 	}
 	for i := range m.nodes {

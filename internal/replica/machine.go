@@ -130,8 +130,8 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.enter(res)
 	}
 	d := decoder{rest: tx, level: m.level, topics: &m.topics}
-	res.Event, res.inTree = [8]byte(m.tree.event[:]), m.level >= ledger.Level
-	if res.inTree {
+	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= ledger.Level
+	if res.InTree {
 		res.salt = d.salt()
 	}
 	res.Header = d.header()
@@ -146,7 +146,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.assignJobs(res)
 	}
 	m.count(res.Outcome)
-	if res.inTree {
+	if res.InTree {
 		m.tree.add(res)
 	}
 }

@@ -46,7 +46,7 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	r.Lend(space)
 	r.Apply(r.now, node, tx, &res)
 	r.twin.Apply(r.now, node, tx, &other)
-	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || res.Leaf != other.Leaf || held(r.Machine) != held(r.twin) ||
+	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || r.Tree() != r.twin.Tree() || held(r.Machine) != held(r.twin) ||
 		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
 		r.t.Fatalf("a loaded machine differs after %+v", cmd)
 	}

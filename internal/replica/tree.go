@@ -12,25 +12,25 @@ import (
 // tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at ledger.Level or above.
 type tree struct {
 	mark
-	edge merkle.Edge
+	ledger.Tree
 
 	// Not part of the state:
-	event  event.ID // see Enter
-	entry  ledger.Entry
-	hasher ledger.Hasher
+	event event.ID // see Enter
+	entry ledger.Entry
 }
 
 // recordTree is the kind of the record with the tree's edge. It refers to the meta record only.
 const recordTree = 32
 
 func (*tree) appendKey(dst []byte) []byte     { return append(dst, recordTree) }
-func (t *tree) appendValue(dst []byte) []byte { return t.edge.Append(dst) }
+func (t *tree) appendValue(dst []byte) []byte { return t.Edge().Append(dst) }
 
 func (l *loader) tree() record {
 	m := l.machine
-	rest, err := m.tree.edge.Decode(l.decoder.rest)
+	edge := m.tree.Edge()
+	rest, err := edge.Decode(l.decoder.rest)
 	l.decoder.rest = rest
-	l.check(err == nil && m.level >= ledger.Level && m.tree.edge.Size > 0 && m.tree.edge.Size <= m.index, "tree")
+	l.check(err == nil && m.level >= ledger.Level && edge.Size > 0 && edge.Size <= m.index, "tree")
 	return &m.tree
 }
 
@@ -38,10 +38,10 @@ func (l *loader) tree() record {
 func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 
 // Tree returns the right edge of the tree over the stream. Its last leaf is that of Index.
-func (m *Machine) Tree() merkle.Edge { return m.tree.edge }
+func (m *Machine) Tree() merkle.Edge { return *m.tree.Edge() }
 
 // TreeHead returns the head of that tree.
-func (m *Machine) TreeHead() ledger.Head { return ledger.HeadOf(&m.tree.edge, m.index) }
+func (m *Machine) TreeHead() ledger.Head { return ledger.HeadOf(m.tree.Edge(), m.index) }
 
 // keptItems is the largest capacity of tree.entry that is kept for reuse.
 const keptItems = 64
@@ -52,8 +52,7 @@ func (t *tree) add(res *Result) {
 		res.salt = derive(ledger.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
-	res.Leaf = t.hasher.Leaf(&t.entry)
-	t.edge.Add(res.Leaf, nil)
+	t.Add(&t.entry)
 	if cap(t.entry.Items) > keptItems {
 		t.entry.Items = nil
 	}
