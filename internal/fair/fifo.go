@@ -6,7 +6,7 @@ import (
 )
 
 // keptRequests is the largest capacity that an empty fifo keeps, and spareRequests the largest that it passes on.
-const keptRequests, spareRequests = 16, 4096
+const keptRequests, spareRequests = 16, 16384
 
 // request is a waiting value and its cost.
 type request[T any] struct {
@@ -39,12 +39,10 @@ func (f *fifo[T]) push(r request[T]) {
 }
 
 // pop removes the first request. There must be one.
-func (f *fifo[T]) pop() request[T] {
-	r := f.all[f.head]
+func (f *fifo[T]) pop() {
 	f.all[f.head] = request[T]{}
 	f.head++
 	f.tidy()
-	return r
 }
 
 // remove removes the last request that matches; ok is false if there is none.

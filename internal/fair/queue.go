@@ -39,22 +39,22 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f.awake()
 }
 
-// Front returns the next request and its cost; ok is false if the queue is empty.
-func (q *Queue[T]) Front() (value T, cost int64, ok bool) {
+// Front returns the next request, or nil, and its cost. The pointer is valid until the queue changes.
+func (q *Queue[T]) Front() (value *T, cost int64) {
 	if q.count == 0 {
-		return value, 0, false
+		return nil, 0
 	}
 	r := q.root.leaf().requests.front()
-	return r.value, r.cost, true
+	return &r.value, r.cost
 }
 
 // Pop removes the next request. There must be one.
-func (q *Queue[T]) Pop() T {
+func (q *Queue[T]) Pop() {
 	f := q.advance()
-	r := f.requests.pop()
+	cost := f.requests.front().cost
+	f.requests.pop()
 	q.count--
-	f.served(uint64(r.cost))
-	return r.value
+	f.served(uint64(cost))
 }
 
 // Serve charges a part of the next request, which stays in the queue, and returns its client. There must be one.

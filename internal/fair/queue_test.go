@@ -13,14 +13,18 @@ func host(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(n >> 8)
 
 func key(address, client int) Key { return Key{host(address), uint64(client)} }
 
+// next removes and returns the next request.
+func next[T any](q *Queue[T]) T {
+	front, _ := q.Front()
+	value := *front
+	q.Pop()
+	return value
+}
+
 func drain(q *Queue[string]) string {
 	var all []string
 	for q.Len() > 0 {
-		front, _, _ := q.Front()
-		if got := q.Pop(); got != front {
-			panic("Front and Pop differ")
-		}
-		all = append(all, front)
+		all = append(all, next(q))
 	}
 	return strings.Join(all, " ")
 }
@@ -83,7 +87,7 @@ func TestWhoWantsLittleGoesFirst(t *testing.T) {
 			t.Fatal("not ahead of those who want much")
 		}
 		q.Push(key(99, 1), "little", 10)
-		if got := q.Pop(); got != "little" {
+		if got := next(q); got != "little" {
 			t.Fatal("those who want much go first")
 		}
 	}
@@ -147,8 +151,8 @@ func TestShares(t *testing.T) {
 		if r.IntN(2) == 0 {
 			push(30 + r.IntN(100))
 		}
-		_, cost, _ := q.Front()
-		got := q.Pop()
+		_, cost := q.Front()
+		got := next(q)
 		client := got[0]
 		if got[1] != popped[client] {
 			t.Fatalf("client %d's request %d after %d", client, got[1], popped[client]-1)
@@ -175,7 +179,7 @@ func TestManyPassBy(t *testing.T) {
 	for i := range 10 * maxIdle {
 		address := netip.AddrFrom4([4]byte{11, byte(i >> 16), byte(i >> 8), byte(i)})
 		q.Push(Key{address, 1}, "passes", 100)
-		if q.Pop() == "waits" {
+		if next(q) == "waits" {
 			served = i
 			break
 		}
@@ -210,7 +214,7 @@ func BenchmarkQueue(b *testing.B) {
 				q.Push(key(i%7, i), i, 1)
 			}
 			for b.Loop() {
-				i := q.Pop()
+				i := next(q)
 				q.Push(key(i%7, i), i, 100)
 			}
 		})

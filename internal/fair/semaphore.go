@@ -75,13 +75,13 @@ func (s *Semaphore) Release(n int64) {
 // call grants the requests that are next.
 func (s *Semaphore) call() {
 	for {
-		turn, n, ok := s.waiting.Front()
-		if !ok || n > s.free {
+		turn, n := s.waiting.Front()
+		if turn == nil || n > s.free {
 			return
 		}
 		s.free -= n
+		close(*turn)
 		s.waiting.Pop()
-		close(turn)
 	}
 }
 

@@ -54,7 +54,9 @@ func (t *Turns) take() bool {
 func (t *Turns) give() {
 	for t.waiting.Len() > 0 && t.take() {
 		t.wanted.Add(-1)
-		t.waiting.Pop() <- struct{}{}
+		ready, _ := t.waiting.Front()
+		*ready <- struct{}{}
+		t.waiting.Pop()
 	}
 }
 

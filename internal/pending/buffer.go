@@ -1,28 +1,35 @@
 package pending
 
 import (
-	"math/bits"
 	"sync"
+
+	"github.com/foxmq/foxmq/internal/fair"
 )
 
-// Each command has a buffer of its own: in memory that it shared with others, it would keep all of that while they come and go.
-// The buffers of short commands are reused.
-var buffers [13]sync.Pool // by the logarithm of their capacity
+// maxBlock is the largest size of a block that commands share.
+const maxBlock = 8 << 10
 
-// hold sets the transaction's command to a copy.
-func (t *transaction) hold(command []byte) {
-	if class := bits.Len(uint(len(command) - 1)); class < len(buffers) {
-		if t.buffer, _ = buffers[class].Get().(*[]byte); t.buffer == nil {
-			t.buffer = new(make([]byte, 0, 1<<class))
-		}
-		t.command = *t.buffer
-	}
-	t.command = append(t.command, command...)
+// buffer is a submitter's memory for encoding commands outside the lock.
+//
+// Consecutive commands of a client lie side by side in a block, which the loop reads far faster than memory of their own. Different
+// clients never share one: a command that waits long would keep the memory of all that pass it. Blocks double in size, so those of a
+// client take at most about twice what it has submitted in a row.
+type buffer struct {
+	scratch []byte
+	owner   fair.Key // of block
+	block   []byte
 }
 
-// release ends the use of the transaction's command.
-func (t *transaction) release() {
-	if t.buffer != nil {
-		buffers[bits.Len(uint(cap(*t.buffer)-1))].Put(t.buffer)
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
+
+// keep returns a copy of a client's command.
+func (b *buffer) keep(from fair.Key, command []byte) []byte {
+	if from != b.owner {
+		b.owner, b.block = from, nil
 	}
+	if len(command) > cap(b.block)-len(b.block) {
+		b.block = make([]byte, 0, max(len(command), min(2*cap(b.block), maxBlock)))
+	}
+	b.block = append(b.block, command...)
+	return b.block[len(b.block)-len(command) : len(b.block) : len(b.block)]
 }

@@ -38,20 +38,17 @@ type splitting struct {
 //
 // The machine collects one command of a member at a time. So a client with another long one uses its turns for the pieces that it
 // has to wait for.
-func (p *Pool) front() transaction {
-	t, _, _ := p.waiting.Front()
+func (p *Pool) front() *transaction {
+	t, _ := p.waiting.Front()
 	if t.split && p.splitting.next.split {
-		return p.splitting.next
+		return &p.splitting.next
 	}
 	return t
 }
 
-// pop removes t, which front has returned, and returns it as it flies. Only the last piece keeps the token and the cost. The caller
-// holds mu.
-func (p *Pool) pop(t transaction) transaction {
-	if !t.split {
-		return p.waiting.Pop()
-	}
+// popPiece removes the piece t, which front has returned, and returns it as it flies. Only the last piece keeps the token and the
+// cost. The caller holds mu.
+func (p *Pool) popPiece(t transaction) transaction {
 	s, piece := &p.splitting, t.asPiece()
 	if from := p.waiting.Serve(int64(len(piece.Data))); piece.Number == 0 {
 		*s = splitting{next: t, from: from}

@@ -52,7 +52,6 @@ type Pool struct {
 // transaction is a command in the pool.
 type transaction struct {
 	command []byte
-	buffer  *[]byte // that command lies in, if it is to be reused
 	token   replica.Token
 	connect bool
 	split   bool          // it travels in pieces
@@ -96,8 +95,8 @@ func (p *Pool) waits() bool {
 	if p.window.shut == p.bulk.shut() {
 		return p.waiting.Len() > 0 && !p.window.shut
 	}
-	t, _, ok := p.waiting.Front()
-	return ok && t.large() != p.bulk.shut()
+	t, _ := p.waiting.Front()
+	return t != nil && t.large() != p.bulk.shut()
 }
 
 // Waiting reports whether there is something for an event to carry.
@@ -129,9 +128,9 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	first, size, now := p.next, len(payload), time.Since(p.epoch)
 	for p.waits() {
 		again := p.next < p.flying.Len()
-		var t transaction
+		var t *transaction
 		if again {
-			t = *p.flying.At(p.next)
+			t = p.flying.At(p.next)
 		} else {
 			t = p.front()
 		}
@@ -141,7 +140,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 		}
 		size += more
 		if !again {
-			p.launch(p.pop(t), now)
+			p.launch(t, now)
 		}
 		p.next++
 	}
@@ -159,10 +158,16 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	return payload
 }
 
-// launch adds a transaction to the flying ones. The caller holds mu.
-func (p *Pool) launch(t transaction, now time.Duration) {
+// launch moves the transaction that front has returned to the flying ones. The caller holds mu.
+func (p *Pool) launch(t *transaction, now time.Duration) {
+	if t.split {
+		p.flying.Push(p.popPiece(*t))
+	} else {
+		p.flying.Push(*t)
+		p.waiting.Pop()
+	}
+	t = p.flying.At(p.flying.Len() - 1)
 	t.flown = now
-	p.flying.Push(t)
 	if t.large() {
 		p.bulk.take(t.size(), now)
 	} else {
@@ -193,15 +198,14 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	incarnation, held := p.incarnation.Load(), p.bulk.shut()
+	var freed share
 	for i := range results {
 		r := &results[i]
 		mine := r.Node == self && r.Header.Incarnation == incarnation && r.Outcome != replica.Ignored
 		if !mine || r.Header.Number != p.first || p.flying.Len() == 0 {
 			continue
 		}
-		t := *p.flying.First()
-		p.flying.Pop()
-		t.release()
+		t := p.flying.First()
 		r.Own, r.Token = true, t.token
 		p.bulk.observe(now - t.flown)
 		if t.large() {
@@ -212,11 +216,13 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		if t.cost > 0 { // not for a piece before the last
 			waits.Observe(now - t.since)
 			p.bytes -= int(t.cost)
-			p.room.give(int64(t.cost))
+			freed.add(p.room, int64(t.cost))
 		}
+		p.flying.Pop()
 		p.first++
 		p.next = max(p.next-1, 0)
 	}
+	p.room.giveAll(freed)
 	opened := p.window.opens() || held && !p.bulk.shut()
 	p.news = p.news || opened && held
 	return opened

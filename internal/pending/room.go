@@ -58,10 +58,29 @@ func (r *room) tryTake(from fair.Key, cost int64) bool {
 	return ok
 }
 
+// share is what some transactions have taken of a room.
+type share struct{ all, large int64 }
+
+// add counts a transaction of that cost.
+func (s *share) add(r *room, cost int64) {
+	if s.all += cost; cost >= largeCost {
+		s.large += min(cost, r.most)
+	}
+}
+
 // give gives back what a transaction of that cost has taken.
 func (r *room) give(cost int64) {
-	r.all.Release(cost)
-	if cost >= largeCost {
-		r.large.Release(min(cost, r.most))
+	var s share
+	s.add(r, cost)
+	r.giveAll(s)
+}
+
+// giveAll gives back a share.
+func (r *room) giveAll(s share) {
+	if s.all > 0 {
+		r.all.Release(s.all)
+	}
+	if s.large > 0 {
+		r.large.Release(s.large)
 	}
 }

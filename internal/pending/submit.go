@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/fair"
@@ -19,29 +18,24 @@ var (
 	ErrTooLarge = errors.New("command too large")
 )
 
-// scratch holds buffers for encoding commands outside the lock.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
-
 // submit adds a command; it takes its room by acquire.
 func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
 	if size := publishSize(cmd); size >= largeCost {
 		return p.submitLarge(from, cmd, token, size, acquire)
 	}
 	since := time.Since(p.epoch)
-	buf := scratch.Get().(*[]byte)
-	defer scratch.Put(buf)
-	*buf = cmd.Append((*buf)[:0])
-	cost := len(*buf) + transactionOverhead
-	if len(*buf) > replica.MaxCommand || int64(cost) > p.room.size {
-		return tooLarge(len(*buf))
+	b := buffers.Get().(*buffer)
+	defer buffers.Put(b)
+	b.scratch = cmd.Append(b.scratch[:0])
+	cost := len(b.scratch) + transactionOverhead
+	if len(b.scratch) > replica.MaxCommand || int64(cost) > p.room.size {
+		return tooLarge(len(b.scratch))
 	}
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	t := transaction{token: token, connect: connect, cost: int32(cost), since: since}
-	t.hold(*buf)
-	p.add(from, t)
+	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -62,7 +56,7 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 		return tooLarge(len(command))
 	}
 	split := len(command) > replica.PieceSize && p.splits.Load()
-	p.add(from, transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
+	p.add(from, &transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
 	return nil
 }
 
@@ -96,7 +90,7 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 }
 
 // add puts a transaction behind the client's others.
-func (p *Pool) add(from fair.Key, t transaction) {
+func (p *Pool) add(from fair.Key, t *transaction) {
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
 	}
@@ -106,12 +100,12 @@ func (p *Pool) add(from fair.Key, t transaction) {
 }
 
 // put reports whether the transaction is news.
-func (p *Pool) put(from fair.Key, t transaction) bool {
+func (p *Pool) put(from fair.Key, t *transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
 	held := p.bulk.shut() && !p.waits()
-	p.waiting.Push(from, t, int64(t.cost))
+	p.waiting.Push(from, *t, int64(t.cost))
 	idle := !p.news || held && p.waits() // it may pass a large one
 	p.news = true
 	return idle
