@@ -112,6 +112,10 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	return Place(at), nil
 }
 
+// NoRecipient reports, after Wait has returned a place, whether the message went to $to/<client id> and that client was neither
+// connected nor had a session. Such a message has its place, and nobody gets it.
+func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
+
 // Publish sends a message and waits until it is ordered: Send and Wait in one.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	p, err := c.Send(ctx, m)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
 
@@ -79,6 +81,23 @@ func (c program) mustPublish(t testing.TB, topic, payload string) foxmq.Place {
 		t.Fatalf("publish %s: %v", payload, err)
 	}
 	return at
+}
+
+func TestADirectMessageWithoutRecipientIsReported(t *testing.T) {
+	n := lone.StartRisen(t)
+	kit.Dial(t, n.Addr, client.Options{ClientID: "here"})
+	c := join(t, n, "dispatcher")
+	for qos := range byte(3) {
+		for topic, want := range map[string]bool{"$to/here/go": false, "$to/gone/go": true, "nobody/listens": false} {
+			p, err := c.Send(soon(t), foxmq.Message{Topic: topic, QoS: qos})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if at, err := p.Wait(soon(t)); err != nil || at.Index == 0 || p.NoRecipient() != want {
+				t.Errorf("%s at QoS %d: place %v, no recipient: %v, %v", topic, qos, at, p.NoRecipient(), err)
+			}
+		}
+	}
 }
 
 func TestAMessageArrivesAsItWasPublished(t *testing.T) {

@@ -26,8 +26,8 @@ const programIDs = "$foxmq/"
 //	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 //
 // it is called on the apply goroutine once for each PUBLISH of the connection, in their order, when the message is ordered or
-// refused. It must not block. For an ordered message the code is Success, and index and consensus time are the same on all
-// nodes. A refused message, which was not and will not be ordered, has a code of 0x80 or above, and index and time are zero;
+// refused. It must not block. For an ordered message the code is that of its PUBACK, and index and consensus time are the same on
+// all nodes. A refused message, which was not and will not be ordered, has a code of 0x80 or above, and index and time are zero;
 // so they are, with Success, for a repeated PUBLISH at QoS 2. If the node stops first, Ordered is not called.
 type program struct {
 	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil: the program does not want results
@@ -118,7 +118,7 @@ func settled(f *followed, r *replica.Result) {
 	to := placed{code: codeOfOutcome(r.Outcome)}
 	if r.Outcome == replica.Applied {
 		at := placeOfPublish(r)
-		to.index, to.number, to.at = at.index, at.number, orderTime(at.time)
+		to.code, to.index, to.number, to.at = acceptance(r), at.index, at.number, orderTime(at.time)
 	}
 	if p.settle(f, to) {
 		p.tell()

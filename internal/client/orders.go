@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -11,6 +12,9 @@ import (
 type ordering interface {
 	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
 }
+
+// errNoRecipient comes with the place of a direct message whose client does not exist.
+var errNoRecipient = errors.New("the recipient is not connected and has no session")
 
 // orders are the publishes on such a connection that nothing was told of.
 type orders struct {
@@ -48,6 +52,8 @@ func (o *orders) next(code mqtt.ReasonCode, index uint64, number uint32, at time
 	case done == nil:
 	case code.Failed():
 		done(Place{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
+	case code == mqtt.NoMatchingSubscribers:
+		done(Place{Index: index, Number: number, Time: at}, errNoRecipient)
 	default:
 		done(Place{Index: index, Number: number, Time: at}, nil)
 	}

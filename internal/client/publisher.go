@@ -46,6 +46,7 @@ type Sent struct {
 	open      bool          // the session has its packet id, as the last connection has left it
 	held      bool          // the server has received it at QoS 2
 	done      chan struct{} // closed when it has come to its end, as place and err say
+	absent    bool          // see NoRecipient
 	place     Place
 	err       error
 }
@@ -129,6 +130,17 @@ func (s *Sent) Done() <-chan struct{} { return s.done }
 
 // Result returns the end of a message that is done: its place, a *RefusedError or ErrUncertain.
 func (s *Sent) Result() (Place, error) { return s.place, s.err }
+
+// NoRecipient reports whether the message is done, and went to a client that does not exist. Only a connection within the process
+// tells that.
+func (s *Sent) NoRecipient() bool {
+	select {
+	case <-s.done:
+		return s.absent
+	default:
+		return false
+	}
+}
 
 // Wait waits for Result. If ctx ends before, the error is that of ctx.
 func (s *Sent) Wait(ctx context.Context) (Place, error) {
@@ -249,6 +261,9 @@ func (s *Sent) ended(place Place, err error) {
 	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keeps(s):
 	case untaken || lost:
 		s.finish(Place{}, ErrUncertain)
+	case errors.Is(err, errNoRecipient):
+		s.absent = true
+		s.finish(place, nil)
 	default:
 		s.finish(place, err)
 	}
