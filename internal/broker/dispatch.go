@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/session"
 	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/trace"
 )
@@ -220,12 +221,12 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 		return
 	}
 	m = m.Keep()
-	var expires int64
+	var e session.Entry[outgoing] // reused, since making and copying one for each client is slow
+	e.Message.message, e.Message.body, e.Message.applied = m, d.broker.queued.share(m, len(d.hits)), now
 	if m.HasExpiry {
-		expires = now + int64(m.Expiry)*second
+		e.Expires = now + int64(m.Expiry)*second
 	}
 	var placed []byte // the message's properties with its place
-	shared := d.broker.queued.share(m, len(d.hits))
 	for _, c := range d.hits {
 		h := &c.routes.hit
 		if h.handed {
@@ -238,14 +239,14 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 			}
 			properties = placed
 		}
-		e := entry(outgoing{message: m, body: shared, rare: extras(h.ids, properties), applied: now}, min(h.qos, m.QoS), expires)
-		if e.Retain = m.Retain && h.retain; c.outbox.takes(&e, at.index) {
-			c.outbox.push(e)
+		e.Message.rare, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
+		if e.Size = e.Message.size(); c.outbox.takes(&e, at.index) {
+			c.outbox.push(&e)
 			d.work++
 			d.wakeLater(c)
 		}
 	}
-	d.broker.queued.letGo(shared)
+	d.broker.queued.letGo(e.Message.body)
 	clear(d.hits)
 }
 

@@ -52,7 +52,7 @@ func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoi
 			e.Expires = now + int64(p.Message.Expiry)*second - c.broker.clock.age(p.Time, now)
 		}
 		if c.outbox.takes(e, p.Index) {
-			c.outbox.push(*e)
+			c.outbox.push(e)
 		}
 	}
 	clear(messages)

@@ -21,7 +21,7 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		e.Message.applied = now
 	}
 	if c.admits(&e, effect.Delivery.Place.Index) {
-		c.outbox.push(e)
+		c.outbox.push(&e)
 		d.work++
 		d.wakeLater(c)
 	}

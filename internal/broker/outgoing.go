@@ -48,12 +48,12 @@ const entryOverhead = 128
 
 // push queues a message and does not block. If the queue is full, a message at QoS 0 is dropped, and any other
 // disconnects the client.
-func (o *outbox) push(e session.Entry[outgoing]) {
+func (o *outbox) push(e *session.Entry[outgoing]) {
 	c := o.client
 	o.mu.Lock()
 	verdict := session.Queued
 	if o.phase == connected {
-		verdict = o.enter(&e)
+		verdict = o.enter(e)
 	} else {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
@@ -78,7 +78,7 @@ func (o *outbox) push(e session.Entry[outgoing]) {
 func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	c := o.client
 	total, counters := &c.broker.queued, &c.broker.counters
-	if !e.Free && !total.hasRoom(o.session.Bytes()+o.leaving, e.Size, counters.clients.Load()) {
+	if !e.Free && !total.hasRoom(o.session.Bytes()+o.leaving, e.Size, &counters.clients) {
 		counters.queueTotalFull.Add(1)
 		return e.Refusal()
 	}
@@ -90,18 +90,18 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	return verdict
 }
 
-// entry makes a queue entry. It counts in full for every client.
+// entry makes a queue entry.
 func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
+	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
+}
+
+// size returns what the message counts in a queue: in full for every client.
+func (o *outgoing) size() int {
 	size := messageSize(o.message) + entryOverhead
 	if o.rare != nil {
 		size += 4*len(o.rare.ids) + len(o.rare.properties)
 	}
-	return session.Entry[outgoing]{
-		Message: o,
-		QoS:     qos,
-		Size:    size,
-		Expires: expires,
-	}
+	return size
 }
 
 // messageSize returns the size of a message in bytes.
@@ -138,14 +138,8 @@ func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <=
 func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
 	c := o.client
 	m := s.Message.message
-	*p = mqtt.Publish{
-		Topic:    m.Topic,
-		Payload:  m.Payload,
-		QoS:      s.QoS,
-		Retain:   s.Retain,
-		Dup:      s.Again,
-		PacketID: s.PacketID,
-	}
+	*p = mqtt.Publish{}
+	p.Topic, p.Payload, p.QoS, p.Retain, p.Dup, p.PacketID = m.Topic, m.Payload, s.QoS, s.Retain, s.Again, s.PacketID
 	if c.version != mqtt.V5 {
 		return
 	}

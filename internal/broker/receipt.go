@@ -41,7 +41,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	c.outbox.sendControl(answer)
 	if err == nil {
 		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
-		c.outbox.push(entry(outgoing{message: m, rare: extras(message.SubscriptionIDs, nil)}, 0, 0))
+		c.outbox.push(new(entry(outgoing{message: m, rare: extras(message.SubscriptionIDs, nil)}, 0, 0)))
 		c.outbox.wake()
 	}
 	return nil

@@ -134,7 +134,7 @@ func (d *dispatcher) ownDone(q *request, last bool) {
 		q.answer()
 	}
 	for _, r := range q.replays {
-		q.client.outbox.push(r.mark())
+		q.client.outbox.push(new(r.mark()))
 	}
 	q.replays = nil
 	if last && len(q.client.routes.reading) > 0 {

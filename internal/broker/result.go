@@ -86,7 +86,7 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		}
 		d.effects(r, r.Effects[decided+1:])
 		if paused {
-			q.client.outbox.push(pausedMark(r.Index))
+			q.client.outbox.push(new(pausedMark(r.Index)))
 			d.wakeLater(q.client)
 		}
 	}
@@ -99,7 +99,7 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		}
 	}
 	if d.skipped {
-		q.client.outbox.push(d.lazy.mark())
+		q.client.outbox.push(new(d.lazy.mark()))
 		d.wakeLater(q.client)
 	}
 	d.replay, d.lazy, d.skipped = false, nil, false

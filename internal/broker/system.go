@@ -72,7 +72,7 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 		m := v.message()
 		e := entry(outgoing{message: m, rare: s.extras(m, place{})}, 0, 0)
 		if e.Retain = true; c.outbox.takes(&e, 0) {
-			c.outbox.push(e)
+			c.outbox.push(&e)
 		}
 	}
 }

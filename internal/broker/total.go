@@ -30,13 +30,13 @@ type queueTotal struct {
 
 // hasRoom reports whether a queue of held bytes may take more, with so many clients connected. Only the apply
 // goroutine calls it, and take, publish and share.
-func (t *queueTotal) hasRoom(held, more int, clients int64) bool {
+func (t *queueTotal) hasRoom(held, more int, clients *atomic.Int64) bool {
 	if held <= leastShare {
 		return true
 	}
 	half, free := t.most/2, t.most-t.taken.Load()-t.fresh
 	size := int64(held + more)
-	return size <= free-half || size <= half/max(1, clients) && int64(more) <= free
+	return size <= free-half || size <= half/max(1, clients.Load()) && int64(more) <= free
 }
 
 // take counts an entry that has been queued.

@@ -160,7 +160,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		if e.Withheld = !c.outbox.takes(&e, job.Place.Index); e.Withheld && job.Dead {
 			continue // it stays assigned until the connection ends: a refusal would bring it back at once, for ever
 		}
-		c.outbox.push(e)
+		c.outbox.push(&e)
 		d.work++
 		d.wakeLater(c)
 	}

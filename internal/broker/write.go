@@ -30,7 +30,7 @@ type output struct {
 	cost   cost  // of what was taken with it
 }
 
-var outputs = sync.Pool{New: func() any { return &output{} }}
+var outputs = sync.Pool{New: func() any { return &output{batch: make([]session.Sending[outgoing], 0, writeBatch)} }}
 
 // release returns an output to the pool, without large buffers and references to messages.
 func (o *output) release() {
@@ -94,18 +94,18 @@ func (o *outbox) gather(out *output) bool {
 	}
 	out.batch, out.replay = out.batch[:0], nil
 	for o.phase == connected && len(out.batch) < writeBatch && out.replay == nil {
-		sending, ok := o.session.Pop(out.now)
-		if !ok {
+		sending := &out.batch[:writeBatch][len(out.batch)]
+		if !o.session.Pop(out.now, sending) {
 			break
 		}
 		out.cost.add(&sending.Entry)
 		if sending.Message.trace() != nil {
-			o.traceSending(&sending)
+			o.traceSending(sending)
 		}
 		if sending.Mark {
-			out.replay = sending.Message.rare.replay
+			out.replay, sending.Message = sending.Message.rare.replay, outgoing{}
 		} else {
-			out.batch = append(out.batch, sending)
+			out.batch = out.batch[:len(out.batch)+1]
 		}
 	}
 	if o.phase == connected {

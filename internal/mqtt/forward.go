@@ -50,7 +50,7 @@ func CheckForward(b []byte) bool {
 // FitsPayload reports whether the payload matches the properties: with payload format indicator 1 it must be valid
 // UTF-8 (section 3.3.2.3.2), which may contain U+0000. It does not allocate.
 func FitsPayload(forward, payload []byte) bool {
-	if len(payload) < len(forward) && utf8.Valid(payload) {
+	if len(forward) == 0 || len(payload) < len(forward) && utf8.Valid(payload) {
 		return true // whatever the properties say
 	}
 	d := forwardDecoder(forward)

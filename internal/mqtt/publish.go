@@ -52,15 +52,20 @@ func (d *decoder) publish(p *Publish, first byte) {
 	p.QoS = first & publishQoS / publishQoS1
 	p.Dup = first&dupFlag != 0
 	p.Retain = first&publishRetain != 0
-	topic := d.text()
+	topic := d.binary()
+	known := len(topic) > 0 && p.Topic == string(topic) // from the last packet, where it was checked
+	if !known {
+		topic = d.checkText(topic)
+	}
 	if p.QoS > 0 {
 		p.PacketID = d.packetID()
 	}
 	d.publishProperties(p)
-	d.checkTopic(topic, p.TopicAlias)
-	if p.Payload = d.rest; p.Topic != string(topic) {
+	if !known {
+		d.checkTopic(topic, p.TopicAlias)
 		p.Topic = string(topic)
 	}
+	p.Payload = d.rest
 }
 
 // checkTopic checks the topic name of a PUBLISH, which may be empty with an alias.

@@ -58,6 +58,23 @@ func TestReaderConversation(t *testing.T) {
 	}
 }
 
+// A Reader skips the checks for the topic of the last packet, and for no other.
+func TestReaderChecksEachNewTopic(t *testing.T) {
+	for _, topics := range [][]string{{""}, {"a/b", "a/b", "a/+"}, {"a/b", "a/\x00"}, {"a/b", "a/\xff"}, {"a/b", ""}} {
+		var stream []byte
+		for _, name := range topics {
+			stream = (&Publish{Topic: name}).Append(stream, V311)
+		}
+		r := NewReader(bufio.NewReader(bytes.NewReader(stream)), V311, 100).Lending()
+		for i, name := range topics {
+			p, err := r.Next()
+			if last := i == len(topics)-1; (err != nil) != last || !last && p.(*Publish).Topic != name {
+				t.Fatalf("topic %d of %q: %v, %v", i, topics, p, err)
+			}
+		}
+	}
+}
+
 // TestReaderKeeps: what a PUBLISH refers to outlives it.
 func TestReaderKeeps(t *testing.T) {
 	wire := (&Publish{Topic: "a", Payload: []byte("first"), Forward: []byte{1, 1}}).Append(nil, V5)

@@ -96,8 +96,10 @@ func (d *decoder) varint() uint32 {
 func (d *decoder) binary() []byte { return d.bytes(int(d.uint16())) }
 
 // text decodes a string without copying it.
-func (d *decoder) text() []byte {
-	b := d.binary()
+func (d *decoder) text() []byte { return d.checkText(d.binary()) }
+
+// checkText returns b, or fails.
+func (d *decoder) checkText(b []byte) []byte {
 	if !validText(b) {
 		d.malformed("string is not UTF-8 or holds U+0000")
 		return nil

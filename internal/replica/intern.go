@@ -1,13 +1,18 @@
 package replica
 
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
 // interner caches recently used topics that were found valid, so that frequent topics are neither allocated nor
 // validated again. It does not affect results. The zero value is ready for use. A nil interner caches nothing.
 type interner struct {
-	slots [internSlots]string
+	slots [1 << internBits]string
 }
 
 const (
-	internSlots  = 1 << 11
+	internBits   = 11
 	internLength = 256 // bytes; longer topics are not cached
 )
 
@@ -25,14 +30,18 @@ func (t *interner) keep(s string) {
 	if t == nil || len(s) == 0 || len(s) > internLength {
 		return
 	}
-	t.slots[slot(s)] = s
+	t.slots[slot([]byte(s))] = s
 }
 
-// slot computes an FNV-1a hash. Colliding topics only make the cache less effective.
-func slot[T string | []byte](b T) uint32 {
-	h := uint32(2166136261)
-	for i := range len(b) {
-		h = (h ^ uint32(b[i])) * 16777619
+// slot hashes eight bytes at a time. Colliding topics only make the cache less effective.
+func slot(b []byte) uint64 {
+	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio: the highest bits of a product depend on all bits
+	var h, rest uint64
+	for ; len(b) >= 8; b = b[8:] {
+		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(b))*odd, 32)
 	}
-	return (h ^ h>>16) % internSlots
+	for _, c := range b {
+		rest = rest<<8 | uint64(c)
+	}
+	return (h ^ rest) * odd >> (64 - internBits)
 }

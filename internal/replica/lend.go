@@ -1,7 +1,5 @@
 package replica
 
-import "slices"
-
 // Most nodes have no subscriber for most messages, and need not copy them out of their events.
 
 // Lend gives the machine space for the next publishes. Their Deliver effects may have messages that are only lent: they are
@@ -21,10 +19,9 @@ func (m *Message) Keep() *Message {
 // Detach replaces the message's bytes by a copy.
 func (m *Message) Detach() {
 	n := len(m.Properties)
-	own := slices.Concat(m.Properties, m.Payload)
-	if own == nil {
-		own = []byte{}
-	}
+	own := make([]byte, n+len(m.Payload))
+	copy(own, m.Properties)
+	copy(own[n:], m.Payload)
 	if m.Properties, m.Payload, m.lent = nil, own[n:], false; n > 0 {
 		m.Properties = own[:n:n]
 	}

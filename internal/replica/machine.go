@@ -119,7 +119,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	if len(m.unconverted) > 0 {
 		m.convert(before)
 	}
-	*res = Result{Index: m.index, Time: m.time, Gaps: m.gaps, Node: node, Outcome: Ignored, Effects: res.Effects[:0]}
+	effects := res.Effects[:0]
+	*res = Result{} // field by field, since a literal is copied from the stack, and that stalls the processor
+	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
 	m.expireBans(res)
 	m.expire(res)

@@ -32,7 +32,9 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 
 // published adds the effect that says who has published a message.
 func (m *Machine) published(kind Kind, from *session, msg *Message, res *Result) {
-	res.Effects = append(res.Effects, Effect{Kind: kind, Number: m.messages, Conn: from.conn, ClientID: from.client, User: from.user, Message: msg})
+	res.Effects = append(res.Effects, Effect{})
+	e := &res.Effects[len(res.Effects)-1]
+	e.Kind, e.Number, e.Conn, e.ClientID, e.User, e.Message = kind, m.messages, from.conn, from.client, from.user, msg
 }
 
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if

@@ -13,7 +13,7 @@ func TestAGapInTheNumbersHurriesTheReport(t *testing.T) {
 	for _, number := range []uint64{0, 65_535} {
 		s.Push(session.Entry[string]{Number: number, Numbered: true, QoS: 1})
 	}
-	first, _ := s.Pop(0)
+	first, _ := pop(s, 0)
 	if err := s.PubAck(first.PacketID); err != nil {
 		t.Fatal(err)
 	}

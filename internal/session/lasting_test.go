@@ -123,7 +123,7 @@ func TestWhatIsNotSentIsFinished(t *testing.T) {
 	expired.Expires, large.Withheld, begun.Expires, begun.Again = 1, true, 1, true
 	s := lasting(t, small(), expired, large, begun)
 	for range 2 {
-		if e, ok := s.Pop(1); !ok || e.PacketID != 0 {
+		if e, ok := pop(s, 1); !ok || e.PacketID != 0 {
 			t.Fatalf("got %+v, %v", e, ok)
 		}
 	}
@@ -141,7 +141,7 @@ func TestWhatIsNotSentIsFinished(t *testing.T) {
 		t.Fatalf("%d unreported, urgent %v", done, urgent)
 	}
 	s.Reported(report)
-	if e, ok := s.Pop(1); !ok || e.PacketID != session.PacketID(6) {
+	if e, ok := pop(s, 1); !ok || e.PacketID != session.PacketID(6) {
 		t.Fatalf("got %+v, %v", e, ok)
 	}
 }

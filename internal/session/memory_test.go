@@ -18,7 +18,7 @@ func TestADrainedQueueGivesItsMemoryBack(t *testing.T) {
 		}
 	}
 	for i := range messages - left {
-		if e, ok := s.Pop(0); !ok || e.Message != i {
+		if e, ok := pop(s, 0); !ok || e.Message != i {
 			t.Fatalf("entry %d is %d", i, e.Message)
 		}
 	}

@@ -84,7 +84,7 @@ func (m *model) verdict(e *session.Entry[int]) session.Verdict {
 }
 
 func (m *model) pop(t *rapid.T) {
-	got, ok := m.session.Pop(0)
+	got, ok := pop(m.session, 0)
 	if want := len(m.waiting) > 0 && m.maySend(&m.waiting[0]); ok != want {
 		t.Fatalf("pop: %v, want %v", ok, want)
 	}

@@ -179,16 +179,16 @@ func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
 	}
 }
 
-// Pop returns the next entry that may be sent at the time now. A message that waits for the client's window holds up
-// everything behind it, so that the order of the stream is kept, whatever the mixture of QoS. In a lasting session an
+// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that waits for
+// the client's window holds up everything behind it, so that the order of the stream is kept, whatever the mixture of QoS. In a lasting session an
 // expired message does too, until its completion is ordered: otherwise the next connection might send it after later
 // ones.
-func (s *Session[M]) Pop(now int64) (Sending[M], bool) {
+func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	if !s.Ready(now) {
-		return Sending[M]{}, false
+		return false
 	}
 	head := s.head()
-	sending := Sending[M]{Entry: *head, Expired: head.expired(now)}
+	sending.Entry, sending.PacketID, sending.Expired = *head, 0, head.expired(now)
 	switch {
 	case head.QoS == 0:
 	case !head.lapses(now):
@@ -204,7 +204,7 @@ func (s *Session[M]) Pop(now int64) (Sending[M], bool) {
 		s.popped(head)
 	}
 	s.dropHead()
-	return sending, true
+	return true
 }
 
 // Ready reports whether Pop would return an entry.

@@ -23,10 +23,18 @@ func entry(name string) session.Entry[string] {
 	return session.Entry[string]{Message: name, QoS: name[len(name)-1] - '0', Size: 10}
 }
 
+func pop[M any](s *session.Session[M], now int64) (session.Sending[M], bool) {
+	e := session.Sending[M]{PacketID: 77, Expired: true} // the broker reuses it
+	if !s.Pop(now, &e) {
+		return session.Sending[M]{}, false
+	}
+	return e, true
+}
+
 // popped returns the names of all that may be sent now, and the packet identifiers of those at QoS 1 and 2.
 func popped(s *session.Session[string]) (names []string, ids []uint16) {
 	for {
-		e, ok := s.Pop(0)
+		e, ok := pop(s, 0)
 		if !ok {
 			return names, ids
 		}
@@ -149,7 +157,7 @@ func TestFreeEntriesAreBoundedToo(t *testing.T) {
 	if v := s.Push(free); v != session.Dropped {
 		t.Errorf("one too many: verdict %d", v)
 	}
-	if _, ok := s.Pop(0); !ok || s.Push(free) != session.Queued {
+	if _, ok := pop(s, 0); !ok || s.Push(free) != session.Queued {
 		t.Error("there is no place for another when one has gone")
 	}
 	if v := s.Push(entry("b1")); v != session.Queued {
@@ -178,7 +186,7 @@ func TestAnExpiredMessageTakesNoPacketIdentifier(t *testing.T) {
 	if s.Ready(99) {
 		t.Fatal("the window is full")
 	}
-	if e, ok := s.Pop(100); !ok || !e.Expired || e.PacketID != 0 {
+	if e, ok := pop(s, 100); !ok || !e.Expired || e.PacketID != 0 {
 		t.Fatalf("got %+v, %v", e, ok)
 	}
 }
