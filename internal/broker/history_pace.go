@@ -15,6 +15,10 @@ const (
 	// never catch up with that use one part in laggingShare.
 	usualShare   = 50
 	laggingShare = 2
+	// Between two messages, while the node is idle, they use one part in spareShare beside that.
+	spareShare = 8
+	// lookSpare is how often a reader that rests looks for such a moment.
+	lookSpare = 2 * time.Millisecond
 	// Sending happens on other goroutines, so its time is estimated. For a lasting session it includes ordering.
 	sendMessage   = 1500 * time.Nanosecond
 	sendByte      = time.Nanosecond
@@ -37,40 +41,76 @@ type readers struct {
 	published atomic.Int64 // dispatcher.published as of the last batch
 
 	mu    sync.Mutex // held during a scan and the rest before it; guards the following
-	free  time.Time  // when the next scan may begin
-	seen  int64      // published at the last scan
-	moved time.Time  // when that last changed
+	usual budget
+	spare budget
+	seen  int64     // published at the last scan
+	moved time.Time // when that last changed
+}
+
+// budget spaces scans.
+type budget struct{ free time.Time } // when the next one may begin
+
+// rest returns how long the next scan has to wait.
+func (b *budget) rest(now time.Time) time.Duration {
+	if rest := b.free.Sub(now); rest > shortestRest {
+		return rest
+	}
+	return 0
+}
+
+// spend puts off the scan after the one that began then.
+func (b *budget) spend(began time.Time, d time.Duration) {
+	b.free = began.Add(max(0, b.free.Sub(began)) + d)
+}
+
+// choose returns the budget that allows a scan now, or nil and when to ask again. The caller holds mu.
+func (r *readers) choose(now time.Time, idle bool) (*budget, time.Duration) {
+	switch usual, spare := r.usual.rest(now), r.spare.rest(now); {
+	case usual == 0:
+		return &r.usual, 0
+	case !idle:
+		return nil, min(usual, lookSpare)
+	case spare > 0:
+		return nil, min(usual, spare)
+	}
+	return &r.spare, 0
 }
 
 // pacedScan scans when the readers have rested enough.
 func (h *historian) pacedScan() {
-	r := &h.client.broker.readers
+	c := h.client
+	r := &c.broker.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if rest := time.Until(r.free); rest > shortestRest {
-		sleep(h.client.ctx, rest)
+	var from *budget
+	for rest := time.Duration(0); from == nil; from, rest = r.choose(time.Now(), c.broker.config.State.Idle()) {
+		if sleep(c.ctx, rest); c.ctx.Err() != nil {
+			return
+		}
 	}
 	began, messages, bytes := time.Now(), len(h.batch), h.bytes
 	h.reader.Batch = scanBytes
 	h.scan()
 	sending := time.Duration(len(h.batch)-messages)*sendMessage + time.Duration(h.bytes-bytes)*sendByte
-	if h.client.lasting {
+	if c.lasting {
 		sending *= lastingFactor
 	}
-	r.charge(began, (min(time.Since(began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), &h.lag)
+	r.charge(from, began, (min(time.Since(began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), &h.lag)
 }
 
 // charge sets the rest after a scan, whose work would keep all processors busy for a time. The caller holds mu.
-func (r *readers) charge(began time.Time, work time.Duration, l *lag) {
+func (r *readers) charge(from *budget, began time.Time, work time.Duration, l *lag) {
 	if published := r.published.Load(); published != r.seen {
 		r.seen, r.moved = published, began
 	}
 	share := time.Duration(usualShare)
-	if l.update(r.seen) {
+	if lags := l.update(r.seen); from == &r.spare {
+		share = spareShare
+	} else if lags {
 		share = laggingShare
 	}
 	if began.Sub(r.moved) < idleAfter {
-		r.free = began.Add(max(0, r.free.Sub(began)) + work*share)
+		from.spend(began, work*share)
 	}
 }
 

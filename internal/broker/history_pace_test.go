@@ -8,17 +8,32 @@ import (
 // TestPaceOfReaders simulates a second in which a reader could scan a million messages.
 func TestPaceOfReaders(t *testing.T) {
 	const batch, work = 100, 100 * time.Microsecond
-	for published, want := range map[int64]int{0: 1_000_000, 1000: 20_000, 100_000: 200_000, 900_000: 500_000} {
+	for _, c := range []struct {
+		published int64
+		ordering  time.Duration // of every 200 ms
+		want      int
+	}{
+		{0, 0, 1_000_000},
+		{1000, 200 * time.Millisecond, 20_000},
+		{100_000, 200 * time.Millisecond, 200_000},
+		{900_000, 200 * time.Millisecond, 500_000},
+		{100, 100 * time.Millisecond, 20_000 + 125_000/2},
+		{100, 0, 20_000 + 125_000},
+	} {
 		var r readers
 		var l lag
 		began, scanned := time.Unix(1, 0), 0
-		for at := time.Duration(0); at < time.Second; at = max(at+work, r.free.Sub(began)) {
-			r.published.Store(published * int64(at) / int64(time.Second))
-			l.scanned, scanned = batch, scanned+batch
-			r.charge(began.Add(at), work, &l)
+		for at := time.Duration(0); at < time.Second; {
+			r.published.Store(c.published * int64(at) / int64(time.Second))
+			from, rest := r.choose(began.Add(at), at%(200*time.Millisecond) >= c.ordering)
+			if from != nil {
+				l.scanned, scanned, rest = batch, scanned+batch, work
+				r.charge(from, began.Add(at), work, &l)
+			}
+			at += rest
 		}
-		if scanned < want*9/10 || scanned > want*12/10 {
-			t.Errorf("while %d messages are published, %d are scanned, want about %d", published, scanned, want)
+		if scanned < c.want*9/10 || scanned > c.want*12/10 {
+			t.Errorf("%+v: %d are scanned", c, scanned)
 		}
 	}
 }

@@ -27,6 +27,8 @@ type State interface {
 	// Stalled reports that nothing can be ordered because too few nodes are connected, and that this node has applied
 	// all that was ordered. A node that has just started and does not know that yet is not stalled.
 	Stalled() bool
+	// Idle reports whether work that is done now would delay no message that this node knows of.
+	Idle() bool
 }
 
 // Authorizer knows permissions by user and client id. An anonymous client's user is "". The methods are called for

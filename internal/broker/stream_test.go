@@ -142,6 +142,9 @@ func (s *fakeStream) Stalled() bool {
 	return !s.quorum
 }
 
+// Idle implements broker.State.
+func (*fakeStream) Idle() bool { return false }
+
 // run is the apply goroutine. It ends after stop.
 func (s *fakeStream) run() {
 	var results []replica.Result

@@ -84,6 +84,9 @@ func (h *Host) Ready() (ready bool, reason string) { return h.Node().Ready() }
 // Stalled is Node.Stalled.
 func (h *Host) Stalled() bool { return h.Node().Stalled() }
 
+// Idle is Node.Idle.
+func (h *Host) Idle() bool { return h.Node().Idle() }
+
 // Status is Node.Status.
 func (h *Host) Status() Status { return h.Node().Status() }
 

@@ -176,6 +176,7 @@ type Node struct {
 	// events that they do not have would only delay the answer.
 	fetching  atomic.Bool
 	following atomic.Bool // a peer's log is being read
+	shared    atomic.Bool // a connected peer runs on this machine
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
 	checkpointTook atomic.Int64 // how long the last one took to write, in ns

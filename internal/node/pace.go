@@ -47,17 +47,19 @@ type locator interface{ Local(peer int) bool }
 // that wait for their disks can do that at the same time.
 func (l *loop) watchCrowding(now int64) {
 	peers, ok := l.transport.(locator)
-	if !ok || l.node.cfg.Syncs || now >= l.watched && now < l.watched+crowdingEvery {
+	if !ok || now >= l.watched && now < l.watched+crowdingEvery {
 		return
 	}
 	l.watched = now
-	l.driver.SetTurn(0)
+	local := 0
 	for peer, box := range l.node.peers {
-		if box.connected && !peers.Local(peer) {
-			return
+		if box.connected && peers.Local(peer) {
+			local++
 		}
 	}
-	if int(l.node.connected.Load()) >= runtime.NumCPU() {
+	l.node.shared.Store(local > 0)
+	l.driver.SetTurn(0)
+	if local == int(l.node.connected.Load()) && local >= runtime.NumCPU() && !l.node.cfg.Syncs {
 		l.driver.SetTurn(turn)
 	}
 }

@@ -150,6 +150,29 @@ func TestReadyIsAboutOwnTransactions(t *testing.T) {
 	})
 }
 
+// TestIdle: a node is not idle until it has applied its own transaction, or that of a peer.
+func TestIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWatched(t)
+		w.start(0, 1, 2, 3)
+		w.ready(0, 1, 2, 3)
+		expect := func(want bool) {
+			t.Helper()
+			time.Sleep(time.Second)
+			if own, peer := w.members[0].node.Idle(), w.members[1].node.Idle(); own != want || peer != want {
+				t.Fatalf("idle: %v, and at the peer %v; want %v", own, peer, want)
+			}
+		}
+		expect(true)
+		w.silence(true, 2, 3)
+		w.submit(0, 0, 1)
+		expect(false)
+		w.silence(false, 2, 3)
+		time.Sleep(10 * time.Second)
+		expect(true)
+	})
+}
+
 // slowConsumer takes nothing while it is locked.
 type slowConsumer struct {
 	*record

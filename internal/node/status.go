@@ -153,6 +153,14 @@ func (n *Node) Stalled() bool {
 	return p != nil && takesPart(p.State) && !n.Quorum()
 }
 
+// Idle reports whether the node has applied all transactions that it knows of. One that shares its machine with other members is
+// never idle: they need the same processors, and know of their messages sooner.
+func (n *Node) Idle() bool {
+	p := n.picture.Load()
+	_, own := n.pool.Oldest()
+	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0 && !n.shared.Load()
+}
+
 // takesPart reports whether a node in this state creates events, or will when it has caught up with its peers.
 func takesPart(s driver.State) bool { return s == driver.Active || s == driver.Behind }
 

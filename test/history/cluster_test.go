@@ -71,12 +71,9 @@ func (l *load) fill(messages int, qos byte) {
 	}
 }
 
-// steady publishes up to 1,000 messages a second until stop is called, or 40 without -full.
-func (l *load) steady() (stop func()) {
-	every := 50 * time.Millisecond
-	if *full {
-		every = 2 * time.Millisecond
-	}
+// steady publishes up to so many messages a second, two at a time, until stop is called.
+func (l *load) steady(rate int) (stop func()) {
+	every := 2 * time.Second / time.Duration(rate)
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -139,9 +136,9 @@ func awaitFollowers(t *testing.T, all []follower, number func(i int) int) {
 // lasting sessions.
 func TestTwentyReaders(t *testing.T) {
 	t.Parallel()
-	messages := 40_000
+	messages, rate := 40_000, 40
 	if *full {
-		messages = 10_000_000
+		messages, rate = 10_000_000, 1000
 	}
 	c := start(t, cluster.Config{Nodes: 4}, "--keep-stream", "1h,2GiB", "--keep-stream-except", "flood")
 	l := newLoad(t, c)
@@ -151,12 +148,14 @@ func TestTwentyReaders(t *testing.T) {
 	l.fill(messages/10, 1)
 	c.Flood(0)
 	c.Restart(3)
-	stop := l.steady()
+	stop := l.steady(rate)
 	defer stop()
 	c.WaitReady(3)
 
 	began, all := time.Now(), make([]follower, readers)
 	first := func(i int) int { return i * (messages / readers) }
+	var subscribers []*client.Subscriber
+	measured := l.measure()
 	for i := range all {
 		at, o := l.seen()[first(i)], client.Options{ClientID: fmt.Sprint("reader", i)}
 		from := fmt.Sprint(at.index)
@@ -167,6 +166,7 @@ func TestTwentyReaders(t *testing.T) {
 			o.SessionExpiry = 3600
 		}
 		s := subscribe(t, slices.Concat(c.Nodes[i%4:], c.Nodes[:i%4]), o, mqtt.Subscription{Filter: "load", QoS: 1}, from)
+		subscribers = append(subscribers, s)
 		all[i].next.Store(int64(first(i)))
 		go func() { all[i].failed.Store(new(all[i].follow(t.Context(), l, s))) }()
 	}
@@ -177,6 +177,7 @@ func TestTwentyReaders(t *testing.T) {
 		c.WaitReady(node)
 	}
 	awaitFollowers(t, all, func(int) int { return messages })
+	with := measured()
 	stop()
 	l.fill(1, 1)
 	awaitFollowers(t, all, func(int) int { return l.sent })
@@ -186,17 +187,35 @@ func TestTwentyReaders(t *testing.T) {
 	}
 	t.Logf("%d readers of %d messages took %v; node 3 fetched %.0f indexes, keeps %.0f MiB and uses %.0f MiB of memory",
 		readers, l.sent, time.Since(began).Round(time.Second), m["history_fetched_indexes_total"], m["history_bytes"]/(1<<20), m.Memory())
+	if *full {
+		for _, s := range subscribers {
+			s.Close()
+		}
+		defer l.steady(rate)()
+		measured = l.measure()
+		time.Sleep(2 * time.Minute)
+		t.Log(compared(measured(), with))
+	}
 }
 
-// measure returns the live subscriber's latencies of the next while.
-func (l *load) measure(d time.Duration) []time.Duration {
-	l.mu.Lock()
-	l.latencies = []time.Duration{}
-	l.mu.Unlock()
-	time.Sleep(d)
+// measure collects the live subscriber's latencies until the result is asked for.
+func (l *load) measure() (result func() []time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.latencies)
+	l.latencies = []time.Duration{}
+	return func() []time.Duration {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		all := l.latencies
+		l.latencies = nil
+		return all
+	}
+}
+
+// compared describes the live subscriber's latencies without and with readers.
+func compared(without, with []time.Duration) string {
+	p99 := func(all []time.Duration) time.Duration { slices.Sort(all); return all[len(all)*99/100] }
+	return fmt.Sprintf("live p99 %v without readers, %v with %d (%.2f times)", p99(without), p99(with), readers, float64(p99(with))/float64(p99(without)))
 }
 
 // TestLiveLatency measures with and without readers in turn.
@@ -204,30 +223,41 @@ func TestLiveLatency(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
 	}
-	c := start(t, cluster.Config{Nodes: 4}, "--keep-stream", "1h")
+	for _, nodes := range []int{4, 1} {
+		for _, rate := range []int{1000, 100} {
+			t.Run(fmt.Sprintf("%d nodes, %d a second", nodes, rate), func(t *testing.T) { liveLatency(t, nodes, rate) })
+		}
+	}
+}
+
+func liveLatency(t *testing.T, nodes, rate int) {
+	c := start(t, cluster.Config{Nodes: nodes}, "--keep-stream", "1h")
 	l := newLoad(t, c)
 	l.fill(400_000, 0)
-	defer l.steady()()
-	const rounds, window = 8, 2 * time.Second
+	defer l.steady(rate)()
+	const rounds, window = 12, 2 * time.Second
+	measure := func() []time.Duration {
+		result := l.measure()
+		time.Sleep(window)
+		return result()
+	}
 	var without, with []time.Duration
 	var read atomic.Int64
 	for range rounds {
 		time.Sleep(window / 8)
-		without = append(without, l.measure(window)...)
+		without = append(without, measure()...)
 		var all []*client.Client
 		for i := range readers {
-			all = append(all, kit.Dial(t, c.Nodes[i%4].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { read.Add(1) }}))
+			all = append(all, kit.Dial(t, c.Nodes[i%nodes].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { read.Add(1) }}))
 			must(t, all[i].SubscribeTo(kit.Context(t), &mqtt.Subscribe{
 				Subscriptions:  []mqtt.Subscription{{Filter: "load"}},
 				UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", fmt.Sprint(1+i*10_000)).Add("foxmq-order", "1"),
 			}))
 		}
-		with = append(with, l.measure(window)...)
+		with = append(with, measure()...)
 		for _, r := range all {
 			r.Close()
 		}
 	}
-	p99 := func(all []time.Duration) time.Duration { slices.Sort(all); return all[len(all)*99/100] }
-	t.Logf("live p99 %v without readers, %v with %d (%.2f times), which read %.0f messages a second",
-		p99(without), p99(with), readers, float64(p99(with))/float64(p99(without)), float64(read.Load())/(rounds*window).Seconds())
+	t.Logf("%s, which read %.0f messages a second", compared(without, with), float64(read.Load())/(rounds*window).Seconds())
 }
