@@ -131,6 +131,10 @@ bench-peers: build ## one and four nodes beside Mosquitto, Mochi and three NATS 
 	CGO_ENABLED=0 $(GO) build -C test/speed/peers -trimpath -o '$(CURDIR)/bin/' ./mochi tool
 	@$(SPEED) -run '^TestPeers$$'
 
+.PHONY: bench-versions
+bench-versions: build ## the workloads of `make bench` beside the last release, in about 4 minutes
+	@$(SPEED) -run '^TestVersions$$'
+
 .PHONY: bench-release
 bench-release: build ## four nodes beside those of the last release: 40 ms apart, who comes first, silence; about 3 minutes
 	@$(SPEED) -run '^TestRelease$$'

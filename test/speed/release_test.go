@@ -18,12 +18,16 @@ import (
 // TestRelease is make bench-release: what a gain on loopback must not cost.
 func TestRelease(t *testing.T) {
 	needFigures(t)
-	release := *other
-	if release == "" {
-		release = cluster.Release(t)
-	}
-	targets := []target{foxmq("now", "now", *program, 4), foxmq("release", "release", release, 4)}
+	targets := []target{foxmq("now", "now", *program, 4), foxmq("release", "release", releaseProgram(t), 4)}
 	report(t, "bench-release", fmt.Sprintf("`-rounds %d -duration %v`", *rounds, *duration), compare(t, releaseTrials, targets))
+}
+
+// releaseProgram returns the program to compare with.
+func releaseProgram(t *testing.T) string {
+	if *other != "" {
+		return *other
+	}
+	return cluster.Release(t)
 }
 
 // far is the one-way delay of a wide-area network.
