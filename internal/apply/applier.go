@@ -33,7 +33,7 @@ const spacing = 1000
 // keptEffects is the largest capacity of a result's Effects that is kept for reuse.
 const keptEffects = 64
 
-// Consumer receives the results of applied transactions.
+// Consumer receives the results of applied transactions; *broker.Broker is one.
 type Consumer interface {
 	// Applied is called with consecutive results of the stream, on one goroutine, and must not block. The slice
 	// and its Effects are valid until it returns, and so are messages unless they are kept (replica.Message.Keep).

@@ -15,7 +15,7 @@ import (
 )
 
 // loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then does what
-// the driver returns.
+// the driver returns: it logs events, sends them, and puts decided rounds into the backlog, from which package apply takes them.
 type loop struct {
 	node      *Node
 	transport Transport

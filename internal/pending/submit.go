@@ -89,7 +89,7 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 	})
 }
 
-// add puts a transaction behind the client's others.
+// add puts a transaction behind the client's others, and wakes the node's loop, which takes it with Fill.
 func (p *Pool) add(from fair.Key, t *transaction) {
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
