@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type output struct {
 	cost   cost  // of what was taken with it
 }
 
-var outputs = sync.Pool{New: func() any { return &output{batch: make([]session.Sending[outgoing], 0, writeBatch)} }}
+var outputs = sync.Pool{New: func() any { return &output{} }}
 
 // release returns an output to the pool, without large buffers and references to messages.
 func (o *output) release() {
@@ -94,7 +95,8 @@ func (o *outbox) gather(out *output) bool {
 	}
 	out.batch, out.replay = out.batch[:0], nil
 	for o.phase == connected && len(out.batch) < writeBatch && out.replay == nil {
-		sending := &out.batch[:writeBatch][len(out.batch)]
+		out.batch = slices.Grow(out.batch, 1)
+		sending := &out.batch[:len(out.batch)+1][len(out.batch)]
 		if !o.session.Pop(out.now, sending) {
 			break
 		}

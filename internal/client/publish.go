@@ -42,6 +42,8 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 //
 // Where the server tells the places of messages, it also tells of them after the connection has ended: then done is called when the
 // message is ordered or refused, at QoS 0 too, or by Abandon.
+//
+// On a connection within the process, done gets errNoRecipient beside the place if a direct message reached nobody.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection

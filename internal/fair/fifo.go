@@ -6,7 +6,7 @@ import (
 )
 
 // keptRequests is the largest capacity that an empty fifo keeps, and spareRequests the largest that it passes on.
-const keptRequests, spareRequests = 16, 16384
+const keptRequests, spareRequests = 16, 4096
 
 // request is a waiting value and its cost.
 type request[T any] struct {

@@ -43,8 +43,8 @@ const (
 // locator is a Transport that knows which peers run on this machine.
 type locator interface{ Local(peer int) bool }
 
-// watchCrowding has the driver take turns if all connected members run on this machine and outnumber its processors. But members
-// that wait for their disks can do that at the same time.
+// watchCrowding records whether the node shares its machine. It has the driver take turns if all connected members run there and
+// outnumber the processors. But members that wait for their disks can do that at the same time.
 func (l *loop) watchCrowding(now int64) {
 	peers, ok := l.transport.(locator)
 	if !ok || now >= l.watched && now < l.watched+crowdingEvery {

@@ -13,7 +13,7 @@ const maxBlock = 8 << 10
 //
 // Consecutive commands of a client lie side by side in a block, which the loop reads far faster than memory of their own. Different
 // clients never share one: a command that waits long would keep the memory of all that pass it. Blocks double in size, so those of a
-// client take at most about twice what it has submitted in a row.
+// client take at most three times what it has submitted in a row.
 type buffer struct {
 	scratch []byte
 	owner   fair.Key // of block

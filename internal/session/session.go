@@ -112,7 +112,7 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	// Queued: Pop will return the entry.
+	// Queued: Pop will come to the entry.
 	Queued Verdict = iota + 1
 	// Dropped: the queue is full, and the message was at QoS 0.
 	Dropped
@@ -207,7 +207,7 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	return true
 }
 
-// Ready reports whether Pop would return an entry.
+// Ready reports whether Pop would find an entry.
 func (s *Session[M]) Ready(now int64) bool {
 	if s.paused {
 		return false
