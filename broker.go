@@ -13,7 +13,7 @@ import (
 func (i *instance) brokerConfig() broker.Config {
 	o := i.options
 	c := broker.Config{
-		Stream: i.node, State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
+		Stream: i.node.Pool(), State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
 		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
 		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= ledger.Level },
 

@@ -203,7 +203,7 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 }
 
 // submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the backlog;
-// reading from any other client pauses (docs/semantics.md, "Publishing"). The Stream puts it into a pending.Pool.
+// reading from any other client pauses (docs/semantics.md, "Publishing").
 func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := u.client
 	in := &c.input

@@ -236,7 +236,8 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 
 // Send queues a message for a peer without blocking. The message must not be changed any more; one sent to several
 // peers in a row is encoded once. It returns false if the message is lost, because the peer is not connected or its
-// queue overflowed and was dropped.
+// queue overflowed and was dropped. It leaves through peer.send, or at once if it is small and nothing waits. At the other end,
+// peer.receive passes it to the node's Message. Both are in session.go.
 func (t *Transport) Send(to int, m *event.Message) bool { return t.view.Load().Send(to, m) }
 
 // Send is [Transport.Send].

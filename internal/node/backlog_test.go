@@ -45,7 +45,7 @@ func awake(l *loop) bool {
 func TestLagHoldsBackPayload(t *testing.T) {
 	l, round := laggard(t, apply.SoftBacklog)
 	s := source{l.node}
-	if err := l.node.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
+	if err := l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
 		t.Fatal(err)
 	}
 	if !s.Waiting() {

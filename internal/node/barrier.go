@@ -27,7 +27,7 @@ func (n *Node) barrier(ctx context.Context) (index uint64, err error) {
 func (n *Node) order(ctx context.Context, cmd replica.Command) (p passage, err error) {
 	passed := make(barrier, 1)
 	n.barriers.Add(1)
-	if err := n.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: passed}); err != nil {
+	if err := n.pool.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: passed}); err != nil {
 		n.barriers.Add(-1)
 		return p, err
 	}
@@ -52,7 +52,7 @@ func (n *Node) pass(b barrier, r *replica.Result) {
 // here: a copy of the data directory of the stopped node then contains it. It returns early if there is no quorum, or when ctx is
 // done.
 func (n *Node) Drain(ctx context.Context) {
-	_ = n.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // is ordered after all that
+	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // is ordered after all that
 	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {
 		select {
 		case <-ctx.Done():

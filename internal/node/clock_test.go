@@ -60,7 +60,7 @@ func (d *durable) do(commands ...replica.Command) {
 	defer cancel()
 	n := d.members[0].node
 	for _, cmd := range commands {
-		if err := n.Submit(ctx, fair.Key{}, cmd, replica.Token{}); err != nil {
+		if err := n.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{}); err != nil {
 			d.t.Fatal(err)
 		}
 	}

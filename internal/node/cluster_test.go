@@ -321,7 +321,7 @@ func (c *cluster) submit(i, first, count int) {
 		}})
 	}
 	for k, cmd := range commands {
-		if err := c.members[i].node.Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(first + k)}); err != nil {
+		if err := c.members[i].node.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(first + k)}); err != nil {
 			c.t.Errorf("submit at node %d: %v", i, err)
 			return
 		}

@@ -7,7 +7,7 @@
 // which verifies signatures on the peer's own goroutine and then puts the message into the peer's mailbox for the loop. What the
 // node does about the applied state is in state.go.
 //
-// Every queue on this path is bounded, and a full one slows down whoever fills it. A full pool blocks Submit. A growing
+// Every queue on this path is bounded, and a full one slows down whoever fills it. A full pool blocks Pool.Submit. A growing
 // backlog first stops the packing of own transactions, then the reading of mailboxes. A full mailbox blocks that peer alone.
 // While the log cannot be written, the loop does nothing but retry, and reads no mailbox.
 //

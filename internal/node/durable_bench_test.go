@@ -134,7 +134,7 @@ func publishWindow(b *testing.B, n *node.Node, publisher uint64, count int) {
 	}
 	for _, cmd := range commands {
 		slots <- struct{}{}
-		if err := n.Submit(context.Background(), fair.Key{}, cmd, replica.Token{Owner: slots}); err != nil {
+		if err := n.Pool().Submit(context.Background(), fair.Key{}, cmd, replica.Token{Owner: slots}); err != nil {
 			b.Error(err)
 			return
 		}

@@ -140,7 +140,7 @@ func (d *durable) load(from, count int, members ...int) {
 				}})
 			}
 			for _, cmd := range commands {
-				if err := d.members[i].node.Submit(ctx, fair.Key{}, cmd, replica.Token{}); err != nil {
+				if err := d.members[i].node.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{}); err != nil {
 					d.t.Errorf("submit at node %d: %v", i, err)
 					return
 				}
@@ -283,7 +283,7 @@ func TestOneStateGoesWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	subscribe := &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "0/#", QoS: 1}}}
-	if err := d.members[0].node.TrySubmit(fair.Key{}, subscribe, replica.Token{}); err != nil {
+	if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, subscribe, replica.Token{}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the node is fenced", func() bool {

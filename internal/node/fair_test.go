@@ -71,7 +71,7 @@ func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
 				for i := range much {
 					clients.Go(func() {
 						message := replica.Message{Topic: "much", Payload: make([]byte, size)}
-						for n.Submit(ctx, client(i), &replica.Publish{Message: message}, replica.Token{}) == nil {
+						for n.Pool().Submit(ctx, client(i), &replica.Publish{Message: message}, replica.Token{}) == nil {
 						}
 					})
 				}
@@ -79,7 +79,7 @@ func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
 				start, before := time.Now(), b.count()
 				for range messages {
 					cmd := &replica.Publish{Message: replica.Message{Topic: "little"}}
-					if err := n.Submit(ctx, client(much), cmd, replica.Token{Owner: &sent{time.Now()}}); err != nil {
+					if err := n.Pool().Submit(ctx, client(much), cmd, replica.Token{Owner: &sent{time.Now()}}); err != nil {
 						t.Error(err)
 					}
 					time.Sleep(5 * time.Millisecond)

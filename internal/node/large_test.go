@@ -77,7 +77,7 @@ func (d *durable) fill(retained, sessions int) {
 	for i := range d.members {
 		all.Go(func() {
 			submit := func(cmd replica.Command) {
-				if err := d.members[i].node.Submit(context.Background(), fair.Key{}, cmd, replica.Token{}); err != nil {
+				if err := d.members[i].node.Pool().Submit(context.Background(), fair.Key{}, cmd, replica.Token{}); err != nil {
 					d.t.Errorf("submit at node %d: %v", i, err)
 				}
 			}

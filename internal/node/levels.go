@@ -157,7 +157,7 @@ func (v *levels) carry(ctx context.Context, next uint64) {
 	all.Wait()
 	var lacks []int
 	if rise := newRise(next, words); rise != nil {
-		_ = v.node.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; it is tried again
+		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; it is tried again
 	} else {
 		lacks = missing(words)
 	}

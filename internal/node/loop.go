@@ -132,7 +132,7 @@ func (l *loop) hear() {
 		}
 	}
 	if l.node.backlog.Bytes() < apply.SoftBacklog && l.node.pool.News() {
-		l.driver.Submitted(now)
+		l.driver.Submitted(now) // it may make an event now, with a payload from Pool.Fill (source.go); act finds it in Ready
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
 		l.driver.Tick(now)

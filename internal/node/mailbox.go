@@ -36,9 +36,9 @@ var (
 	errForgedVote  = errors.New("a vote with a wrong sender, round or signature")
 )
 
-// Message accepts a message from a peer. It blocks while the peer's mailbox is full, and while the peer has used too much
-// processor time with events that are not new. A message with a forged event or vote is dropped with an error. While a
-// checkpoint is being fetched, only votes are used. The node keeps references to the message.
+// Message verifies a message from a peer, and leaves it in the peer's mailbox for loop.hear. It blocks while that is full, and
+// while the peer has used too much processor time with events that are not new. A message with a forged event or vote is dropped
+// with an error. While a checkpoint is being fetched, only votes are used. The node keeps references to the message.
 func (n *Node) Message(from int, m *event.Message) error {
 	if err := n.hearVotes(from, m.Votes); err != nil {
 		return err

@@ -116,5 +116,5 @@ func (n *Node) serveReady(request []byte) error {
 	if !n.Quorum() {
 		return errNothing
 	}
-	return n.TrySubmit(fair.Key{}, cmd, replica.Token{})
+	return n.pool.TrySubmit(fair.Key{}, cmd, replica.Token{})
 }

@@ -22,9 +22,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/pending"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/signatures"
 	"github.com/foxmq/foxmq/internal/store"
@@ -56,7 +56,7 @@ var (
 )
 
 // ErrStopped is returned by methods of a node that stops or has stopped.
-var ErrStopped = errors.New("node stopped")
+var ErrStopped = pending.ErrStopped
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
@@ -324,6 +324,7 @@ func (n *Node) fail(err error) {
 func (n *Node) stop() {
 	close(n.stopped)
 	if n.next == nil {
+		n.pool.Stop()
 		close(n.over)
 	}
 }
@@ -336,27 +337,8 @@ func (b *boot) wake() {
 	}
 }
 
-// Submit submits a command of a client; the node's own have a zero Key. It waits until there is room in the pool or ctx is
-// done, but not for the order: the command comes back to the Consumer as an Own result with the token. Clients take turns.
-// Commands that one goroutine submits for a client take effect in that order.
-func (b *boot) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
-	if closed(b.over) {
-		return ErrStopped
-	}
-	return b.pool.Submit(ctx, from, cmd, token)
-}
-
-// TrySubmit is Submit that returns pending.ErrFull where Submit would wait.
-func (b *boot) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
-	if closed(b.over) {
-		return ErrStopped
-	}
-	return b.pool.TrySubmit(from, cmd, token)
-}
-
-// Withdraw withdraws the client's replica.Connect that was submitted with that token. It reports false if the command is
-// already in an event. The token's Owner must be comparable.
-func (b *boot) Withdraw(from fair.Key, token replica.Token) bool { return b.pool.Withdraw(from, token) }
+// Pool returns the pool to which commands are submitted. Their results come to the Consumer.
+func (b *boot) Pool() *pending.Pool { return b.pool }
 
 func closed(c <-chan struct{}) bool {
 	select {

@@ -108,25 +108,25 @@ func TestWithoutQuorumThePoolFills(t *testing.T) {
 		t.Error("a node that does not know yet where the stream stands says that it stands still")
 	}
 	withdrawn := replica.Token{PacketID: 9999}
-	if err := n.TrySubmit(fair.Key{}, &replica.Connect{Connection: 1, ClientID: "gone"}, withdrawn); err != nil {
+	if err := n.Pool().TrySubmit(fair.Key{}, &replica.Connect{Connection: 1, ClientID: "gone"}, withdrawn); err != nil {
 		t.Fatal(err)
 	}
 	connect := &replica.Connect{Connection: 2, ClientID: "stays"}
 	count := 0
 	var err error
-	for err = n.TrySubmit(fair.Key{}, connect, replica.Token{}); err == nil; count++ {
+	for err = n.Pool().TrySubmit(fair.Key{}, connect, replica.Token{}); err == nil; count++ {
 		message := replica.Message{Topic: "t", Payload: fmt.Append(nil, count)}
-		err = n.TrySubmit(fair.Key{}, &replica.Publish{Connection: 2, Message: message}, replica.Token{PacketID: uint16(count + 1)})
+		err = n.Pool().TrySubmit(fair.Key{}, &replica.Publish{Connection: 2, Message: message}, replica.Token{PacketID: uint16(count + 1)})
 	}
 	if !errors.Is(err, pending.ErrFull) || count < 100 || count > 200 {
 		t.Fatalf("after %d transactions: %v", count, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := n.Submit(ctx, fair.Key{}, connect, replica.Token{}); !errors.Is(err, context.Canceled) {
+	if err := n.Pool().Submit(ctx, fair.Key{}, connect, replica.Token{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("submit with a done context: %v", err)
 	}
-	if !n.Withdraw(fair.Key{}, withdrawn) {
+	if !n.Pool().Withdraw(fair.Key{}, withdrawn) {
 		t.Error("not withdrawn")
 	}
 	c.start(1, 2, 3)
@@ -199,10 +199,10 @@ func TestStopped(t *testing.T) {
 		t.Errorf("do: %v", err)
 	}
 	end := &replica.End{Connection: 1}
-	if err := n.Submit(context.Background(), fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {
+	if err := n.Pool().Submit(context.Background(), fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {
 		t.Errorf("submit: %v", err)
 	}
-	if err := n.TrySubmit(fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {
+	if err := n.Pool().TrySubmit(fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {
 		t.Errorf("try to submit: %v", err)
 	}
 }

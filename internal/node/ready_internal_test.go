@@ -50,7 +50,7 @@ func TestReasons(t *testing.T) {
 		n.connected.Store(2)
 		n.proof.submitted.Store(1)
 		n.proof.applied.Store(1)
-		if err := n.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
+		if err := n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
 			t.Fatal(err)
 		}
 		c.change(n)

@@ -199,7 +199,7 @@ func TestNotReadyWhereTheStateIsOld(t *testing.T) {
 		t.Cleanup(release)
 		for range 10 {
 			large := &replica.Publish{Message: replica.Message{Topic: "large", Payload: make([]byte, 1<<20)}}
-			if err := w.members[1].node.Submit(t.Context(), fair.Key{}, large, replica.Token{}); err != nil {
+			if err := w.members[1].node.Pool().Submit(t.Context(), fair.Key{}, large, replica.Token{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -158,7 +158,7 @@ func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 // one client.
 func (n *Node) nudge() {
 	if count, _ := n.pool.Load(); count == 0 {
-		_ = n.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
+		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
 	}
 }
 

@@ -21,7 +21,7 @@ func (c *cluster) leave(delay uint32) {
 		},
 		&replica.End{Connection: 1, PublishWill: true},
 	} {
-		if err := c.members[0].node.Submit(c.t.Context(), fair.Key{}, cmd, replica.Token{}); err != nil {
+		if err := c.members[0].node.Pool().Submit(c.t.Context(), fair.Key{}, cmd, replica.Token{}); err != nil {
 			c.t.Fatal(err)
 		}
 	}

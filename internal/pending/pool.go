@@ -32,7 +32,8 @@ type Pool struct {
 	wake        func() // called without mu held when there is news
 	incarnation atomic.Uint64
 	splits      atomic.Bool // see Split
-	epoch       time.Time   // zero of transaction.since
+	stopped     atomic.Bool
+	epoch       time.Time // zero of transaction.since
 	latency     latency.Meter
 	filled      []Follower // of the last Fill; its caller's
 
@@ -75,7 +76,7 @@ func New(bytes int, wake func()) *Pool {
 	}
 }
 
-// Withdraw takes a client's CONNECT back, if it is in no event yet.
+// Withdraw takes a client's CONNECT back, if it is in no event yet. The token's Owner must be comparable.
 func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,12 +14,17 @@ import (
 var (
 	// ErrFull: there is no room.
 	ErrFull = errors.New("limit on unordered commands reached")
+	// ErrStopped: the node has stopped.
+	ErrStopped = errors.New("node stopped")
 	// ErrTooLarge: the command is larger than any transaction may be.
 	ErrTooLarge = errors.New("command too large")
 )
 
 // submit adds a command; it takes its room by acquire.
 func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
+	if p.stopped.Load() {
+		return ErrStopped
+	}
 	if size := publishSize(cmd); size >= largeCost {
 		return p.submitLarge(from, cmd, token, size, acquire)
 	}
@@ -74,12 +79,14 @@ func publishSize(cmd replica.Command) int {
 	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
-// Submit waits for room until ctx is done.
+// Submit submits a command of a client; the node's own have a zero Key. It waits until there is room or ctx is done, but not for
+// the order: the command comes back as an Own result with the token. Clients take turns. Commands that one goroutine submits for
+// a client take effect in that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
 }
 
-// TrySubmit returns ErrFull if there is no room.
+// TrySubmit is Submit that returns ErrFull where Submit would wait.
 func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error {
 		if !p.room.tryTake(from, cost) {
@@ -89,7 +96,10 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 	})
 }
 
-// add puts a transaction behind the client's others, and wakes the node's loop, which takes it with Fill.
+// Stop makes later submissions fail.
+func (p *Pool) Stop() { p.stopped.Store(true) }
+
+// add puts a transaction behind the client's others, and wakes the node's loop, whose driver takes it with Fill.
 func (p *Pool) add(from fair.Key, t *transaction) {
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
