@@ -149,7 +149,7 @@ profile: ## where a message's time goes, stage by stage, in about a minute; the 
 	@$(SPEED) -run '^TestProfile$$' -foxmq '$(CURDIR)/bin/foxmq-profile'
 
 .PHONY: bench-history
-bench-history: ## 20 readers in 10 million messages while nodes are killed, and what they cost live subscribers
+bench-history: ## 20 readers in 10 million messages while nodes are killed, and what they cost live subscribers; about an hour
 	$(GO) test ./test/history -run 'TwentyReaders|LiveLatency' -full -count=1 -v -timeout 2h
 
 .PHONY: bench-failover
