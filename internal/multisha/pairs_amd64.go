@@ -46,15 +46,21 @@ func sumTwo(sumA, sumB *Hash, a, b *byte, blocks int)
 func hasSHA() bool
 
 // The initial hash value (FIPS 180-4, 5.3.3), in the order in which the instructions hold it: f, e, b, a and h, g, d, c.
+//
+//nolint:unused // sumTwo reads it
 var initial = [8]uint32{0x9b05688c, 0x510e527f, 0xbb67ae85, 0x6a09e667, 0x5be0cd19, 0x1f83d9ab, 0xa54ff53a, 0x3c6ef372}
 
 // Masks for PSHUFB, which reverse the bytes of each word and of the whole register.
+//
+//nolint:unused // sumTwo reads them
 var (
 	reverseWords = [16]byte{3, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12}
 	reverseAll   = [16]byte{15, 14, 13, 12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0}
 )
 
 // The constants of the rounds (FIPS 180-4, 4.2.2).
+//
+//nolint:unused // sumTwo reads it
 var constants = [64]uint32{
 	0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
 	0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
