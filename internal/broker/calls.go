@@ -15,15 +15,19 @@ import (
 )
 
 // Hooks run on the reader goroutine of their client, in its turn, because most return at once and should cost next to nothing.
-// The reader registers each call in a slot. A watcher looks at the slots every millisecond, and ends the turn of a reader
-// that it finds in a call twice. A reader whose hook does not return in time is abandoned: another goroutine ends the
-// connection, and the reader ends itself should the hook ever return.
+// The reader registers each call in a slot. A watcher looks at the slots, and ends the turn of a reader that it finds in a call
+// twice, a millisecond apart. A reader whose hook does not return in time is abandoned: another goroutine ends the connection, and
+// the reader ends itself should the hook ever return.
 
 const (
-	// watchInterval is the time between two looks at the slots.
+	// watchInterval is the time between two looks at the slots, when there is a call or one was slow lately.
 	watchInterval = time.Millisecond
+	// calmInterval is that time otherwise. Waking the watcher costs as much as the calls of a hook that returns at once.
+	calmInterval = 5 * time.Millisecond
+	// watchClosely is for how many looks a slow call counts as recent.
+	watchClosely = 1000
 	// watchIdle is after how many looks without a call the watcher sleeps until the next one.
-	watchIdle = 100
+	watchIdle = 20
 	// hookGrace is how long a hook may take to return after its context has ended.
 	hookGrace = time.Second
 	// slotsPerReader is the number of slots for each reader that may have a turn.
@@ -171,42 +175,43 @@ func (b *Broker) watchCalls() (end func()) {
 
 // watch looks at the slots until ctx ends.
 func (t *calls) watch(ctx context.Context) {
-	tick := time.NewTicker(watchInterval)
-	defer tick.Stop()
 	seen := make([]*call, len(t.slots))
-	for idle := 0; ctx.Err() == nil; {
-		if idle++; t.look(seen) {
+	for idle, closely := 0, 0; ctx.Err() == nil; idle, closely = idle+1, max(0, closely-1) {
+		t.asleep.Store(idle >= watchIdle) // before the look: a call that it misses finds this set
+		some, slow := t.look(seen)
+		if slow {
+			closely = watchClosely
+		}
+		switch {
+		case some:
 			idle = 0
-		}
-		if idle < watchIdle {
-			<-tick.C
-			continue
-		}
-		tick.Stop()
-		t.asleep.Store(true)
-		if !t.look(seen) { // a call may have been registered before asleep was set
+			time.Sleep(watchInterval)
+		case idle >= watchIdle:
+			idle = 0
 			select {
 			case <-ctx.Done():
 			case <-t.wake:
 			}
+		case closely > 0:
+			time.Sleep(watchInterval)
+		default:
+			time.Sleep(calmInterval)
 		}
-		t.asleep.Store(false)
-		tick.Reset(watchInterval)
-		idle = 0
 	}
 }
 
-// look ends the turn of each reader that was in a call at the last look too, and reports whether there is any call.
-// It may have been another call of the same reader; that is rare and harmless.
-func (t *calls) look(seen []*call) (some bool) {
+// look ends the turn of each reader that was in a call at the last look too. It reports whether there is any call, and any such
+// slow one. It may have been another call of the same reader; that is rare and harmless.
+func (t *calls) look(seen []*call) (some, slow bool) {
 	for i := range t.slots {
 		k := t.slots[i].call.Load()
 		if some = some || k != nil; k != nil && k == seen[i] {
 			t.takeTurn(&t.slots[i], k)
+			slow = true
 		}
 		seen[i] = k
 	}
-	return some
+	return some, slow
 }
 
 func (t *calls) takeTurn(slot *callSlot, k *call) {
