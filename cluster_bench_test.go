@@ -96,6 +96,7 @@ func BenchmarkHook(b *testing.B) {
 			b.Fatal(err)
 		}
 		turns = append(turns, turn)
+		slices.Reverse(config.Targets) // in case it matters which runs first
 	}
 	compare(b, turns, "hook", "none")
 }

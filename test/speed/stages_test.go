@@ -57,7 +57,7 @@ var rules = [][]rule{{
 var across = []rule{
 	{"… of this in system calls", regexp.MustCompile(`Syscall| runtime\.(futex|usleep|osyield|madvise|tgkill|write1|read) `)},
 	{"… in P-256", regexp.MustCompile(`nistec|ecdsa|[pP]256`)},
-	{"… in SHA-256", regexp.MustCompile(`sha256`)},
+	{"… in SHA-256", regexp.MustCompile(`sha256|multisha`)},
 	{"… in copying and allocating", regexp.MustCompile(` runtime\.(memmove|mallocgc)`)},
 }
 
