@@ -25,6 +25,7 @@ func (i *instance) brokerConfig() broker.Config {
 
 		StallDispatchLocal: o.StallDispatch == "local",
 		Redirect:           i.server.offloader.Redirect,
+		Admits:             i.node.Admits,
 		Admit:              i.admit,
 		System:             i.system,
 		Tracer:             i.tracer,

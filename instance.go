@@ -24,6 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/liveness"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/offload"
@@ -66,6 +67,7 @@ type instance struct {
 	members      *ask.Members
 	cluster      *inspect.Cluster
 	offload      offload.Node
+	liveness     *liveness.Monitor
 	tracer       *trace.Tracer
 }
 
@@ -167,6 +169,10 @@ func (i *instance) assemble() error {
 		return err
 	}
 	i.bridges = i.newBridges()
+	i.liveness = liveness.New(liveness.Config{
+		NodeTimeout: i.options.NodeTimeout, QuorumTimeout: i.options.QuorumTimeout,
+		Node: i.node, Members: i.members, Dismiss: i.broker.Dismiss, Log: i.log.Named("node"),
+	})
 	i.server.limits.apply(i.options, i.broker)
 	i.defineQuestions()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
@@ -246,6 +252,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
 	group.Go(func() error { i.bridges.Run(core); return nil })
+	group.Go(func() error { i.liveness.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })

@@ -120,9 +120,14 @@ type Options struct {
 	// when it is on the disk, so that nothing loses anything, at the price of waiting for the disk.
 	Durability string `flag:"durability" is:"when" default:"flush" of:"flush,sync" help:"an event counts: flush, once written, and synced every 100 ms; or sync, once synced to the disk"`
 
-	// How long another node may be away until this one votes to end its clients' connections: when enough nodes do, their
-	// wills go. 0: it never does, and they go when that node boots again.
-	NodeTimeout time.Duration `flag:"node-timeout" default:"10s" from:"0" to:"1h" help:"how long another node may be away before this one votes to end its clients' connections; 0: it never does"`
+	// How long another node may be away, or behind the others, until this one votes to end its clients' connections: when enough
+	// nodes do, their wills go and their work moves on. A node that is itself behind for so long closes its clients. 0: it does
+	// neither, and the wills go when that node boots again.
+	NodeTimeout time.Duration `flag:"node-timeout" default:"10s" from:"0" to:"1h" help:"how long another node may be away or behind before this one votes to end its clients' connections; 0: it never does"`
+
+	// How long this node may be without a quorum until it closes its clients and refuses new ones, so that they look for a node
+	// that has one. 0: it keeps them, and their messages wait.
+	QuorumTimeout time.Duration `flag:"quorum-timeout" from:"0" to:"1h" help:"how long this node may be without a quorum before it closes its clients and refuses new ones; 0: it keeps them"`
 
 	// Keep the cluster at its machine level, so that each node can go back to the program of before.
 	HoldLevel bool `flag:"hold-level" help:"keep the cluster at its machine level, so that the way back to an older program stays open"`
@@ -237,6 +242,8 @@ func (o *Options) agree() error {
 		return errors.New("both secret-key and secret-key-file are set")
 	case o.NodeTimeout > 0 && o.NodeTimeout < time.Second:
 		return errors.New("node-timeout is less than 1s and not 0")
+	case o.QuorumTimeout > 0 && o.QuorumTimeout < time.Second:
+		return errors.New("quorum-timeout is less than 1s and not 0")
 	case (o.TLSCertFile == "") != (o.TLSKeyFile == ""):
 		return errors.New("tls-cert-file and tls-key-file go together")
 	case o.TLSUsernameFromCert && o.TLSClientCAFile == "":

@@ -32,14 +32,17 @@ type Config struct {
 type Members struct {
 	cfg     Config
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
+	urgent  map[string]bool                                                    // likewise
 
 	mu    sync.Mutex
-	peers map[int]*peer // guarded by mu
+	peers map[lane]*peer // guarded by mu
 }
 
 // New returns Members that know no question yet.
 func New(cfg Config) *Members {
-	return &Members{cfg: cfg, answers: map[string]func(context.Context, []byte) (any, error){}, peers: map[int]*peer{}}
+	return &Members{
+		cfg: cfg, answers: map[string]func(context.Context, []byte) (any, error){}, urgent: map[string]bool{}, peers: map[lane]*peer{},
+	}
 }
 
 // Self returns this node's number.
@@ -65,6 +68,22 @@ func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) 
 		return answer(ctx, &q)
 	}
 	return &Question[Q, A]{m, name, answer}
+}
+
+// DefineUrgent is Define for a question that does not wait behind the others. Its answer must be short and come at once.
+func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
+	m.urgent[name] = true
+	return Define(m, name, answer)
+}
+
+type askerKey struct{}
+
+// Asker returns the number of the peer whose question is being answered with that context, or -1 if it is this node's own.
+func Asker(ctx context.Context) int {
+	if member, ok := ctx.Value(askerKey{}).(int); ok {
+		return member
+	}
+	return -1
 }
 
 // One asks one member, which may be this node.

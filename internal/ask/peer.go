@@ -30,9 +30,16 @@ const (
 // olderFor is how long a peer that knows no questions is left alone. It counts them as requests for checkpoints, and would delay those.
 const olderFor = 5 * time.Second
 
-var errOlder = errors.New("the node runs an older release")
+// ErrOlder means that the member's program does not know the question.
+var ErrOlder = errors.New("the node runs an older release")
 
-// peer is another member.
+// lane is the questions to and from one member that wait for each other.
+type lane struct {
+	member int
+	urgent bool
+}
+
+// peer is the state of a lane.
 type peer struct {
 	asking chan struct{} // capacity 1: one question at a time, so that the link's other stream stays free for catching up
 	older  time.Time     // when it last turned out to know no questions; guarded by asking
@@ -41,13 +48,16 @@ type peer struct {
 	paid    time.Time // until when its questions have used up its share of the time; guarded by serving
 }
 
-func (m *Members) peer(member int) *peer {
+// peer returns the state of the lane that a request takes.
+func (m *Members) peer(member int, request []byte) *peer {
+	name, _, _ := bytes.Cut(request[1:], []byte(" "))
+	l := lane{member, m.urgent[string(name)]}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.peers[member] == nil {
-		m.peers[member] = &peer{asking: make(chan struct{}, 1)}
+	if m.peers[l] == nil {
+		m.peers[l] = &peer{asking: make(chan struct{}, 1)}
 	}
-	return m.peers[member]
+	return m.peers[l]
 }
 
 // envelope is an answer on the wire.
@@ -73,10 +83,13 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	if err := json.Unmarshal(answer, &e); err != nil {
 		return errors.New("malformed answer")
 	}
-	if e.Error != "" {
-		return fmt.Errorf("%.200s", e.Error)
+	switch e.Error {
+	case "":
+		return nil
+	case ErrOlder.Error():
+		return ErrOlder
 	}
-	return nil
+	return fmt.Errorf("%.200s", e.Error)
 }
 
 // objects returns an upper bound for the number of elements in a JSON text that can be decoded into structs: the commas outside of
@@ -101,7 +114,7 @@ func objects(text []byte) (n int) {
 }
 
 func (m *Members) request(ctx context.Context, member int, request []byte) ([]byte, error) {
-	p := m.peer(member)
+	p := m.peer(member, request)
 	select {
 	case p.asking <- struct{}{}:
 		defer func() { <-p.asking }()
@@ -109,12 +122,12 @@ func (m *Members) request(ctx context.Context, member int, request []byte) ([]by
 		return nil, ctx.Err()
 	}
 	if time.Since(p.older) < olderFor {
-		return nil, errOlder
+		return nil, ErrOlder
 	}
 	answer, err := m.cfg.Request(ctx, member, request)
 	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) { // Serve refuses nothing
 		p.older = time.Now()
-		return nil, errOlder
+		return nil, ErrOlder
 	}
 	if err != nil {
 		return nil, err
@@ -128,7 +141,7 @@ func (*Members) Takes(request []byte) bool { return len(request) > 0 && request[
 
 // Serve answers a peer's question. A peer that asks too much has to wait.
 func (m *Members) Serve(ctx context.Context, member int, request []byte, answer io.Writer) error {
-	p := m.peer(member)
+	p := m.peer(member, request)
 	p.serving.Lock()
 	defer p.serving.Unlock()
 	select {
@@ -137,7 +150,7 @@ func (m *Members) Serve(ctx context.Context, member int, request []byte, answer 
 		return ctx.Err()
 	}
 	start := time.Now()
-	encoded, err := json.Marshal(m.answer(ctx, request[1:]))
+	encoded, err := json.Marshal(m.answer(context.WithValue(ctx, askerKey{}, member), request[1:]))
 	if p.paid.Before(start) {
 		p.paid = start
 	}
@@ -153,7 +166,7 @@ func (m *Members) answer(ctx context.Context, question []byte) envelope {
 	name, args, _ := bytes.Cut(question, []byte(" "))
 	answer, known := m.answers[string(name)]
 	if !known {
-		return envelope{Error: errOlder.Error()}
+		return envelope{Error: ErrOlder.Error()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

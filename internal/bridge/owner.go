@@ -17,11 +17,13 @@ import (
 
 const (
 	defaultLease = 5 * time.Second // if nodes never declare each other dead
+	mostLate     = 2               // one late renewal is normal after a time without a quorum
 	idleStride   = 1024            // indexes without a record after which the place is ordered anyway
 )
 
 var (
 	errDeposed = errors.New("the other members have declared this node dead")
+	errSlow    = errors.New("this node's commands take longer to be ordered than its lease lasts")
 	errChanged = errors.New("the bridge was changed or removed")
 	errPaused  = errors.New("the bridge is paused")
 )
@@ -77,9 +79,10 @@ func (o *owner) run(ctx, alive context.Context) error {
 }
 
 // renew orders the bridge's place when records have been finished or the lease is due. That the place has moved is not enough:
-// each Advance is an index itself.
+// each Advance is an index itself. A node that lags by more than the lease could never send, so it gives the bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
+	late := 0 // renewals in a row that came after their own lease had ended
 	for sleep(ctx, tick) {
 		s := o.state()
 		if s.Term != o.term {
@@ -91,7 +94,13 @@ func (o *owner) renew(ctx context.Context) error {
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
 			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: place}) {
 				o.renewed.Store(&now)
+				if late++; o.leased() {
+					late = 0
+				}
 			}
+		}
+		if late == mostLate {
+			return errSlow
 		}
 	}
 	return nil

@@ -99,6 +99,9 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.identify(p); err != nil {
 		return err
 	}
+	if err := h.available(); err != nil {
+		return err
+	}
 	c.bridge = h.isBridge(p)
 	if err := h.logIn(p); err != nil {
 		return err

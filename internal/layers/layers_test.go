@@ -114,6 +114,7 @@ var packages = []struct {
 	{"internal/trace", []string{"internal/ask", "internal/event", "internal/graph", "internal/queues", "internal/replica", "internal/topic"}},
 	{"internal/pending", []string{"internal/event", "internal/fair", "internal/latency", "internal/queues", "internal/replica"}},
 	// L3: the two halves of a node. They do not know each other; only the package at the root knows both.
+	{"internal/liveness", []string{"internal/ask", "internal/event"}},
 	{"internal/assembly", []string{
 		"internal/blocks", "internal/consensus/driver", "internal/epoch", "internal/event", "internal/level", "internal/membership",
 	}},
@@ -122,7 +123,7 @@ var packages = []struct {
 		"internal/membership", "internal/pending", "internal/replica",
 	}},
 	{"internal/node", []string{
-		"internal/apply", "internal/ledger",
+		"internal/apply", "internal/ledger", "internal/liveness",
 		"internal/addressbook", "internal/assembly", "internal/backup", "internal/blocks", "internal/checkpoint", "internal/clock", "internal/consensus",
 		"internal/consensus/driver", "internal/epoch", "internal/event", "internal/fair", "internal/level", "internal/pending", "internal/replica",
 		"internal/graph", "internal/latency", "internal/signatures", "internal/store", "internal/membership", "internal/queues", "internal/receipt",
@@ -179,7 +180,7 @@ var packages = []struct {
 		"internal/fair",
 		"internal/bridge", "internal/bridge/plan", "internal/textfile",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
-		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
+		"internal/event", "internal/history", "internal/liveness", "internal/mqtt", "internal/topic",
 		"internal/gossip", "internal/guard", "internal/hint", "internal/identity", "internal/inuse", "internal/level", "internal/ports",
 		"internal/logging", "internal/node", "internal/pipe", "internal/replica", "internal/sources", "internal/status", "internal/store", "internal/users",
 		"internal/trace", "internal/membership", "internal/receipt",

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/liveness"
 	"github.com/foxmq/foxmq/internal/pending"
 )
 
@@ -32,6 +33,10 @@ type boot struct {
 	disputes atomic.Uint64            // votes by which a member disagreed with this node or others
 	restored atomic.Bool              // the data on disk has been read
 
+	verdict     atomic.Pointer[liveness.Verdict] // on who does not keep up; never nil
+	staleNumber atomic.Uint64                    // 1 + the number of the pool's oldest transaction when an own event last went stale
+	probeNumber atomic.Uint64                    // 1 + the number of the last probe
+
 	ticking    atomic.Bool  // a tick of this node is not applied yet; set by the loop, reset by the applier
 	suspecting atomic.Int32 // suspicions of this node that are not applied yet; added by the loop, subtracted by the applier
 	barriers   atomic.Int32 // barriers that are not applied yet; subtracted by the applier
@@ -42,6 +47,7 @@ func newBoot(cfg *Config) *boot {
 	b.pool = pending.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)
+	b.verdict.Store(&liveness.Verdict{})
 	return b
 }
 

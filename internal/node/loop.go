@@ -25,6 +25,7 @@ type loop struct {
 	newest    uint64   // sequence number of the newest own event
 	ticked    int64    // when the last replica.Tick was submitted
 	absences  absences // of peers that may be dead
+	said      []int64  // by member: when a suspicion of it was last submitted or withdrawn
 	founding  foundingLog
 	flown     uint64         // what newest was when Again was last called on the pool
 	records   []store.Record // the events that are written
@@ -53,6 +54,7 @@ func newLoop(n *Node, t Transport) *loop {
 	l := &loop{node: n, transport: t, timer: time.NewTimer(time.Hour), forked: make([]bool, len(n.peers))}
 	l.timer.Stop()
 	l.absences = absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, len(n.cfg.Keys))}
+	l.said = make([]int64, len(n.cfg.Keys))
 	l.driver = driver.New(l.config())
 	return l
 }
@@ -276,6 +278,8 @@ func (l *loop) again(stale []*event.Event) {
 	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.flown {
 		return
 	}
+	oldest, _ := l.node.pool.Oldest()
+	l.node.staleNumber.Store(oldest + 1)
 	l.node.pool.Again()
 	l.flown = l.newest
 	l.node.wake()

@@ -11,13 +11,19 @@ type wait struct {
 	since  int64
 }
 
-// waits returns for how long none of the transactions in the pool has been applied, in ns.
+// waits returns for how long none of the transactions in the pool has been applied, in ns. The time counts from the first call
+// that finds the oldest one, so that it does not depend on the loop, which may hang in a write.
 func (n *Node) waits() int64 {
 	w := n.waiting.Load()
-	if number, ok := n.pool.Oldest(); !ok || w == nil || w.number != number {
-		return 0
+	switch number, ok := n.pool.Oldest(); {
+	case !ok:
+		n.waiting.CompareAndSwap(w, nil)
+	case w == nil || w.number != number:
+		n.waiting.CompareAndSwap(w, &wait{number, n.cfg.Now()})
+	default:
+		return n.cfg.Now() - w.since
 	}
-	return n.cfg.Now() - w.since
+	return 0
 }
 
 // lags returns for how long the node has been lagging, in ns.
@@ -33,12 +39,7 @@ func (n *Node) lags() int64 {
 // late that they take part again, and a new proof shows it sooner.
 func (l *loop) showProgress(s *driver.Status) {
 	n := l.node
-	w := n.waiting.Load()
-	if number, ok := n.pool.Oldest(); !ok {
-		n.waiting.Store(nil)
-	} else if w == nil || w.number != number {
-		n.waiting.Store(&wait{number, n.cfg.Now()})
-	}
+	n.waits()
 	if s.State != driver.Behind && n.backlog.Bytes() < apply.SoftBacklog {
 		n.lagging.Store(0)
 	} else if n.lagging.Load() == 0 {

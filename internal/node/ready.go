@@ -50,6 +50,8 @@ func (n *Node) orders(s driver.State) (ready bool, reason string) {
 		return false, stateName(driver.Behind)
 	case waits > readyPatience:
 		return false, fmt.Sprintf("nothing was ordered for %d s", waits/int64(time.Second))
+	case n.verdict.Load().Withdrawn() != "":
+		return false, n.verdict.Load().Withdrawn()
 	case !proved, n.levels.rising():
 		return false, "joining"
 	}

@@ -40,6 +40,7 @@ type Status struct {
 	Disputes      uint64         `json:"disputes"`              // votes on the state by which members disagreed
 	Double        uint64         `json:"double"`                // sequence number of an event that another process signed with this node's key; 0: none
 	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem
+	Withdrawn     string         `json:"withdrawn"`             // why it has closed its clients and admits none; empty: it serves them
 	Deaths        uint64         `json:"deaths"`                // how often this node was declared dead
 	Catchup       int            `json:"catchup"`               // per cent of a checkpoint that is being fetched, 100 without one
 	Level         LevelStatus    `json:"level"`                 // what the replicated machine does, and what it will do
@@ -68,6 +69,8 @@ type PeerStatus struct {
 	Delay     time.Duration `json:"delay"`     // estimated time that a message takes to it
 	Deaths    uint64        `json:"deaths"`    // how often it was declared dead
 
+	Unresponsive bool `json:"unresponsive"` // it is connected, but has not kept up for the node timeout
+
 	Speaks     uint64         `json:"speaks"`                // the highest machine level that its program supports; 0: unknown
 	ClockAhead *time.Duration `json:"clock_ahead,omitempty"` // how far its system clock is ahead of this node's, in ns; nil: unknown
 
@@ -93,6 +96,7 @@ func (n *Node) Status() Status {
 		OrderLatency:  n.pool.Latency(),
 		StaleEvents:   n.stale.Load(),
 		BadSignatures: n.verifier.Refused.Load(),
+		Withdrawn:     n.verdict.Load().Withdrawn(),
 		Level:         n.levels.status(),
 		ClockAhead:    n.clocks.ahead.Load(),
 		Machine:       *n.applied.Counts.Load(),
@@ -125,6 +129,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 				Member: n.list.Members[i].Number, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
 				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
 				Handed: p.Handed, Again: p.Again, Speaks: n.levels.speaks(i), ClockAhead: n.levels.clock(i),
+				Unresponsive: p.Connected && n.unresponsive(i),
 			})
 		}
 	}

@@ -56,8 +56,8 @@ func (n *Node) logDeaths(last, next []standing) {
 	}
 }
 
-// suspect submits a suspicion of each peer with connections that has been away for the time-out, and withdraws it when the peer
-// is back. Each must be applied before the next one is submitted. If the pool is full, it is submitted later.
+// suspect submits a suspicion of each peer with connections that has been away for the time-out or is unresponsive, and withdraws
+// it when the peer is back. Each must be applied before the next one is submitted. If the pool is full, it is submitted later.
 func (l *loop) suspect(now int64) {
 	members := l.node.standings.Load()
 	if l.absences.timeout == 0 || members == nil {
@@ -71,20 +71,32 @@ func (l *loop) suspect(now int64) {
 		return
 	}
 	for member, s := range *members {
-		if back := s.mine && l.node.peers[member].connected; back || l.absences.over(member, now) {
-			l.say(member, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
+		unresponsive := l.node.unresponsive(member)
+		back := s.mine && l.node.peers[member].connected && !unresponsive
+		if back || l.absences.over(member, now) || unresponsive && s.connections && !s.mine && l.mayRepeat(member, now) {
+			l.say(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
 		}
 	}
 }
 
-// say submits a suspicion. The next one of the same member needs another time-out.
-func (l *loop) say(place int, s *replica.Suspect) {
+// mayRepeat reports whether an unresponsive peer may be suspected again. Each of its transactions ends the suspicions, and one
+// that falls behind still submits some, so that is soon. A peer that this node cannot reach may be well for all others.
+func (l *loop) mayRepeat(place int, now int64) bool {
+	pause := l.absences.timeout
+	if l.node.peers[place].connected {
+		pause /= looksPerTimeout
+	}
+	return now >= l.said[place]+pause && l.node.Quorum()
+}
+
+// say submits a suspicion. The member's absence counts anew.
+func (l *loop) say(place int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.boot, Kind: tokenSuspect}) != nil {
 		l.node.suspecting.Add(-1)
 		return
 	}
-	l.absences.since[place] = 0
+	l.absences.since[place], l.said[place] = 0, now
 }
 
 // deaths returns how often a member was declared dead since this node started.

@@ -9,7 +9,6 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/membership"
-	"github.com/foxmq/foxmq/internal/pending"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -33,8 +32,7 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		"here":                     {alive, true, 3, driver.Active, ""},
 		"back":                     {blamed, true, 3, driver.Active, "withdraw 3@7"},
 	} {
-		n := &Node{boot: &boot{}, list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
-		n.pool = pending.New(1<<20, func() {})
+		n := &Node{boot: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
 		for range n.cfg.Keys {
 			n.peers = append(n.peers, newMailbox())
 		}
@@ -42,7 +40,7 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		n.connected.Store(test.peers)
 		n.picture.Store(&driver.Status{State: test.state})
 		n.standings.Store(&[]standing{{}, {}, {}, test.of})
-		l := &loop{node: n, absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
+		l := &loop{node: n, said: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
 		for now := int64(1); now < 14*int64(time.Second); now += int64(time.Second) {
 			l.suspect(now)
 		}

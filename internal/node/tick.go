@@ -69,10 +69,10 @@ func (n *Node) ownDone(results []replica.Result) {
 // and nothing falls due in the machine. So when a node's clock passes the deadline, it submits one: first the responsible node,
 // then the next in the address book, since the first may be down or late. If the consensus time of the tick is too early,
 // another one follows, but only after the first is applied, or ticks would pile up without a quorum. A node that is suspected
-// to be dead also submits a tick, which proves that it is not.
+// to be dead also submits a tick, which proves that it is not. One that does not keep up submits none, so that it loses its work.
 func (l *loop) nextTick() int64 {
 	d, p := l.node.deadline.Load(), l.node.picture.Load()
-	if p == nil || p.State != driver.Active || l.node.ticking.Load() {
+	if p == nil || p.State != driver.Active || l.node.ticking.Load() || l.node.verdict.Load().Behind {
 		return 0
 	}
 	if l.node.suspected() {

@@ -213,6 +213,7 @@ var nodePeerMetrics = []metric{
 	{"Slowed", "node_peer_slowed_seconds", "For how long the peer was not read because it sends what is not new, or asks for too much."},
 	{"Handed", "node_peer_handed_bytes_total", "Events and tips that the peer was sent because it asked, about."},
 	{"Again", "node_peer_handed_again_bytes_total", "Those of them that it had been handed before: a correct peer seldom asks twice."},
+	{"Unresponsive", "node_peer_unresponsive", "Whether the peer is connected, but has not kept up for the node timeout."},
 	{"Deaths", "node_deaths_total", "How often the peer was declared dead."},
 	{"Speaks", "node_peer_level", "Highest machine level that the peer's program speaks; 0 if it does not say."},
 	{"ClockAhead", "node_peer_clock_ahead_seconds", "How far the peer's clock is ahead of this node's; missing if it does not say."},

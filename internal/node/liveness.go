@@ -1,0 +1,64 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/liveness"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Applied implements liveness.Node. A node whose oldest transaction was in an event that went stale follows the stream, but its
+// own events do not reach the others in time.
+func (h *Host) Applied() (index uint64, ok bool) {
+	p := h.Node().picture.Load()
+	oldest, waits := h.pool.Oldest()
+	return h.Index(), p != nil && p.Err == nil && takesPart(p.State) && (!waits || h.staleNumber.Load() != oldest+1)
+}
+
+// Waits implements liveness.Node.
+func (h *Host) Waits() time.Duration {
+	oldest, _ := h.pool.Oldest()
+	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
+		return 0 // or the members of a slow cluster would answer each other's probes for ever
+	}
+	return time.Duration(h.Node().waits())
+}
+
+// Probe implements liveness.Node.
+func (h *Host) Probe() {
+	if next, waits := h.pool.Oldest(); !waits && h.Quorum() {
+		h.probeNumber.Store(next + 1)
+		_ = h.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // if the pool has filled up, no probe is needed
+	}
+}
+
+// Reaches implements liveness.Node.
+func (h *Host) Reaches(member int) bool {
+	n := h.Node()
+	p, place := n.picture.Load(), n.list.Place(member)
+	return p != nil && place >= 0 && p.Peers[place].Connected
+}
+
+// Quorum is Node.Quorum.
+func (h *Host) Quorum() bool { return h.Node().Quorum() }
+
+// Judge implements liveness.Node. The loop suspects the unresponsive peers.
+func (b *boot) Judge(v *liveness.Verdict) {
+	if last := b.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
+		b.wake()
+	}
+}
+
+// Admits reports whether a new client is to be let in; embedded says that it belongs to the program that embeds the node. A member
+// that cannot write its log sends clients to its peers at once, before the verdict.
+func (h *Host) Admits(embedded bool) bool {
+	n := h.Node()
+	return h.verdict.Load().Serves(embedded) && (embedded || n.disk.Load() == nil || len(n.peers) == 1)
+}
+
+// unresponsive reports whether the peer at that place does not keep up.
+func (n *Node) unresponsive(place int) bool {
+	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[place].Number)
+}
