@@ -56,8 +56,8 @@ soak: ## simulated clusters of every kind for MINUTES; the table goes to bin/soa
 
 FAULTS ?=
 .PHONY: chaos
-chaos: build ## four real nodes, harmed for MINUTES by faults drawn from SEED, all of them or FAULTS=kill,freeze,cut,wipe,rollback,killall,members
-	$(GO) test ./test/chaos -run '^TestRandomFaults$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) $(if $(FAULTS),-faults $(FAULTS))
+chaos: build ## four real nodes, harmed for MINUTES by faults drawn from SEED, all of them or FAULTS=kill,freeze,cut,wipe,rollback,killall,full,hang,members
+	$(GO) test ./test/chaos -run '^TestRandomFaults$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) -wait 10s $(if $(FAULTS),-faults $(FAULTS))
 
 TIMES ?= 50
 .PHONY: chaos-killall

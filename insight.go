@@ -31,7 +31,9 @@ func (i *instance) numbers() []int { return membership.Numbers(i.node.Node().Lis
 // defineQuestions makes the parts that ask the members and answer them.
 func (i *instance) defineQuestions() {
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading})
-	i.offload = offload.Node{Load: i.load, Shed: i.broker.Shed, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload")}
+	i.offload = offload.Node{
+		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload"),
+	}
 }
 
 // pooled is a trace.Pool.

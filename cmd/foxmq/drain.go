@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/offload"
 )
 
@@ -19,7 +20,8 @@ First /readyz says "draining", so that load balancers move on. After --wait the 
 --rate, with 0x9C (use another server) and another node's --server-reference. Their wills are sent, and their sessions wait for them on
 every node.
 
-The command returns when no client is left. The node goes on draining without it, until --undo or a restart.`
+The command returns when no client is left and the cluster knows that. It fails if the node cannot tell the cluster, as with a full
+disk or without a quorum. The node goes on draining without it, until --undo or a restart.`
 
 func newDrain() *cobra.Command {
 	var o struct {
@@ -48,19 +50,29 @@ func newDrain() *cobra.Command {
 	return cmd
 }
 
+// drainPatience is how long a node without clients may fail to tell the cluster.
+const drainPatience = 5 * time.Second
+
 func awaitDrained(cmd *cobra.Command, node *adminClient) error {
+	well := time.Now() // when the node last had no problem
 	for told := 0; ; time.Sleep(250 * time.Millisecond) {
 		var p offload.Progress
 		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/drain", nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &p)
 		}
+		if p.Problem == "" {
+			well = time.Now()
+		}
 		switch {
 		case err != nil:
 			return err
 		case !p.Draining:
 			return errors.New("the node takes clients again: the drain was undone, or the node restarted")
-		case p.Clients == nil:
+		case time.Since(well) > drainPatience:
+			return hint.With(fmt.Errorf("the clients are gone, but the node cannot tell the cluster: %s", p.Problem),
+				"it can be stopped; the other members hand its clients' work on after --node-timeout, if they have a quorum")
+		case p.Clients == nil, p.Problem != "":
 		case *p.Clients == 0:
 			fmt.Fprintln(cmd.OutOrStdout(), "drained; foxmq drain --undo lets clients in again")
 			return nil

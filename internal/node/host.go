@@ -111,6 +111,17 @@ func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members)
 // Drain is Node.Drain.
 func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
 
+// Confirm returns nil once the cluster has ordered a command of this node, or why it does not.
+func (h *Host) Confirm(ctx context.Context) error {
+	if ready, reason := h.Ready(); !ready {
+		return errors.New(reason)
+	}
+	if _, err := h.Node().barrier(ctx); err != nil {
+		return errors.New("nothing is being ordered")
+	}
+	return nil
+}
+
 // Backup is Node.Backup. It begins again if the members change while it waits for a checkpoint.
 func (h *Host) Backup(ctx context.Context, founding *addressbook.Book, to io.Writer) error {
 	for {

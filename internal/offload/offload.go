@@ -19,6 +19,9 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 )
 
+// confirmWithin is how long one step of a drain waits for the cluster.
+const confirmWithin = 5 * time.Second
+
 // Offloader decides which clients leave. Its zero value sends none away. It outlives the node's parts, so that a node which restarts
 // in place goes on draining.
 type Offloader struct {
@@ -26,6 +29,7 @@ type Offloader struct {
 	rate     int       // clients a second; 0: the node does not drain; guarded by mu, as all fields
 	from     time.Time // when the first ones leave
 	stay     *int      // clients after the last step of the drain; nil before the first
+	problem  string    // see Progress
 	targets  targets   // none unless the node drains or is crowded
 	fallback string    // what drained clients are told if there is no target
 }
@@ -44,21 +48,22 @@ func (o *Offloader) Drain(rate int, wait time.Duration) {
 func (o *Offloader) Undo() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.rate, o.stay, o.targets = 0, nil, nil
+	o.rate, o.stay, o.problem, o.targets = 0, nil, "", nil
 }
 
 // Progress describes a drain.
 type Progress struct {
-	Draining bool `json:"draining"`
-	Rate     int  `json:"rate,omitzero" jsonschema:"clients a second"`
-	Clients  *int `json:"clients,omitzero" jsonschema:"that are left; absent until the wait is over"`
+	Draining bool   `json:"draining"`
+	Rate     int    `json:"rate,omitzero" jsonschema:"clients a second"`
+	Clients  *int   `json:"clients,omitzero" jsonschema:"that are left; absent until the wait is over"`
+	Problem  string `json:"problem,omitzero" jsonschema:"why the cluster has not learned that the clients are gone, so that their work still waits for them"`
 }
 
 // Progress returns how far a drain is.
 func (o *Offloader) Progress() Progress {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return Progress{o.rate > 0, o.rate, o.stay}
+	return Progress{o.rate > 0, o.rate, o.stay, o.problem}
 }
 
 // Redirect is a broker.Redirect.
@@ -80,6 +85,8 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 type Node struct {
 	Load func() Load
 	Shed func(most int, redirect broker.Redirect) (stay int)
+	// Confirm returns an error unless the cluster orders what this node submits, such as the ends of connections.
+	Confirm func(context.Context) error
 	// Others returns the loads of the other nodes that answer.
 	Others func(context.Context) []Load
 	Log    *zap.Logger
@@ -121,7 +128,7 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 			n.Log.Warn("near a limit; sending MQTT 5 clients to nodes with more room", zap.Int("nodes", len(targetsOf(others))))
 		}
 		if most := o.plan(&own, isCrowded, others); most > 0 {
-			o.count(n.Shed(most, o.Redirect))
+			o.shed(ctx, n, most)
 		}
 		wasCrowded = isCrowded
 	}
@@ -148,10 +155,19 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	return 0
 }
 
-func (o *Offloader) count(stay int) {
+// shed sends so many clients away, and records how far a drain is. After the last one it has the cluster confirm that.
+func (o *Offloader) shed(ctx context.Context, n Node, most int) {
+	stay, problem := n.Shed(most, o.Redirect), ""
+	if p := o.Progress(); p.Draining && stay == 0 && (p.Clients == nil || *p.Clients > 0 || p.Problem != "") {
+		within, cancel := context.WithTimeout(ctx, confirmWithin)
+		defer cancel()
+		if err := n.Confirm(within); err != nil {
+			problem = err.Error()
+		}
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.rate > 0 {
-		o.stay = &stay
+		o.stay, o.problem = &stay, problem
 	}
 }

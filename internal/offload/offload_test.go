@@ -44,6 +44,7 @@ func TestWhoLeavesAndWhereTo(t *testing.T) {
 			o.Run(ctx, Node{
 				Load:   func() Load { connections = append(connections, c.own.Connections); return c.own },
 				Others: func(context.Context) []Load { return c.others }, Log: zap.NewNop(),
+				Confirm: func(context.Context) error { return nil },
 				Shed: func(most int, redirect broker.Redirect) int {
 					for range min(most, int(c.own.Connections)) {
 						if reference, leave := redirect(true); leave {

@@ -17,7 +17,7 @@ import (
 )
 
 // The disk of one node is full, for real. It says that it is not ready, refuses publishes or lets them wait, and keeps
-// its connections, while the others go on. When there is room again it recovers by itself.
+// its connections until the node timeout, while the others go on. When there is room again it recovers by itself.
 func TestDiskFull(t *testing.T) {
 	const node = 3
 	base := t.TempDir()
@@ -29,7 +29,7 @@ func TestDiskFull(t *testing.T) {
 	s.AwaitProgress()
 	for range brief(1, 5) {
 		s.Logf("the disk of node %d is full", node)
-		remove := fill(t, disk)
+		remove := trial.Fill(t, disk)
 		s.WaitNotReady(node)
 		_, reason := s.Ready(node)
 		s.Logf("node %d: %s", node, reason)
@@ -70,28 +70,6 @@ func smallDisk(t *testing.T, dir string) string {
 		}
 	})
 	return dir
-}
-
-// fill fills up the file system of a directory, and returns what makes room again.
-func fill(t *testing.T, dir string) (remove func()) {
-	t.Helper()
-	file, err := os.Create(filepath.Join(dir, "filling"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	for size := 1 << 20; size > 0; {
-		if _, err := file.Write(make([]byte, size)); errors.Is(err, syscall.ENOSPC) {
-			size /= 2
-		} else if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return func() {
-		if err := os.Remove(file.Name()); err != nil {
-			t.Error(err)
-		}
-	}
 }
 
 // assertRefused fails unless the client is still connected, to a node that has not accepted its publish.

@@ -15,25 +15,45 @@ import (
 var (
 	chaosSeed    = flag.Uint64("seed", 0, "what everything random is drawn from; 0: FOXMQ_SEED")
 	chaosMinutes = flag.Float64("minutes", 1, "for how long random faults happen")
-	chaosFaults  = flag.String("faults", strings.Join(trial.Kinds, ",")+","+trial.Members, "the kinds of random faults")
+	chaosWait    = flag.Duration("wait", 0, "how much longer than the node timeout work may wait; 0: that is only reported")
+	chaosFaults  = flag.String("faults", "", "the kinds of random faults; default: all that this machine allows")
 )
 
 // Faults drawn from a seed befall the nodes one after the other, each when all nodes are ready again after the last,
 // while clients publish and receive and go from node to node. Afterwards nothing that was acknowledged is lost,
-// everybody has received the same in one order, and the nodes have one stream and retain the same.
+// everybody has received the same in one order, and the nodes have one stream and retain the same. Workers and a bridge
+// have got everything too.
 func TestRandomFaults(t *testing.T) {
-	config := cluster.Config{Seed: seed()}
-	kinds := strings.Split(*chaosFaults, ",")
+	config := trial.Config{Config: cluster.Config{Seed: seed()}, Work: true}
+	kinds := chosenFaults(t)
 	for _, kind := range kinds {
-		if kind == trial.Members {
+		switch {
+		case kind == trial.Members:
 			config.Spares = 3
-		} else if !slices.Contains(trial.Kinds, kind) {
+		case slices.Contains(trial.DiskKinds, kind):
+			config.Disks = true
+		case !slices.Contains(trial.Kinds, kind):
 			t.Fatalf("there is no fault %q", kind)
 		}
 	}
-	s := trial.Start(t, trial.Config{Config: config})
+	s := trial.Start(t, config)
 	s.AwaitReady()
 	s.AwaitProgress()
 	s.InjectFor(time.Duration(*chaosMinutes*float64(time.Minute)), kinds)
 	s.Finish()
+	if waited := s.LongestWait(); *chaosWait > 0 && waited > trial.NodeTimeout+*chaosWait {
+		t.Errorf("a message waited %v for a worker or the bridge, with a node timeout of %v", waited, trial.NodeTimeout)
+	}
+}
+
+func chosenFaults(t *testing.T) []string {
+	if *chaosFaults != "" {
+		return strings.Split(*chaosFaults, ",")
+	}
+	kinds := append(slices.Clone(trial.Kinds), trial.Members)
+	if err := trial.CanMount(t); err != nil {
+		t.Logf("leaving out the faults %v: %v", trial.DiskKinds, err)
+		return kinds
+	}
+	return append(kinds, trial.DiskKinds...)
 }

@@ -30,6 +30,7 @@ func (s *Trial) AwaitReady() {
 			return ready
 		})
 	}
+	s.work.resume()
 	s.waits = append(s.waits, time.Since(start))
 	s.Logf("all ready after %.3fs", time.Since(start).Seconds())
 }

@@ -17,10 +17,15 @@ const (
 	Wipe     = "wipe"     // a node is killed, and its data directory emptied
 	Rollback = "rollback" // a node is killed, and its data directory is as it was at some earlier time
 	KillAll  = "killall"  // all nodes are killed at once
+	Full     = "full"     // a node's disk is full
+	Hang     = "hang"     // each write to a node's disk hangs
 )
 
-// Kinds are all kinds of faults but Members.
-var Kinds = []string{Kill, Freeze, Cut, Wipe, Rollback, KillAll}
+// Kinds are the kinds of faults that any trial can have, DiskKinds those that need Config.Disks.
+var (
+	Kinds     = []string{Kill, Freeze, Cut, Wipe, Rollback, KillAll}
+	DiskKinds = []string{Full, Hang}
+)
 
 // The ways in which links are cut.
 const (
@@ -38,6 +43,7 @@ const (
 	shortest    = 100 * time.Millisecond
 	longest     = 10 * time.Second
 	longestSoon = 6 * time.Second
+	longestDisk = time.Minute // a disk hangs for so long, and is full for up to half of it
 )
 
 // Fault is one thing that befalls a cluster.
@@ -57,14 +63,21 @@ func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fa
 	for i, place := range f.Order {
 		f.Order[i] = nodes[place]
 	}
-	switch f.Kind {
-	case Freeze, Cut:
+	switch {
+	case f.Kind == Hang && longest > longestSoon:
+		f.Lasts = longestDisk
+	case f.Kind == Full && longest > longestSoon:
+		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longestDisk/2)))
+	case slices.Contains([]string{Freeze, Cut, Full, Hang}, f.Kind):
 		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longest-shortest)))
 	default: // half of the nodes come back at once
 		f.Lasts = time.Duration(rng.Int64N(int64(longest/3))) * time.Duration(rng.IntN(2))
 	}
 	return f
 }
+
+// stopsOrder reports whether the fault takes the quorum away.
+func (f Fault) stopsOrder() bool { return f.Kind == KillAll || f.Kind == Cut && f.way == halves }
 
 func (f Fault) String() string {
 	what := fmt.Sprintf("%s node %d", f.Kind, f.Order[0])
@@ -125,7 +138,14 @@ func (s *Trial) harm(f Fault) {
 	s.t.Helper()
 	s.Logf("%s", f)
 	node := f.Order[0]
+	if f.stopsOrder() {
+		s.work.excuse()
+	}
 	switch f.Kind {
+	case Full, Hang:
+		mend := s.HarmDisk(f.Kind, node)
+		time.Sleep(f.Lasts)
+		mend()
 	case Freeze:
 		s.Pause(node)
 		time.Sleep(f.Lasts)

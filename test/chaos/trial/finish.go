@@ -17,6 +17,9 @@ func (s *Trial) Finish() *verdict.Report {
 	s.t.Helper()
 	s.Network.Heal()
 	s.AwaitReady()
+	if s.work != nil {
+		s.finishWork()
+	}
 	s.drain()
 	s.awaitRest()
 	second := time.After(time.Second) // in which something may come twice

@@ -2,8 +2,8 @@
 // while the test kills nodes, cuts links or does what else it has to; in the end package verdict judges what the clients have
 // seen.
 //
-// trial.go starts a trial, nodes.go, fault.go and members.go harm it, await.go waits for it, log.go tells what has happened, and finish.go
-// ends it.
+// trial.go starts a trial, work.go gives it workers and a bridge, nodes.go, fault.go, disk_linux.go and members.go harm it,
+// await.go waits for it, log.go tells what has happened, and finish.go ends it.
 package trial
 
 import (
@@ -21,6 +21,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
+// NodeTimeout is that of a trial's nodes, unless its flags have another.
+const NodeTimeout = time.Second
+
 // Config says what a trial is like; zero fields have the defaults that Start gives.
 type Config struct {
 	cluster.Config
@@ -30,6 +33,8 @@ type Config struct {
 	Hop         time.Duration // mean time until a client leaves a node by itself; 10 s
 	Size        int           // bytes of each message; 0: various
 	Stay        bool          // clients never leave, and each stays with its node
+	Disks       bool          // each node has a file system of its own, which the faults of DiskKinds need; see CanMount
+	Work        bool          // each node has workers of a queue and of a shared subscription, and there is a webhook bridge
 }
 
 // Trial is a cluster behind a network that can be harmed, with clients that roam.
@@ -47,6 +52,7 @@ type Trial struct {
 	publishing  sync.WaitGroup // the publishers' Run
 	receiving   sync.WaitGroup // the subscribers' and members' Run
 	hush        context.CancelFunc
+	work        *work // nil without Config.Work
 
 	killed  map[verdict.Conn]bool // processes
 	backups map[int]func()        // by node: puts back its data directory as it was once
@@ -69,9 +75,12 @@ func Start(t testing.TB, config Config) *Trial {
 	}
 	config.Behind, config.Keep = true, true
 	// Nodes that hang or are cut off are soon taken to be dead, and are not.
-	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", "1s"}, config.Flags...)
+	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", NodeTimeout.String()}, config.Flags...)
 	s := &Trial{t: t, config: config, killed: map[verdict.Conn]bool{}, backups: map[int]func(){}, began: time.Now()}
 	t.Cleanup(s.tell)
+	if config.Disks {
+		config.DataDir = mountDisks(t, config.Nodes+config.Spares)
+	}
 	s.Cluster = cluster.New(t, config.Config)
 	addrs := make([]string, len(s.Nodes))
 	for i, n := range s.Nodes {
@@ -79,6 +88,9 @@ func Start(t testing.TB, config Config) *Trial {
 	}
 	s.world, s.load = roam.NewWorld(addrs), roam.Load{Seed: config.Seed, Size: config.Size}
 	s.admit()
+	if config.Work {
+		s.startWork()
+	}
 	return s
 }
 

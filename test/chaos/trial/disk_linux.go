@@ -1,0 +1,123 @@
+package trial
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// diskSize is that of a node's file system. Its image takes only what is written.
+const diskSize = 2 << 30
+
+// CanMount returns why nodes cannot have file systems of their own here, or nil. It takes root, loop devices and mkfs.ext4.
+func CanMount(t testing.TB) error {
+	dir := filepath.Join(t.TempDir(), "disk")
+	if err := mount(dir); err != nil {
+		return err
+	}
+	return syscall.Unmount(dir, syscall.MNT_DETACH)
+}
+
+// mountDisks returns a directory with a file system for each node.
+func mountDisks(t testing.TB, nodes int) string {
+	t.Helper()
+	base := t.TempDir()
+	for i := range nodes {
+		dir := filepath.Join(base, strconv.Itoa(i))
+		if err := mount(dir); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	return base
+}
+
+// mount makes a directory with an empty ext4 file system on it.
+func mount(dir string) error {
+	image := dir + ".img"
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, diskSize)); err != nil {
+		return err
+	}
+	for _, args := range [][]string{
+		{"mkfs.ext4", "-q", "-m", "0", "-N", "8192", "-J", "size=8", image},
+		{"mount", "-o", "loop", image, dir},
+	} {
+		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", args[0], err, out)
+		}
+	}
+	return os.Remove(filepath.Join(dir, "lost+found"))
+}
+
+// HarmDisk lets a fault of DiskKinds befall a node until mend is called, or the test ends.
+func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
+	s.t.Helper()
+	if !s.config.Disks {
+		s.t.Fatalf("the fault %q needs Config.Disks", kind)
+	}
+	harm := Fill
+	if kind == Hang {
+		harm = freeze
+	}
+	mend = sync.OnceFunc(harm(s.t, s.DataDir(node)))
+	s.t.Cleanup(mend)
+	return mend
+}
+
+// Fill fills up the file system of a directory, and returns what makes room again.
+func Fill(t testing.TB, dir string) (remove func()) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(dir, "filling"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	for end, size := int64(0), int64(64<<20); size > 0; {
+		switch err := syscall.Fallocate(int(file.Fd()), 0, end, size); {
+		case err == nil:
+			end += size
+		case errors.Is(err, syscall.ENOSPC):
+			size /= 2
+		case !errors.Is(err, syscall.EINTR):
+			t.Fatal(err)
+		}
+	}
+	return func() {
+		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) { // the node may have set its data aside
+			t.Error(err)
+		}
+	}
+}
+
+// freeze makes each write to the file system at a mount point hang. Not even a kill ends a process that waits for it, so the thaw
+// is left to a shell, which does it also if the test itself is killed.
+func freeze(t testing.TB, dir string) (thaw func()) {
+	t.Helper()
+	const script = `trap '' INT TERM HUP PIPE; mountpoint -q "$1" && fsfreeze -f "$1" || exit; echo frozen; read _; fsfreeze -u "$1"`
+	cmd := exec.Command("sh", "-c", script, "sh", dir)
+	cmd.Stderr = os.Stderr
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+		t.Fatalf("cannot freeze %s: %v", dir, cmd.Wait())
+	}
+	return func() {
+		if err := errors.Join(in.Close(), cmd.Wait()); err != nil {
+			t.Error(err)
+		}
+	}
+}

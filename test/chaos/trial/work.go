@@ -1,0 +1,275 @@
+package trial
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/sides"
+)
+
+// Each job must be done once in each of these ways.
+const (
+	byQueue  = "$queue/work/work/#"
+	byShare  = "$share/work/work/#"
+	byBridge = "the bridge"
+)
+
+var ways = []string{byQueue, byShare, byBridge}
+
+const (
+	jobEvery  = 100 * time.Millisecond // from each node
+	visitTime = 2 * time.Second        // that a worker stays on another node before it tries its own again
+)
+
+// work is jobs that are published on all nodes, and the record of when they were done. Its workers never suspect their node: it is
+// for the cluster to take work away from one that fails.
+type work struct {
+	addrs   []string
+	stop    context.CancelFunc // ends the feeders
+	feeding sync.WaitGroup
+	dismiss func() // ends the workers
+
+	mu      sync.Mutex
+	jobs    []job                   // the acknowledged ones, in that order; guarded by mu, as all below
+	done    map[[2]string]time.Time // by way and job
+	outages []outage
+}
+
+type job struct {
+	name         string
+	acknowledged time.Time
+}
+
+// outage is a time in which more nodes had failed than the cluster survives. Nothing can be done then.
+type outage struct{ from, to time.Time }
+
+// startWork starts the bridge and the workers, and when these have subscribed, the feeders.
+func (s *Trial) startWork() {
+	s.t.Helper()
+	w := &work{done: map[[2]string]time.Time{}}
+	for _, n := range s.Nodes {
+		w.addrs = append(w.addrs, n.MQTT)
+	}
+	hook := sides.Webhook(s.t)
+	hook.Answer(func(g sides.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
+	s.applyBridges(fmt.Sprintf("[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n", hook.Addr))
+
+	var working sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	w.dismiss = func() { cancel(); working.Wait(); w.feeding.Wait() }
+	s.t.Cleanup(w.dismiss)
+	subscribed := make(chan struct{}, 2*len(w.addrs))
+	for home := range w.addrs {
+		for _, filter := range []string{byQueue, byShare} {
+			working.Go(func() { w.serve(ctx, home, filter, sync.OnceFunc(func() { subscribed <- struct{}{} })) })
+		}
+	}
+	s.Until("all workers have subscribed", func() bool { return len(subscribed) == cap(subscribed) })
+	feeding, stop := context.WithCancel(ctx)
+	s.work, w.stop = w, stop
+	for node := range w.addrs {
+		w.feeding.Go(func() { w.feed(feeding, node) })
+	}
+}
+
+// applyBridges puts a configuration in force, as soon as the cluster is at a level with bridges.
+func (s *Trial) applyBridges(config string) {
+	s.t.Helper()
+	file := filepath.Join(s.t.TempDir(), "bridges.toml")
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	var out []byte
+	if !kit.Comes(kit.Patience, func() bool {
+		var err error
+		out, err = exec.Command(cluster.Binary(s.t), "bridge", "apply", "--remove", file, "--admin-addr", s.Nodes[s.Present()[0]].Admin).CombinedOutput()
+		return err == nil
+	}) {
+		s.t.Fatalf("foxmq bridge apply: %s", out)
+	}
+}
+
+// serve is a worker. It stays with its node until that closes it, and works elsewhere while it is not admitted there.
+func (w *work) serve(ctx context.Context, home int, filter string, subscribed func()) {
+	o := client.Options{
+		ClientID: fmt.Sprintf("worker %d of %s", home, filter), Resume: true, SessionExpiry: 3600,
+		OnMessage: func(p *mqtt.Publish) { w.finish(filter, string(p.Payload)) },
+	}
+	for node := home; ctx.Err() == nil; pause(ctx, jobEvery) {
+		c := dial(ctx, w.addrs[node], o)
+		if c == nil {
+			node = (node + 1) % len(w.addrs)
+			continue
+		}
+		if c.Subscribe(ctx, filter, 1) == nil {
+			subscribed()
+		}
+		var leave <-chan time.Time
+		if node != home {
+			leave = time.After(visitTime)
+		}
+		select {
+		case <-ctx.Done():
+		case <-c.Done():
+		case <-leave:
+		}
+		c.Disconnect()
+		node = home
+	}
+}
+
+// feed publishes jobs on a node.
+func (w *work) feed(ctx context.Context, node int) {
+	for number := 0; pause(ctx, jobEvery); {
+		c := dial(ctx, w.addrs[node], client.Options{})
+		if c == nil {
+			continue
+		}
+		for pause(ctx, jobEvery) {
+			number++
+			name := fmt.Sprint(node, "-", number)
+			if c.Publish(ctx, fmt.Sprint("work/", node), []byte(name), 1, false) != nil {
+				break
+			}
+			w.mu.Lock()
+			w.jobs = append(w.jobs, job{name, time.Now()})
+			w.mu.Unlock()
+		}
+		c.Close()
+	}
+}
+
+// dial returns nil if the client is not admitted soon.
+func dial(ctx context.Context, addr string, o client.Options) *client.Client {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	c, err := client.Dial(ctx, addr, o)
+	if err != nil {
+		return nil
+	}
+	return c
+}
+
+// pause waits, and reports false if ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// finish records that a job was done in one way.
+func (w *work) finish(way, name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if key := [2]string{way, name}; w.done[key].IsZero() {
+		w.done[key] = time.Now()
+	}
+}
+
+// excuse begins an outage, if there is work.
+func (w *work) excuse() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.outages = append(w.outages, outage{from: time.Now()})
+	}
+}
+
+// resume ends an outage, if there is one.
+func (w *work) resume() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if last := len(w.outages) - 1; last >= 0 && w.outages[last].to.IsZero() {
+			w.outages[last].to = time.Now()
+		}
+	}
+}
+
+func (w *work) acknowledged() []job {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clip(w.jobs)
+}
+
+// undone describes those of the jobs that have not been done in each way.
+func (w *work) undone(jobs []job) (list []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, j := range jobs {
+		for _, way := range ways {
+			if w.done[[2]string{way, j.name}].IsZero() {
+				list = append(list, j.name+" by "+way)
+			}
+		}
+	}
+	return list
+}
+
+// AwaitWork waits until enough further jobs are acknowledged for each worker to have had its turn, and all so far are done.
+func (s *Trial) AwaitWork() {
+	s.t.Helper()
+	target := len(s.work.acknowledged()) + 4*len(s.Nodes)
+	s.Until("jobs are acknowledged", func() bool { return len(s.work.acknowledged()) >= target })
+	s.awaitDone()
+}
+
+func (s *Trial) awaitDone() {
+	s.t.Helper()
+	jobs := s.work.acknowledged()
+	if !kit.Comes(kit.Patience, func() bool { return len(s.work.undone(jobs)) == 0 }) {
+		s.describe()
+		undone := s.work.undone(jobs)
+		s.t.Fatalf("%d acknowledged jobs are not done: %v", len(undone), undone[:min(len(undone), told)])
+	}
+}
+
+// finishWork fails unless each acknowledged job gets done, and then ends the workers and the bridge.
+func (s *Trial) finishWork() {
+	s.t.Helper()
+	s.work.stop()
+	s.work.feeding.Wait()
+	s.awaitDone()
+	s.work.dismiss()
+	s.applyBridges("")
+}
+
+// LongestWait returns the longest time from a job's acknowledgement until it was done, without the outages in between. It is
+// called after Finish.
+func (s *Trial) LongestWait() (longest time.Duration) {
+	s.t.Helper()
+	w := s.work
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, way := range ways {
+		var most time.Duration
+		var since time.Time
+		for _, j := range w.jobs {
+			done := w.done[[2]string{way, j.name}]
+			wait := done.Sub(j.acknowledged)
+			for _, o := range w.outages {
+				wait -= max(0, min(done.Sub(j.acknowledged), done.Sub(o.from), o.to.Sub(j.acknowledged), o.to.Sub(o.from)))
+			}
+			if wait > most {
+				most, since = wait, j.acknowledged
+			}
+		}
+		s.t.Logf("%d jobs done by %s; the longest wait was %.1fs, from %.3fs on", len(w.jobs), way, most.Seconds(), since.Sub(s.began).Seconds())
+		longest = max(longest, most)
+	}
+	return longest
+}
