@@ -1,4 +1,14 @@
 package foxmq
 
+import "github.com/foxmq/foxmq/internal/replica"
+
 // NewClient is for tests of a client that outlives its server.
 var NewClient = newClient
+
+// HoldApplier blocks the goroutine that applies the stream until release is closed.
+func (s *Server) HoldApplier(release <-chan struct{}) {
+	i, _, _ := s.now()
+	held := make(chan struct{})
+	go i.node.Do(func(*replica.Machine) { close(held); <-release })
+	<-held
+}

@@ -47,9 +47,15 @@ func (t *timeline) lag(index uint64, now time.Time) (ordering, elapsed time.Dura
 	return t.marks[len(t.marks)-1].ordering - t.marks[first].ordering, now.Sub(t.marks[first].at)
 }
 
-// unresponsive reports whether a member at that index is, given whether it was. It must catch up by half to recover, or a member
-// near the limit would close and admit its clients over and over.
-func (t *timeline) unresponsive(index uint64, was bool) bool {
+// A member that was unresponsive recovers when its lag is below this fraction of the timeout. With the timeout itself, one near the
+// limit would close and admit its clients over and over. A node is stricter with itself, so that its peers have cleared it by then.
+const (
+	peerRecovery = 2
+	ownRecovery  = 4
+)
+
+// unresponsive reports whether a member at that index is, given whether it was.
+func (t *timeline) unresponsive(index uint64, was bool, recovery time.Duration) bool {
 	lag, _ := t.lag(index, time.Time{})
-	return lag >= t.timeout || was && lag >= t.timeout/2
+	return lag >= t.timeout || was && lag >= t.timeout/recovery
 }

@@ -198,11 +198,11 @@ func (m *Monitor) reports(members []int) map[int]report {
 // judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it probes while a peer is in doubt.
 func (m *Monitor) judge(v *Verdict, own report, reports map[int]report, now time.Time) {
 	m.timeline.observe(reached(own, reports), now)
-	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind)
+	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind, ownRecovery)
 	doubt := false
 	for _, member := range slices.Sorted(maps.Keys(reports)) {
 		r := reports[member]
-		if m.timeline.unresponsive(r.Index, slices.Contains(m.verdict.Unresponsive, member)) {
+		if m.timeline.unresponsive(r.Index, slices.Contains(m.verdict.Unresponsive, member), peerRecovery) {
 			v.Unresponsive = append(v.Unresponsive, member)
 		} else if _, elapsed := m.timeline.lag(r.Index, now); r.Waits || elapsed > m.cfg.NodeTimeout/4 {
 			doubt = doubt || m.cfg.Node.Reaches(member)

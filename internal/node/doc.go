@@ -33,8 +33,9 @@
 // # Dead members
 //
 // The applier publishes what the machine knows of each member: its boot, whether it has connections, and whether it is
-// suspected. If a peer with connections is unreachable for Config.NodeTimeout, the loop submits a replica.Suspect, and
-// withdraws it when the peer is back. If this node itself is suspected, the loop submits a replica.Tick, which ends that.
+// suspected. If a peer with connections is unreachable for Config.NodeTimeout, or package liveness finds that it does not keep up
+// (liveness.go), the loop submits a replica.Suspect, and withdraws it when the peer is back.
+// If this node itself is suspected, the loop submits a replica.Tick, which ends that.
 //
 // # Levels and epochs
 //

@@ -25,7 +25,7 @@ type loop struct {
 	newest    uint64   // sequence number of the newest own event
 	ticked    int64    // when the last replica.Tick was submitted
 	absences  absences // of peers that may be dead
-	said      []int64  // by member: when a suspicion of it was last submitted or withdrawn
+	spared    []int64  // by member: until when it is not suspected for being unresponsive
 	founding  foundingLog
 	flown     uint64         // what newest was when Again was last called on the pool
 	records   []store.Record // the events that are written
@@ -54,7 +54,7 @@ func newLoop(n *Node, t Transport) *loop {
 	l := &loop{node: n, transport: t, timer: time.NewTimer(time.Hour), forked: make([]bool, len(n.peers))}
 	l.timer.Stop()
 	l.absences = absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, len(n.cfg.Keys))}
-	l.said = make([]int64, len(n.cfg.Keys))
+	l.spared = make([]int64, len(n.cfg.Keys))
 	l.driver = driver.New(l.config())
 	return l
 }

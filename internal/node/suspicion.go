@@ -67,36 +67,37 @@ func (l *loop) suspect(now int64) {
 		s := (*members)[member]
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
+	for member, s := range *members {
+		if !s.connections { // one that recovers admits clients a little before this node learns that it has
+			l.spared[member] = now + l.absences.timeout/2
+		}
+	}
 	if l.node.picture.Load().State != driver.Active || l.node.suspecting.Load() > 0 {
 		return
 	}
 	for member, s := range *members {
 		unresponsive := l.node.unresponsive(member)
 		back := s.mine && l.node.peers[member].connected && !unresponsive
-		if back || l.absences.over(member, now) || unresponsive && s.connections && !s.mine && l.mayRepeat(member, now) {
+		behind := unresponsive && !s.mine && now >= l.spared[member] && l.node.Quorum()
+		if back || behind || l.absences.over(member, now) {
 			l.say(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
 		}
 	}
 }
 
-// mayRepeat reports whether an unresponsive peer may be suspected again. Each of its transactions ends the suspicions, and one
-// that falls behind still submits some, so that is soon. A peer that this node cannot reach may be well for all others.
-func (l *loop) mayRepeat(place int, now int64) bool {
-	pause := l.absences.timeout
-	if l.node.peers[place].connected {
-		pause /= looksPerTimeout
-	}
-	return now >= l.said[place]+pause && l.node.Quorum()
-}
-
-// say submits a suspicion. The member's absence counts anew.
+// say submits a suspicion. The next one of the same member needs another time-out, since it may be well for all others. If it is
+// connected, a part of that is enough: each of its transactions ends the suspicions, and one that falls behind still submits some.
 func (l *loop) say(place int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.boot, Kind: tokenSuspect}) != nil {
 		l.node.suspecting.Add(-1)
 		return
 	}
-	l.absences.since[place], l.said[place] = 0, now
+	pause := l.absences.timeout
+	if l.node.peers[place].connected {
+		pause /= looksPerTimeout
+	}
+	l.absences.since[place], l.spared[place] = 0, now+pause
 }
 
 // deaths returns how often a member was declared dead since this node started.

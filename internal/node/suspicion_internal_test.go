@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/liveness"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -40,13 +41,36 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		n.connected.Store(test.peers)
 		n.picture.Store(&driver.Status{State: test.state})
 		n.standings.Store(&[]standing{{}, {}, {}, test.of})
-		l := &loop{node: n, said: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
+		l := &loop{node: n, spared: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
 		for now := int64(1); now < 14*int64(time.Second); now += int64(time.Second) {
 			l.suspect(now)
 		}
 		if got := opinions(t, n); got != test.want {
 			t.Errorf("%s: said %q, want %q", name, got, test.want)
 		}
+	}
+}
+
+// A peer that has just admitted its first clients may have recovered, and this node has not heard of it yet.
+func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
+	keys := make([]*ecdsa.PublicKey, 4)
+	n := &Node{boot: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
+	for range keys {
+		n.peers = append(n.peers, &mailbox{connected: true})
+	}
+	n.connected.Store(3)
+	n.picture.Store(&driver.Status{State: driver.Active})
+	n.Judge(&liveness.Verdict{Unresponsive: []int{3}})
+	l := &loop{node: n, spared: make([]int64, 4), absences: absences{timeout: int64(10 * time.Second), since: make([]int64, 4)}}
+	for second := range int64(10) {
+		n.standings.Store(&[]standing{{}, {}, {}, {incarnation: 7, connections: second > 3}})
+		l.suspect(second * int64(time.Second))
+		if count, _ := n.pool.Load(); count > 0 != (second >= 8) {
+			t.Fatalf("%d suspicions after %d s", count, second)
+		}
+	}
+	if got := opinions(t, n); got != "suspect 3@7" {
+		t.Errorf("said %q", got)
 	}
 }
 
