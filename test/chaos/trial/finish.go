@@ -17,10 +17,10 @@ func (s *Trial) Finish() *verdict.Report {
 	s.t.Helper()
 	s.Network.Heal()
 	s.AwaitReady()
+	s.drain()
 	if s.work != nil {
 		s.finishWork()
 	}
-	s.drain()
 	s.awaitRest()
 	second := time.After(time.Second) // in which something may come twice
 	retained := s.retained()
