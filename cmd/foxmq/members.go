@@ -183,9 +183,12 @@ func writeList(w io.Writer, list *admin.MemberList) error {
 	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tSTATE")
 	for _, m := range list.Members {
 		state := "missing"
-		if m.Self {
+		switch {
+		case m.Unresponsive:
+			state = "unresponsive"
+		case m.Self:
 			state = "asked"
-		} else if m.Connected {
+		case m.Connected:
 			state = "connected"
 		}
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.Node, cmp.Or(m.Address, "-"), m.Key, state)

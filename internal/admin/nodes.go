@@ -30,6 +30,8 @@ type Member struct {
 	Speaks     uint64  `json:"speaks" jsonschema:"the highest machine level of its program; 0: unknown"`
 	ClockAhead float64 `json:"clock_ahead_ms" jsonschema:"how far its clock is ahead of this node's"`
 	Forks      uint64  `json:"forks" jsonschema:"branches in its chain of events: a correct member has none"`
+
+	Unresponsive bool `json:"unresponsive" jsonschema:"it is connected, but does not take part, such as with a full disk"`
 }
 
 func (s *Server) nodeRoutes() []route {
