@@ -67,6 +67,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	case <-r.Context().Done():
 		return r.Context().Err()
 	}
+	w.Header().Set("X-Accel-Buffering", "no") // else nginx holds the events back until its buffer is full
 	begin(w, http.StatusOK, eventsMedia)
 	_, bore := s.Identify(bearer(r))
 	for r.Context().Err() == nil && watchSecond(r.Context(), w, feed, q) == nil {
