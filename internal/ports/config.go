@@ -42,6 +42,12 @@ type Config struct {
 	TLSUsernameFromCert bool
 	ConnectTimeout      time.Duration
 	MaxKeepAlive        time.Duration
+
+	// The admin listener is opened elsewhere, and gets its certificate from here.
+	AdminAddr        string
+	AdminTLS         bool
+	AdminTLSCertFile string
+	AdminTLSKeyFile  string
 }
 
 // certificates returns the files with certificates.
@@ -52,4 +58,4 @@ func (c *Config) certificates() listener.CertificateConfig {
 }
 
 // tls reports whether a listener needs a certificate.
-func (c *Config) tls() bool { return c.MQTTS || c.SecureWebSockets || c.QUIC }
+func (c *Config) tls() bool { return c.MQTTS || c.SecureWebSockets || c.QUIC || c.adminShares() }

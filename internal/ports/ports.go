@@ -32,6 +32,8 @@ type Set struct {
 	proxied      []*listener.Proxied    // below the listeners
 	websockets   []*websocket.Listener  // of the listeners, those that have to be run
 	quic         *quiclistener.Listener // the same; nil: off
+
+	adminCertificates *listener.Certificates // nil: the admin listener has none of its own
 }
 
 // Open opens the listeners that the configuration asks for, or none.
@@ -49,17 +51,21 @@ func Open(cfg Config) (*Set, error) {
 
 // Check reads the certificates that Open would read, but for the node's own, which it may have to make.
 func Check(cfg Config) error {
+	_, adminErr := cfg.adminCertificates()
 	if !cfg.tls() {
-		return nil
+		return adminErr
 	}
 	_, err := listener.NewCertificates(cfg.certificates())
 	if errors.Is(err, listener.ErrNone) {
-		return nil
+		return adminErr
 	}
-	return err
+	return errors.Join(err, adminErr)
 }
 
-func (s *Set) openAll() error {
+func (s *Set) openAll() (err error) {
+	if s.adminCertificates, err = s.cfg.adminCertificates(); err != nil {
+		return err
+	}
 	if s.cfg.tls() {
 		if err := s.certify(); err != nil {
 			return err
@@ -112,6 +118,9 @@ func (s *Set) certify() (err error) {
 		}
 		if cfg.QUIC {
 			addresses = append(addresses, cfg.QUICAddr)
+		}
+		if cfg.adminShares() {
+			addresses = append(addresses, cfg.AdminAddr)
 		}
 		if own, err = listener.NewOwn(listener.OwnConfig{
 			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
@@ -232,16 +241,20 @@ func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
 	if s.quic != nil {
 		group.Go(func() error { return s.quic.Run(ctx) })
 	}
-	if s.certificates != nil {
-		group.Go(func() error { return s.certificates.Run(ctx) })
+	for _, certificates := range s.allCertificates() {
+		group.Go(func() error { return certificates.Run(ctx) })
 	}
 }
 
 // Reload reads the certificates again.
 func (s *Set) Reload() {
-	if s.certificates != nil {
-		s.certificates.Reload()
+	for _, certificates := range s.allCertificates() {
+		certificates.Reload()
 	}
+}
+
+func (s *Set) allCertificates() []*listener.Certificates {
+	return slices.DeleteFunc([]*listener.Certificates{s.certificates, s.adminCertificates}, func(c *listener.Certificates) bool { return c == nil })
 }
 
 // Addr returns where a listener listens: mqtt, mqtts, ws, wss, quic or unix. It is nil if there is none.
