@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/store"
@@ -49,6 +50,17 @@ type Options struct {
 
 	// Where health, metrics, the API and the pages are (HTTP). Elsewhere than on loopback it takes a token.
 	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"for health, metrics, the API and the pages (HTTP); not on loopback, it takes a token"`
+
+	// AdminFallback says that nobody has chosen AdminAddr: if that is 127.0.0.1:9883 and the port is taken, the node takes a free
+	// one and logs which. Load and foxmq run set it unless a flag, a variable or foxmq.toml names the address.
+	AdminFallback bool
+
+	// Speak TLS on the admin listener, with the certificate of the MQTT listeners: that of tls-cert-file, or the node's own.
+	AdminTLS bool `flag:"admin-tls" help:"speak TLS on the admin listener, with the certificate of the MQTT listeners"`
+
+	// A certificate and its key for the admin listener alone, PEM files, which are read again when they change. They turn TLS on.
+	AdminTLSCertFile string `flag:"admin-tls-cert-file" is:"file" like:"admin.pem" help:"PEM file with a certificate for the admin listener alone; turns TLS on"`
+	AdminTLSKeyFile  string `flag:"admin-tls-key-file" is:"file" like:"admin-key.pem" help:"PEM file with that certificate's key"`
 
 	// A file with the token that requests to the admin listener must bear: one line of 16 to 1,024 characters. Default: the node makes
 	// one, as admin-token in its data directory, and asks for none for status, metrics and bans.
@@ -226,6 +238,7 @@ func (o *Options) resolve() error {
 	if err := config.Resolve(o); err != nil {
 		return err
 	}
+	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr // a program may have chosen another after Load
 	return o.agree()
 }
 
@@ -239,6 +252,8 @@ func (o *Options) agree() error {
 		return errors.New("node-timeout is less than 1s and not 0")
 	case (o.TLSCertFile == "") != (o.TLSKeyFile == ""):
 		return errors.New("tls-cert-file and tls-key-file go together")
+	case (o.AdminTLSCertFile == "") != (o.AdminTLSKeyFile == ""):
+		return errors.New("admin-tls-cert-file and admin-tls-key-file go together")
 	case o.TLSUsernameFromCert && o.TLSClientCAFile == "":
 		return errors.New("tls-username-from-cert needs tls-client-ca-file")
 	case o.MaxQueuedBytes < longest:

@@ -11,6 +11,7 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -49,7 +50,8 @@ const MaxConnections = 256
 
 // Config configures a Server. Node must be set. Routes whose field is nil do not exist.
 type Config struct {
-	Addr string // TCP address; "" means DefaultAddr
+	Addr string      // TCP address; "" means DefaultAddr
+	TLS  *tls.Config // nil: plain HTTP
 	// Identify returns who holds a token, if anybody does.
 	Identify func(token string) (Caller, bool)
 	// Open means that the operator has set no token: Addr must be loopback, where the routes of the first release need none.
@@ -122,6 +124,9 @@ func Listen(cfg Config) (*Server, error) {
 		cfg: cfg, listener: netutil.LimitListener(l, MaxConnections),
 		watchers: make(chan struct{}, maxWatchers), large: make(chan struct{}, largeBodies),
 	}
+	if cfg.TLS != nil {
+		s.listener = tls.NewListener(s.listener, cfg.TLS)
+	}
 	s.mount()
 	return s, nil
 }
@@ -155,7 +160,7 @@ func (s *Server) Run(ctx context.Context) error {
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       zap.NewStdLog(s.cfg.Logger),
+		ErrorLog:       newServerLog(s.cfg.Logger),
 	}
 	stopped := make(chan struct{})
 	release := context.AfterFunc(ctx, func() {

@@ -80,7 +80,7 @@ var packages = []struct {
 	}},
 	{"internal/ports", []string{
 		"internal/guard", "internal/inuse", "internal/listener", "internal/logging", "internal/quiclistener", "internal/tlsutil",
-		"internal/websocket",
+		"internal/hint", "internal/websocket",
 	}},
 	{"internal/history", []string{"internal/ask", "internal/atomicfile", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic"}},
 	{"internal/clusterusers", []string{"internal/passwords", "internal/replica", "internal/users"}},
@@ -151,7 +151,7 @@ var packages = []struct {
 		"internal/bridge", "internal/bridge/plan", "internal/replica",
 		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
-		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
+		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership", "internal/logging",
 	}},
 	{"internal/status", []string{
 		"internal/bridge",
@@ -174,7 +174,7 @@ var packages = []struct {
 	{"cmd/simulate", []string{"internal/event", "internal/consensus", "internal/sim", "internal/sim/picture"}},
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
-		"internal/ledger",
+		"internal/atomicfile", "internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
 		"internal/fair",
 		"internal/bridge", "internal/bridge/plan", "internal/textfile",
