@@ -22,6 +22,7 @@ func Load(dir string) (Options, error) {
 	if err := config.Merge(flags, os.Getenv, filepath.Join(dir, config.SettingsFile)); err != nil {
 		return Options{}, err
 	}
+	o.AdminFallback = !flags.Changed("admin-addr")
 	return o, nil
 }
 
