@@ -10,7 +10,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/inuse"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/pages"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -36,14 +35,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		}
 		return ""
 	}
-	if err := i.openTokens(&cfg); err != nil {
-		return nil, err
-	}
-	s, err := admin.Listen(cfg)
-	if err == nil && cfg.Open {
-		i.keepToken(s)
-	}
-	return s, inuse.Explain(err, "admin-addr")
+	return i.listenAdmin(cfg)
 }
 
 // bans shows the broker's bans to the admin listener.
