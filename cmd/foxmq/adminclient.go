@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,61 +11,31 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
-	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // adminClient asks the admin listener of a node.
 type adminClient struct {
-	addr    string
-	token   string       // that the command was given, or ""
-	found   atomic.Value // the token in the node's data directory, once the node has asked for it
-	timeout time.Duration
+	addr     string
+	local    bool         // addr is the one that the node on this machine is configured with
+	token    string       // that the command was given, or ""
+	secure   *http.Client // as in adminAccess
+	warnings io.Writer    // the same
+	timeout  time.Duration
+
+	found    atomic.Value // the token in the node's data directory, once the node has asked for it
+	localTLS atomic.Bool  // the node on this machine has turned out to speak TLS
+	warned   atomic.Bool  // that the token goes in clear text
 }
 
 // requestsAtATime is how many requests a command sends to a node at once, if it has very many.
 const requestsAtATime = 32
-
-// direct asks nodes without a proxy, whatever HTTP_PROXY says: a proxy would read the token.
-var direct = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: requestsAtATime}}
-
-// tokenFlags are the flags by which a command is told the token of admin listeners.
-type tokenFlags struct {
-	settings foxmq.Options
-	flags    *pflag.FlagSet
-}
-
-// newTokenFlags adds such flags to a command.
-func newTokenFlags(cmd *cobra.Command) *tokenFlags {
-	f := &tokenFlags{flags: pflag.NewFlagSet("token", pflag.ContinueOnError)}
-	config.Bind(f.flags, &f.settings, "admin-token-file", "admin-token")
-	cmd.Flags().AddFlagSet(f.flags)
-	return f
-}
-
-// read returns the token of the flags or else of the environment, "" if there is none.
-func (f *tokenFlags) read() (string, error) {
-	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
-		return "", err
-	}
-	return config.Token(f.settings.AdminToken, f.settings.AdminTokenFile)
-}
-
-// localAdmin returns the address of the admin listener of the node on this machine, which has that configuration directory.
-func localAdmin(dir string) string {
-	return cmp.Or(config.Lookup(os.Getenv, dir, "admin-addr"), admin.DefaultAddr)
-}
 
 // maxAdminAnswer bounds an answer in bytes. The longest there is, the list of as many bans as there may be, is shorter.
 const maxAdminAnswer = 64 << 20
@@ -123,16 +92,8 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	}
 	var peer string // the very address that answers, whatever name it was asked by
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { peer = i.Conn.RemoteAddr().String() }})
-	req, err := http.NewRequestWithContext(traced, method, adminURL(c.addr)+path, bytes.NewReader(encoded))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/json")
 	token := c.bearer()
-	if token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
-	resp, err := direct.Do(req)
+	resp, err := c.do(traced, method, path, encoded, token)
 	if u, ok := errors.AsType[*url.Error](err); ok { // without the address, which is said already
 		return nil, hint.With(u.Err, "start the node, or give the address of its admin listener: %s, unless --admin-addr says otherwise", admin.DefaultAddr)
 	}

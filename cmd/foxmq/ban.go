@@ -38,20 +38,21 @@ type asking func(cmd *cobra.Command, node *adminClient, args []string) error
 
 // newAdminCommand completes a command that does such work.
 func newAdminCommand(cmd *cobra.Command, run asking) *cobra.Command {
-	node := &adminClient{addr: admin.DefaultAddr}
-	token := newTokenFlags(cmd)
+	flags := newTokenFlags(cmd)
+	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
+	timeout := cmd.Flags().Duration("timeout", banTimeout, "how long to wait for the answer")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if !cmd.Flags().Changed("admin-addr") {
-			node.addr = localAdmin(config.DefaultDir)
-		}
-		var err error
-		if node.token, err = token.read(); err != nil {
+		access, err := flags.access(cmd)
+		if err != nil {
 			return err
 		}
+		node := access.client(*addr)
+		if !cmd.Flags().Changed("admin-addr") {
+			node = access.localClient(config.DefaultDir)
+		}
+		node.timeout = *timeout
 		return run(cmd, node, args)
 	}
-	cmd.Flags().StringVar(&node.addr, "admin-addr", node.addr, "`host:port` of a node's admin listener")
-	cmd.Flags().DurationVar(&node.timeout, "timeout", banTimeout, "how long to wait for the answer")
 	return cmd
 }
 

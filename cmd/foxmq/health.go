@@ -20,28 +20,35 @@ func newHealth() *cobra.Command {
 	addr := admin.DefaultAddr
 	var timeout time.Duration
 	live := false
+	var flags *accessFlags
 	cmd := &cobra.Command{
 		Use:   "health [CONFIG_DIR]",
 		Short: "Tell by the exit code whether the node on this machine is ready",
 		Long: `Ask the admin listener of a running node whether it is ready for clients: exit code 0 if it is, 1 if not. With --live, ask
 whether its process answers at all: restart it only if it does not, since a node that is not ready often waits for others.
 
-Without --admin-addr, the address is that of the node: FOXMQ_ADMIN_ADDR, or admin-addr in foxmq.toml of CONFIG_DIR (foxmq.d).`,
+Without --admin-addr, the address is that of the node: FOXMQ_ADMIN_ADDR, or admin-addr in foxmq.toml of CONFIG_DIR (foxmq.d), or the
+free port that it has taken because the default one was in use.`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			named := cmd.Flags().Changed("admin-addr")
 			if err := config.MergeEnv(cmd.Flags(), os.Getenv); err != nil {
 				return err
 			}
-			if !cmd.Flags().Changed("admin-addr") {
-				addr = localAdmin(append(args, config.DefaultDir)[0])
+			access, err := flags.access(cmd)
+			if err != nil {
+				return err
+			}
+			node, path := access.client(addr), "/readyz"
+			if !named {
+				node = access.localClient(append(args, config.DefaultDir)[0])
+			}
+			if live {
+				path = "/healthz"
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			ask := askReady
-			if live {
-				ask = askLive
-			}
-			answer, err := ask(ctx, addr)
+			answer, err := node.probe(ctx, path)
 			if err != nil {
 				return err
 			}
@@ -49,29 +56,21 @@ Without --admin-addr, the address is that of the node: FOXMQ_ADMIN_ADDR, or admi
 			return nil
 		},
 	}
+	flags = newAccessFlags(cmd)
 	cmd.Flags().StringVar(&addr, "admin-addr", addr, "`host:port` of the node's admin listener")
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for the answer")
 	cmd.Flags().BoolVar(&live, "live", live, "check only that the process answers, to decide whether to restart it")
 	return cmd
 }
 
-// askReady asks the admin listener of a node whether it is ready, and returns its answer without the notes behind it. A node
-// that is not ready is an error.
+// askReady asks a node on this machine whether it is ready.
 func askReady(ctx context.Context, adminAddr string) (string, error) {
-	return probe(ctx, adminAddr, "/readyz")
+	return (&adminClient{addr: adminAddr, local: true}).probe(ctx, "/readyz")
 }
 
-// askLive asks whether the process answers.
-func askLive(ctx context.Context, adminAddr string) (string, error) {
-	return probe(ctx, adminAddr, "/healthz")
-}
-
-func probe(ctx context.Context, adminAddr, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, adminURL(adminAddr)+path, nil)
-	if err != nil {
-		return "", fmt.Errorf("ask for readiness: %w", err)
-	}
-	resp, err := direct.Do(req)
+// probe asks /readyz or /healthz, and returns the answer without the notes behind it. A node that is not ready is an error.
+func (c *adminClient) probe(ctx context.Context, path string) (string, error) {
+	resp, err := c.do(ctx, http.MethodGet, path, nil, "")
 	if err != nil {
 		return "", fmt.Errorf("ask for readiness: %w", err)
 	}

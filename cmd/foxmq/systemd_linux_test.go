@@ -32,7 +32,7 @@ func TestSystemdDoesNotWaitForAQuorum(t *testing.T) {
 	if err != nil || string(message[:n]) != "READY=1" {
 		t.Errorf("systemd is told %q, %v", message[:n], err)
 	}
-	if _, err := askLive(t.Context(), d.admin); err != nil {
+	if _, err := (&adminClient{addr: d.admin}).probe(t.Context(), "/healthz"); err != nil {
 		t.Errorf("the node does not listen: %v", err)
 	}
 	if _, err := askReady(t.Context(), d.admin); err == nil {

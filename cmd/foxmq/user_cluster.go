@@ -17,7 +17,7 @@ import (
 )
 
 // clusterFlags are of use with --cluster only.
-var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "hash"}
+var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash"}
 
 // orCluster gives a command for users.toml the flag --cluster, with which it asks a node instead. The named flags are of use
 // without it only.

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/textfile"
+)
+
+// direct asks nodes without a proxy, whatever HTTP_PROXY says: a proxy would read the token.
+var direct = newHTTPClient(nil)
+
+// unverified is for the node on this machine's loopback, whose certificate is made for the names by which other machines know it.
+// Nobody is between the two, so this is as safe as the plain HTTP that is spoken there by default.
+var unverified = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
+
+func newHTTPClient(config *tls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: requestsAtATime, TLSClientConfig: config}}
+}
+
+// trusting returns a client that trusts the certificates in a file, and no others.
+func trusting(file string) (*http.Client, error) {
+	data, err := textfile.ReadPEM(file)
+	if err != nil {
+		return nil, fmt.Errorf("--admin-ca-file: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(data) {
+		return nil, fmt.Errorf("--admin-ca-file: %s has no certificate", file)
+	}
+	return newHTTPClient(&tls.Config{RootCAs: roots}), nil
+}
+
+var (
+	errSpeaksTLS = hint.With(errors.New("the admin listener speaks TLS, and was asked in plain HTTP"),
+		"give --admin-ca-file FILE or FOXMQ_ADMIN_CA_FILE, or write https://HOST:PORT if the system trusts its certificate")
+	errSpeaksNoTLS = hint.With(errors.New("the admin listener speaks no TLS"),
+		"start the node with --admin-tls, or write its address as http://HOST:PORT")
+)
+
+// route returns the URL of the listener, and the client to ask it with.
+func (c *adminClient) route() (string, *http.Client) {
+	base := adminURL(c.addr)
+	switch secured := strings.Replace(base, "http://", "https://", 1); {
+	case c.localTLS.Load():
+		return secured, unverified
+	case c.secure != nil && !strings.Contains(c.addr, "://"):
+		return secured, c.secure
+	}
+	return base, cmp.Or(c.secure, direct)
+}
+
+// do sends a request, with the token if there is one, and returns the answer whatever its status is.
+func (c *adminClient) do(ctx context.Context, method, path string, body []byte, token string) (*http.Response, error) {
+	base, client := c.route()
+	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		if err := c.mindClearText(ctx, req.URL); err != nil {
+			return nil, err
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, explainTLS(err)
+	}
+	if req.URL.Scheme != "http" || !wantsTLS(resp) {
+		return resp, nil
+	}
+	_ = resp.Body.Close()
+	if !c.local || !isLoopback(req.URL) || strings.Contains(c.addr, "://") {
+		return nil, errSpeaksTLS
+	}
+	c.localTLS.Store(true)
+	return c.do(ctx, method, path, body, token)
+}
+
+// mindClearText warns before a token first leaves this machine in plain HTTP. It asks without the token first, so that a
+// forgotten flag does not give the token away where the listener speaks TLS.
+func (c *adminClient) mindClearText(ctx context.Context, to *url.URL) error {
+	if to.Scheme != "http" || isLoopback(to) || c.warned.Load() {
+		return nil
+	}
+	resp, err := c.do(ctx, http.MethodGet, "/healthz", nil, "")
+	if err != nil {
+		return err
+	}
+	if !c.warned.Swap(true) && c.warnings != nil {
+		warn(c.warnings, "the token goes to "+to.Host+" in clear text; start that node with --admin-tls")
+	}
+	return resp.Body.Close()
+}
+
+func isLoopback(u *url.URL) bool {
+	ip, err := netip.ParseAddr(u.Hostname())
+	return err == nil && ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")
+}
+
+// wantsTLS reports whether an answer is the one that Go's and nginx's TLS listeners give to plain HTTP. The body stays readable.
+func wantsTLS(resp *http.Response) bool {
+	if resp.StatusCode != http.StatusBadRequest || resp.Header.Get("Content-Type") == "application/json" {
+		return false
+	}
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the connection may be reset after the text
+	_ = resp.Body.Close()
+	resp.Body = io.NopCloser(bytes.NewReader(start))
+	return bytes.Contains(start, []byte("HTTPS"))
+}
+
+// explainTLS returns the error of a request with its remedy, if it is about TLS.
+func explainTLS(err error) error {
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return errSpeaksNoTLS
+	}
+	invalid, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok {
+		return err
+	}
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+		return hint.With(invalid, "ask by a name that the certificate has; --server-name adds one to a node's own certificate")
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return hint.With(invalid, "--admin-ca-file takes the certificates to trust; a node writes its own to key_N.crt, beside its key")
+	}
+	return hint.With(invalid, "renew the node's certificate, or correct this machine's clock")
+}
