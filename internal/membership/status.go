@@ -1,6 +1,12 @@
 package membership
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/event"
+)
 
 // Status describes the list of members and the way to the next one.
 type Status struct {
@@ -23,6 +29,7 @@ type Proposal struct {
 	Ready      []int  `json:"ready,omitempty" jsonschema:"newcomers that have caught up"`
 	CatchingUp []int  `json:"catching_up,omitempty" jsonschema:"newcomers that have not, or do not run"`
 	Decided    bool   `json:"decided,omitempty" jsonschema:"the members are about to switch to it"`
+	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
 }
 
 // Status describes the poll. NotSwitched are places in the present list.
@@ -48,7 +55,68 @@ func (p *Poll) Status(present *List, notSwitched []int) Status {
 		if len(t.Approved) > s.Approvals {
 			s.Approvals, s.Learning = len(t.Approved), len(next.CatchingUp)
 		}
+		next.WaitsFor = s.WaitsFor(&next)
 		s.Proposals = append(s.Proposals, next)
 	}
 	return s
+}
+
+// Proposal returns the proposal of the list with that ID, and whether there is one.
+func (s *Status) Proposal(id string) (Proposal, bool) {
+	for _, p := range s.Proposals {
+		if p.ID == id {
+			return p, true
+		}
+	}
+	return Proposal{}, false
+}
+
+// WaitsFor says what has to happen before a proposal is in force. It puts the two conditions of Poll.decide into words.
+func (s *Status) WaitsFor(p *Proposal) string {
+	if p.Decided {
+		return "the members to switch to it"
+	}
+	silent := except(s.Members, p.Approved)
+	staying := except(silent, p.Leaving)
+	approvals := event.Members(len(s.Members)).Quorum() - len(p.Approved)
+	able := event.Members(len(p.Members)).Quorum() - len(except(p.Approved, p.Leaving)) - len(p.Ready)
+	ofPresent := "the approval of " + some(approvals, silent)
+	var ofNext string
+	switch {
+	case able <= max(0, approvals-(len(silent)-len(staying))): // whoever gives those approvals, enough of them stay
+		return ofPresent
+	case len(p.CatchingUp) == 0 && able >= approvals:
+		return "the approval of " + some(able, staying)
+	case len(p.CatchingUp) == 0:
+		return fmt.Sprintf("%s, among them %s", ofPresent, some(able, staying))
+	case len(staying) == 0:
+		ofNext = some(able, p.CatchingUp) + " to start and catch up"
+	default:
+		ofNext = fmt.Sprintf("%d more of its members: %s can approve, and the new %s can start and catch up", able, Name(staying), Name(p.CatchingUp))
+	}
+	if approvals > 0 {
+		return ofPresent + ", and for " + ofNext
+	}
+	return ofNext
+}
+
+func except(members, others []int) []int {
+	return slices.DeleteFunc(slices.Clone(members), func(m int) bool { return slices.Contains(others, m) })
+}
+
+// some names any so many of the members.
+func some(count int, members []int) string {
+	if count >= len(members) {
+		return Name(members)
+	}
+	return fmt.Sprintf("%d of %s", count, Name(members))
+}
+
+// Name names members by their numbers: "member 1", or "members 1, 2".
+func Name(members []int) string {
+	word := "members "
+	if len(members) == 1 {
+		word = "member "
+	}
+	return word + strings.Trim(strings.ReplaceAll(fmt.Sprint(members), " ", ", "), "[]")
 }

@@ -158,7 +158,8 @@ func (n *Node) tellProposals() {
 		if p.Decided {
 			log.Info("next list of members decided")
 		} else {
-			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp))
+			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp),
+				zap.String("waits_for", p.WaitsFor))
 		}
 	}
 	n.change.told = all
