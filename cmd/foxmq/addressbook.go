@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/ecdsa"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -15,7 +16,39 @@ import (
 )
 
 func newAddressBook() *cobra.Command {
-	return newGroup("address-book", "Write the list of a cluster's nodes, and their keys", newFromRange(), newFromList())
+	return newGroup("address-book", "Write the list of a cluster's nodes, and their keys", newFromRange(), newFromList(), newNewKey())
+}
+
+func newNewKey() *cobra.Command {
+	var dir string
+	cmd := &cobra.Command{
+		Use:   "new-key",
+		Short: "Make a private key on the machine that is to use it, and print the public key",
+		Long: `Make a private key on the machine that is to use it, and print the public key.
+
+Give the public key to --public-key of foxmq address-book from-list, foxmq members add or foxmq members replace, and copy the
+address book that is written there into this directory. The private key never leaves the machine:
+
+  ssh b foxmq address-book new-key >b.pub
+
+No file is replaced. Of several keys in its directory, a node uses the one that is in its address book.`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			key, err := addressbook.NewKey()
+			if err != nil {
+				return err
+			}
+			path, public, err := addressbook.WriteKey(dir, key)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), "wrote", path)
+			_, err = cmd.OutOrStdout().Write(public)
+			return err
+		},
+	}
+	cmd.Flags().StringVarP(&dir, "output-dir", "O", config.DefaultDir, "the node's configuration `directory`")
+	return cmd
 }
 
 func newFromRange() *cobra.Command {
@@ -70,17 +103,19 @@ func parsePort(s string) (uint16, error) {
 
 // bookOutput is where an address book goes.
 type bookOutput struct {
-	dir   string
-	force bool
+	dir        string
+	force      bool
+	publicKeys []string // files; none: the keys are made here
 }
 
 func (o *bookOutput) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.dir, "output-dir", "O", "foxmq.d", "`directory` for address-book.toml and key_N.pem")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "replace files that exist")
+	cmd.Flags().StringSliceVar(&o.publicKeys, "public-key", nil, "PEM `files` with the nodes' public keys, from new-key (default: make the keys here)")
 }
 
 func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {
-	book, keys, err := addressbook.Generate(addrs)
+	book, keys, err := o.book(addrs)
 	if err != nil {
 		return err
 	}
@@ -90,7 +125,29 @@ func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {
 		}
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "wrote %s (nodes: %d) and a key_N.pem for each\n",
-		filepath.Join(o.dir, config.AddressBookFile), len(keys))
+	rest := " and a key_N.pem for each"
+	if len(keys) == 0 {
+		rest = "; copy it to each node, beside the key that was made there"
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "wrote %s (nodes: %d)%s\n", filepath.Join(o.dir, config.AddressBookFile), len(addrs), rest)
 	return nil
+}
+
+// book returns the book for the addresses, and the keys that were made for it.
+func (o *bookOutput) book(addrs []string) (*addressbook.Book, []*ecdsa.PrivateKey, error) {
+	if len(o.publicKeys) == 0 {
+		return addressbook.Generate(addrs)
+	}
+	if len(o.publicKeys) != len(addrs) {
+		return nil, nil, usagef("--public-key: want %d files, one for each address", len(addrs))
+	}
+	book := &addressbook.Book{}
+	for i, file := range o.publicKeys {
+		key, err := addressbook.LoadPublicKey(file)
+		if err != nil {
+			return nil, nil, err
+		}
+		book.Members = append(book.Members, addressbook.Member{Key: key, Addr: addrs[i]})
+	}
+	return book, nil, book.Validate()
 }

@@ -10,14 +10,23 @@ import (
 	"github.com/foxmq/foxmq/internal/event"
 )
 
+// NewKey returns a new private key for a node.
+func NewKey() (*ecdsa.PrivateKey, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("generate key: %w", err)
+	}
+	return key, nil
+}
+
 // Generate returns a book with a new key for each address, and the private keys in the same order.
 func Generate(addrs []string) (*Book, []*ecdsa.PrivateKey, error) {
 	b := &Book{Members: make([]Member, len(addrs))}
 	keys := make([]*ecdsa.PrivateKey, len(addrs))
 	for i, addr := range addrs {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		key, err := NewKey()
 		if err != nil {
-			return nil, nil, fmt.Errorf("generate key: %w", err)
+			return nil, nil, err
 		}
 		keys[i] = key
 		b.Members[i] = Member{Key: &key.PublicKey, Addr: addr}

@@ -24,6 +24,23 @@ func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	return atomicfile.WriteAll(files, replace)
 }
 
+// WriteKey writes a private key into dir, which it creates if necessary, and returns the file's path and the public key as PEM. The
+// file is named by the key's fingerprint, since its member has no number yet, and so replaces no other key.
+func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, err error) {
+	private, err := encodeKey(key)
+	if err != nil {
+		return "", nil, err
+	}
+	if public, err = encodePublicKey(&key.PublicKey); err != nil {
+		return "", nil, err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", nil, fmt.Errorf("make directory: %w", err)
+	}
+	path = filepath.Join(dir, "key_"+Fingerprint(&key.PublicKey)+".pem")
+	return path, public, atomicfile.WriteAll([]atomicfile.File{{Path: path, Data: private, Mode: 0o600}}, false)
+}
+
 // IsExist reports whether an error of Write is about an existing file.
 func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 

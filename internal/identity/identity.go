@@ -17,12 +17,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/filewatch"
+	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // Identity says which node of which cluster this is.
@@ -59,7 +61,7 @@ func Load(cfg *Config) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, source, err := loadKey(cfg)
+	key, source, err := loadKey(cfg, book)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +114,7 @@ func (id *Identity) Learn(founding *addressbook.Book) error {
 }
 
 // loadKey returns the node's key and its source.
-func loadKey(cfg *Config) (key *ecdsa.PrivateKey, source string, err error) {
+func loadKey(cfg *Config, book *addressbook.Book) (key *ecdsa.PrivateKey, source string, err error) {
 	if cfg.SecretKey != "" {
 		key, err = addressbook.ParseKeyHex(cfg.SecretKey)
 		if err != nil {
@@ -121,7 +123,7 @@ func loadKey(cfg *Config) (key *ecdsa.PrivateKey, source string, err error) {
 		return key, "secret-key", nil
 	}
 	if source = cfg.SecretKeyFile; source == "" {
-		if source, err = onlyKey(cfg.Dir); err != nil {
+		if source, err = onlyKey(cfg.Dir, book); err != nil {
 			return nil, "", err
 		}
 	}
@@ -141,8 +143,9 @@ func mustBeFile(path string) error {
 	return nil
 }
 
-// onlyKey returns the path of the one key_N.pem in dir.
-func onlyKey(dir string) (string, error) {
+// onlyKey returns the path of the one key_N.pem in dir, or of the only one that is in the book. So a node's next key can wait
+// beside its present one, and neither has to be overwritten.
+func onlyKey(dir string, book *addressbook.Book) (string, error) {
 	keys, err := keyFiles(dir)
 	if err != nil {
 		return "", err
@@ -153,8 +156,23 @@ func onlyKey(dir string) (string, error) {
 		return keys[0], nil
 	case 0:
 		return "", refuse(remedy+"FILE", "%s has an address book but no key_N.pem", dir)
+	}
+	listed := slices.DeleteFunc(slices.Clone(keys), func(path string) bool {
+		key, err := readKey(path)
+		if err != nil {
+			return errors.Is(err, membership.ErrRemoved) // any other file that cannot be read may be the one that is meant
+		}
+		_, found := book.Find(&key.PublicKey)
+		return !found
+	})
+	switch len(listed) {
+	case 1:
+		return listed[0], nil
+	case 0:
+		return "", refuse("put the address book there that foxmq members wrote for this node's new key",
+			"none of the %d keys in %s is in the address book", len(keys), dir)
 	default:
-		return "", refuse(remedy+keys[0], "%s has %d keys", dir, len(keys))
+		return "", refuse(remedy+listed[0], "%s has %d keys", dir, len(keys))
 	}
 }
 
