@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
 )
 
@@ -60,23 +60,14 @@ func describeLevel(s *node.LevelStatus) string {
 		text += fmt.Sprintf(", %d when %s too", s.Level+1, speak(s.WaitsFor))
 	}
 	if len(s.Without) > 0 {
-		text += ", without " + membersList(s.Without)
+		text += ", without " + membership.Name(s.Without)
 	}
 	return text
 }
 
 func speak(members []int) string {
 	if len(members) == 1 {
-		return membersList(members) + " speaks it"
+		return membership.Name(members) + " speaks it"
 	}
-	return membersList(members) + " speak it"
-}
-
-// membersList names members by their numbers.
-func membersList(members []int) string {
-	word := "members "
-	if len(members) == 1 {
-		word = "member "
-	}
-	return word + strings.Trim(strings.ReplaceAll(fmt.Sprint(members), " ", ", "), "[]")
+	return membership.Name(members) + " speak it"
 }

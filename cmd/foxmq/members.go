@@ -28,7 +28,9 @@ const membersLong = `Show the members of the cluster, and the changes that are u
 Members change while the cluster runs. A change is a whole new list, which the operators of a supermajority of the members
 must approve: name their admin listeners with --admin, or have each run foxmq members approve on the file that was written.
 It takes effect as soon as a supermajority of the new list is there, too: members that have approved, and newcomers that
-have caught up. Clients of members that stay are not disconnected.`
+have caught up. Clients of members that stay are not disconnected.
+
+STATE is asked (the node that answers), connected, missing, or unresponsive: connected, but taking no part, as with a full disk.`
 
 func newMembers() *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: "members", Short: "Show and change the members of the cluster", Long: membersLong},
@@ -91,48 +93,48 @@ func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []st
 	})
 }
 
-// each calls f for all nodes at once.
-func (a admins) each(f func(i int, node *adminClient) error) error {
+// each calls f for all nodes at once, and returns the error of each.
+func (a admins) each(f func(i int, node *adminClient) error) []error {
 	errs := make([]error, len(a))
 	var all sync.WaitGroup
 	for i, node := range a {
 		all.Go(func() { errs[i] = f(i, node) })
 	}
 	all.Wait()
-	return errors.Join(errs...)
+	return errs
 }
 
 // tell sets or withdraws the approval of all nodes.
 func (a admins) tell(ctx context.Context, method string, body any) error {
-	return a.each(func(_ int, node *adminClient) error {
+	return errors.Join(a.each(func(_ int, node *adminClient) error {
 		_, err := node.ask(ctx, method, "/v1/members/approval", body)
 		return err
-	})
+	})...)
 }
 
-// gather returns the answers of all nodes, nil for those that give none. It fails if none does.
-func gather[T any](ctx context.Context, a admins, path string) ([]*T, error) {
-	answers := make([]*T, len(a))
-	err := a.each(func(i int, node *adminClient) error {
+// gather returns the answers of all nodes, or nil and the reason for those that give none. It fails if none does.
+func gather[T any](ctx context.Context, a admins, path string) (answers []*T, failures []error, _ error) {
+	answers = make([]*T, len(a))
+	failures = a.each(func(i int, node *adminClient) error {
 		var answer T
 		b, err := node.ask(ctx, http.MethodGet, path, nil)
 		if err == nil {
-			err = json.Unmarshal(b, &answer)
+			err = node.failed(json.Unmarshal(b, &answer))
 		}
 		if err == nil {
 			answers[i] = &answer
 		}
 		return err
 	})
-	if slices.ContainsFunc(answers, func(answer *T) bool { return answer != nil }) {
-		err = nil
+	if slices.Contains(failures, nil) {
+		return answers, failures, nil
 	}
-	return answers, err
+	return nil, nil, errors.Join(failures...)
 }
 
 // members returns the members as the node sees them that has come furthest.
 func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ error) {
-	answers, err := gather[admin.MemberList](ctx, a, "/v1/members")
+	answers, _, err := gather[admin.MemberList](ctx, a, "/v1/members")
 	for _, list := range answers {
 		if list != nil && (furthest == nil || cmp.Or(cmp.Compare(list.List.Number, furthest.List.Number), cmp.Compare(list.Index, furthest.Index)) > 0) {
 			furthest = list
@@ -146,12 +148,13 @@ type presentList struct {
 	admin.Book
 	*membership.List
 	founding *addressbook.Book
-	known    admins // the nodes that have this list. Only they are told: else a liar could have a list of its own approved
+	known    admins  // the nodes that have this list. Only they are told: else a liar could have a list of its own approved
+	failures []error // for each node that was asked, why it gave no answer
 }
 
 // present returns the latest list that a node has.
 func (a admins) present(ctx context.Context) (*presentList, error) {
-	answers, err := gather[admin.Book](ctx, a, "/v1/members/book")
+	answers, failures, err := gather[admin.Book](ctx, a, "/v1/members/book")
 	var p *presentList
 	for i, answer := range answers {
 		if answer == nil {
@@ -167,7 +170,7 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 		case p != nil && (p.Founding != answer.Founding || l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
 			return nil, hint.With(fmt.Errorf("%s and %s name different members", p.known[0].addr, a[i].addr), "name members of one cluster")
 		case p == nil || l.Number > p.Number:
-			p = &presentList{*answer, l, founding, admins{a[i]}}
+			p = &presentList{*answer, l, founding, admins{a[i]}, failures}
 		case l.Number == p.Number:
 			p.known, p.Level = append(p.known, a[i]), max(p.Level, answer.Level)
 		}
@@ -205,20 +208,21 @@ func describeSize(list uint64, n event.Members) string {
 // writeChanges writes a line for each change that is not complete.
 func writeChanges(w io.Writer, s *membership.Status) {
 	if len(s.NotSwitched) > 0 {
-		fmt.Fprintf(w, "not switched to list %d yet: %s\n", s.Number, membersList(s.NotSwitched))
+		fmt.Fprintf(w, "not switched to list %d yet: %s\n", s.Number, membership.Name(s.NotSwitched))
 	}
 	for _, p := range s.Proposals {
 		state := "decided"
 		if !p.Decided {
-			state = fmt.Sprintf("approved by %s (%d needed)", membersList(p.Approved), event.Members(len(s.Members)).Quorum())
+			state = fmt.Sprintf("approved by %s (%d needed)", membership.Name(p.Approved), event.Members(len(s.Members)).Quorum())
 		}
 		if len(p.Ready) > 0 {
-			state += "; new and ready: " + membersList(p.Ready)
+			state += "; new and ready: " + membership.Name(p.Ready)
 		}
 		if len(p.CatchingUp) > 0 {
-			state += "; new and not started or catching up: " + membersList(p.CatchingUp)
+			state += "; new and not started or catching up: " + membership.Name(p.CatchingUp)
 		}
-		fmt.Fprintf(w, "list %d (%s) with %s: %s\n", s.Number+1, p.ID, membersList(p.Members), state)
+		fmt.Fprintf(w, "list %d (%s) with %s: %s\n", s.Number+1, p.ID, membership.Name(p.Members), state)
+		fmt.Fprintf(w, "list %d waits for %s\n", s.Number+1, s.WaitsFor(&p)) // not p.WaitsFor, which older nodes leave out
 	}
 }
 
@@ -226,7 +230,7 @@ func writeChanges(w io.Writer, s *membership.Status) {
 func writeLists(w io.Writer, answers []answer) {
 	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {
-		fmt.Fprintf(w, "list %d: %s\n", s.Number, membersList(s.Members))
+		fmt.Fprintf(w, "list %d: %s\n", s.Number, membership.Name(s.Members))
 	}
 	writeChanges(w, &s)
 }

@@ -3,12 +3,9 @@ package main
 import (
 	"cmp"
 	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -28,16 +25,25 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
+const changeLong = `The command writes the next address book, and has the nodes of --admin approve it. It returns when that list is in force, or says
+whose approval or which newcomer the list waits for. It refuses a change that would lose the quorum, and on a terminal it asks before
+a member's key is erased.`
+
+const joinLong = `
+
+Let each newcomer make its own key with foxmq address-book new-key, and give the public keys with --public-key, in the order of the
+arguments. Then a newcomer needs only the address book. Otherwise the private keys are made here, and you have to copy them.`
+
 // change is what the operator wants of the next list.
 type change struct {
 	leave []int
 	join  []membership.Member // without keys; with a negative number if they replace nobody
 
-	dryRun     bool
-	lasts      time.Duration
-	dir        string
-	ownAddr    string
-	publicKeys []string
+	dryRun, force, yes bool
+	lasts, wait        time.Duration
+	dir                string
+	ownAddr            string
+	publicKeys         []string
 }
 
 func newMembersAdd() *cobra.Command {
@@ -94,10 +100,12 @@ func newMembersApprove() *cobra.Command {
 		if err := next.Follows(present.List); err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
-		if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil || c.dryRun {
+		o, err := c.review(cmd, present, next)
+		if err != nil || c.dryRun {
 			return err
 		}
-		return c.approve(cmd, present, book)
+		o.writeCaution(cmd.OutOrStdout())
+		return c.approve(cmd, present, book, args[0])
 	})
 	c.bind(cmd)
 	return cmd
@@ -113,7 +121,7 @@ func parseMember(text string) (int, error) {
 
 // command returns a command that takes each argument into the change, and then makes it.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
-	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Args: arguments(1, event.MaxMembers)},
+	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
 		func(cmd *cobra.Command, nodes admins, args []string) error {
 			for _, arg := range args {
 				if err := take(arg); err != nil {
@@ -123,9 +131,10 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 			return c.propose(cmd, nodes)
 		})
 	c.bind(cmd)
-	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the next address book and the new keys (default list-N)")
+	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the next address book, and for keys that are made here (default list-N)")
 	if joins {
-		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil, "PEM `files` with the newcomers' public keys, if they have made their own")
+		cmd.Long += joinLong
+		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil, "PEM `files` with the newcomers' public keys, from foxmq address-book new-key")
 		cmd.Flags().IntSliceVar(&c.leave, "remove", nil, "`members` to remove by the same change")
 	}
 	return cmd
@@ -134,20 +143,28 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 func (c *change) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show what would change")
 	cmd.Flags().DurationVar(&c.lasts, "for", time.Hour, "how long the approval holds")
+	cmd.Flags().DurationVar(&c.wait, "wait", 0, "wait so long for further approvals and for newcomers, and fail unless the list is in force then")
+	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask before a key is erased")
+	cmd.Flags().BoolVar(&c.force, "force", false, "approve even if too few members take part to keep the quorum")
 }
+
+var errEarlierList = errors.New("it has an earlier list")
 
 // begin returns the list that is to change.
 func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
 	if c.lasts < time.Second || c.lasts > admin.LongestApproval {
 		return nil, usagef("--for: want 1s to %.0fh", admin.LongestApproval.Hours())
 	}
+	if c.wait < 0 {
+		return nil, usagef("--wait: want a time such as 10m")
+	}
 	present, err := nodes.present(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
-	for _, asked := range nodes {
+	for i, asked := range nodes {
 		if !slices.Contains(present.known, asked) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: it does not answer, refuses the token, or has an earlier list\n", asked.addr)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: %v\n", asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
 		}
 	}
 	if present.Level < membership.Level {
@@ -167,7 +184,8 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 		return err
 	}
 	out, next := cmd.OutOrStdout(), identity.ListOf(book)
-	if err := writeChange(out, present.List, next); err != nil || c.dryRun {
+	o, err := c.review(cmd, present, next)
+	if err != nil || c.dryRun {
 		return err
 	}
 	dir := cmp.Or(c.dir, fmt.Sprintf("list-%d", next.Number))
@@ -178,11 +196,18 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 		return err
 	}
 	fmt.Fprintln(out, "wrote", path)
-	for _, key := range keys {
-		number := next.Members[next.Find(&key.PublicKey)].Number
-		fmt.Fprintf(out, "start member %d with it and %s\n", number, filepath.Join(dir, addressbook.KeyFile(number)))
+	o.writeCaution(out)
+	for _, m := range next.Without(present.List) {
+		key := "the key that it has made"
+		if len(keys) > 0 {
+			key = filepath.Join(dir, addressbook.KeyFile(m.Number))
+		}
+		fmt.Fprintf(out, "start member %d with it and %s\n", m.Number, key)
 	}
-	if err = c.approve(cmd, present, book); err != nil && hint.Of(err) == "" {
+	if len(keys) > 0 {
+		fmt.Fprintln(out, "no private key has to be copied if newcomers make their own: foxmq address-book new-key --help")
+	}
+	if err = c.approve(cmd, present, book, path); err != nil && hint.Of(err) == "" {
 		err = hint.With(err, "foxmq members approve %s tries again", path)
 	}
 	return err
@@ -205,7 +230,7 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 			m.Key, err = addressbook.LoadPublicKey(c.publicKeys[i])
 		} else {
 			var key *ecdsa.PrivateKey
-			if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err == nil {
+			if key, err = addressbook.NewKey(); err == nil {
 				m.Key, keys = &key.PublicKey, append(keys, key)
 			}
 		}
@@ -225,34 +250,6 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 	book := identity.BookOf(present.founding, next)
 	book.Later.Proposed = true
 	return book, keys, book.Validate()
-}
-
-// approve has the nodes approve a book, and says what has come of it.
-func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book) error {
-	text, err := book.Text()
-	if err != nil {
-		return err
-	}
-	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
-	refused := nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
-	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
-		defer fmt.Fprintf(out, "after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n", membersList(leaving))
-	}
-	for end := time.Now().Add(nodes[0].timeout); ; time.Sleep(20 * time.Millisecond) {
-		list, err := nodes.members(cmd.Context())
-		switch {
-		case err != nil:
-			return cmp.Or(refused, hint.With(err, "the approval is given; foxmq members on a member that stays shows the result"))
-		case list.List.ID == next.ID():
-			fmt.Fprintf(out, "list %d is in force\n", next.Number)
-			return nil
-		case list.List.Number >= next.Number:
-			return hint.With(errors.New("the cluster has changed to another list meanwhile"), "foxmq members shows it")
-		case time.Now().After(end) || !slices.ContainsFunc(list.List.Proposals, func(p membership.Proposal) bool { return p.Decided }):
-			writeChanges(out, &list.List)
-			return refused
-		}
-	}
 }
 
 // writeChange shows how two lists differ.

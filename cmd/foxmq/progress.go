@@ -29,7 +29,7 @@ func withProgress(w io.Writer, text func() string, work func() error) error {
 	shown.Go(func() {
 		const clear = "\r\x1b[K"
 		for {
-			fmt.Fprint(w, clear, text())
+			fmt.Fprint(w, clear, fit(w.(*os.File), text()))
 			select {
 			case <-done:
 				fmt.Fprint(w, clear)
@@ -40,4 +40,12 @@ func withProgress(w io.Writer, text func() string, work func() error) error {
 	})
 	defer func() { close(done); shown.Wait() }()
 	return work()
+}
+
+// fit cuts a line to the width of a terminal: one that wraps cannot be cleared.
+func fit(to *os.File, line string) string {
+	if width, _, err := term.GetSize(int(to.Fd())); err == nil && width > 1 {
+		return fmt.Sprintf("%.*s", width-1, line)
+	}
+	return line
 }

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/membership"
+)
+
+const (
+	// reconnectWithin is how long a change waits for absent members before it is refused. One that has just started needs a moment.
+	reconnectWithin = 5 * time.Second
+	// membersEvery is how often nodes are asked while a command waits.
+	membersEvery = 50 * time.Millisecond
+)
+
+// watch asks the nodes for their members until look returns "", or the time is over. Else look returns what it waits for, which a
+// terminal shows. The result is the last answer.
+func (a admins) watch(cmd *cobra.Command, within time.Duration, look func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
+	var shown atomic.Value
+	shown.Store("")
+	ctx, cancel := context.WithTimeout(cmd.Context(), within)
+	defer cancel()
+	err := withProgress(cmd.ErrOrStderr(), func() string { return shown.Load().(string) }, func() (err error) {
+		for ctx.Err() == nil || seen == nil {
+			if seen, err = a.members(cmd.Context()); err != nil {
+				return err
+			}
+			waitsFor := look(seen)
+			if waitsFor == "" {
+				break
+			}
+			shown.Store("waiting for " + waitsFor)
+			time.Sleep(membersEvery)
+		}
+		return nil
+	})
+	return seen, err
+}
+
+// callRoll corrects who counts as connected by who answers one of the nodes now: a member that has just crashed or hangs keeps its
+// connections for some seconds. If no node can tell, the list stays as it is.
+func (a admins) callRoll(ctx context.Context, seen *admin.MemberList) {
+	type nodes struct{ Data []struct{ Node int } }
+	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
+	answering := map[int]bool{}
+	for _, answer := range answers {
+		if answer == nil {
+			continue
+		}
+		for _, n := range answer.Data {
+			answering[n.Node] = true
+		}
+	}
+	if len(answering) == 0 {
+		return
+	}
+	for i, m := range seen.Members {
+		seen.Members[i].Connected = answering[m.Node]
+	}
+}
+
+// review shows a change, refuses it if it would lose the quorum, and on a terminal asks before keys are erased.
+func (c *change) review(cmd *cobra.Command, present *presentList, next *membership.List) (*outlook, error) {
+	if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil {
+		return nil, err
+	}
+	o, err := c.check(cmd, present, next)
+	if err != nil {
+		return nil, err
+	}
+	warnings := o.absences()
+	if refused := o.refusal(); refused != nil {
+		warnings = strings.Split(refused.Error(), "\n")
+	}
+	for _, warning := range warnings {
+		warn(cmd.ErrOrStderr(), warning)
+	}
+	leaving := membership.Numbers(present.Without(next))
+	if len(leaving) == 0 || c.dryRun || c.yes || !terminal(cmd.InOrStdin()) || !terminal(cmd.ErrOrStderr()) {
+		return o, nil
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ", membership.Name(leaving))
+	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // no answer is no
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return nil, hint.With(errors.New("not confirmed; nothing was changed"), "answer y, or give --yes")
+	}
+	return c.check(cmd, present, next) // the answer may have taken long
+}
+
+// check returns the outlook of a change. Its refusal is an error, unless the change is forced or only shown.
+func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *outlook, _ error) {
+	var refused error
+	_, err := present.known.watch(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
+		present.known.callRoll(cmd.Context(), seen)
+		o, refused = newOutlook(present.List, next, seen), nil
+		if p, _ := seen.List.Proposal(next.ID()); !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
+			refused = o.refusal()
+		}
+		if refused == nil || len(o.absences()) == 0 {
+			return ""
+		}
+		return "members to come back; " + strings.Join(o.absences(), "; ")
+	})
+	return o, cmp.Or(err, refused)
+}
+
+// approve has the nodes approve the book in a file, and says what has come of it. Without --wait it waits only for what needs nobody's
+// help: a script starts the newcomers after this command.
+func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
+	text, err := book.Text()
+	if err != nil {
+		return err
+	}
+	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
+	refused := withProgress(cmd.ErrOrStderr(), func() string { return "waiting for the approvals to be ordered" }, func() error {
+		return nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
+	})
+	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
+		defer fmt.Fprintf(out, "after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n", membership.Name(leaving))
+	}
+	seen, err := nodes.watch(cmd, cmp.Or(c.wait, nodes[0].timeout), func(seen *admin.MemberList) string {
+		if p, open := seen.List.Proposal(next.ID()); p.Decided || open && c.wait > 0 {
+			return seen.List.WaitsFor(&p)
+		}
+		return ""
+	})
+	switch {
+	case err != nil:
+		return cmp.Or(refused, hint.With(err, "the approval is given; foxmq members on a member that stays shows the result"))
+	case seen.List.ID == next.ID():
+		fmt.Fprintf(out, "list %d is in force\n", next.Number)
+		return nil
+	case seen.List.Number >= next.Number:
+		return hint.With(errors.New("the cluster has changed to another list meanwhile"), "foxmq members shows it")
+	}
+	writeChanges(out, &seen.List)
+	p, open := seen.List.Proposal(next.ID())
+	if open && !p.Decided && len(p.Approved) < len(seen.Members) {
+		fmt.Fprintf(out, "a further member approves by: foxmq members approve %s --admin ADDR\n", path)
+	}
+	switch {
+	case c.wait > 0 && open:
+		return errors.Join(refused, hint.With(fmt.Errorf("list %d is not in force after %v", next.Number, c.wait),
+			"the approvals still hold; foxmq members withdraw takes them back"))
+	case c.wait > 0:
+		return cmp.Or(refused, fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won", next.Number))
+	case refused != nil && len(p.Approved) >= seen.Quorum: // the change goes on without those nodes
+		for _, err := range apart(refused) {
+			warn(cmd.ErrOrStderr(), err.Error())
+		}
+		return nil
+	}
+	return refused
+}
