@@ -36,7 +36,7 @@ type Options struct {
 	// Logger gets the log. Without one the node logs nothing.
 	Logger *slog.Logger
 
-	// The PEM file with this node's key. Default: the only key_N.pem in this directory.
+	// The PEM file with this node's key. Default: the only key_*.pem in this directory, or the only one that is in the address book.
 	SecretKeyFile string `flag:"secret-key-file" short:"f" is:"file" like:"foxmq.d/key_0.pem" help:"PEM file with this node's P-256 key (default: the only key_N.pem in CONFIG_DIR)"`
 
 	// This node's key as hex DER, instead of a file. Better given as the variable SECRET_KEY.
