@@ -1,8 +1,8 @@
 package members
 
 import (
+	"bytes"
 	"cmp"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,13 +30,20 @@ type site struct {
 func (s *site) follow(heading string) {
 	s.t.Helper()
 	manual, err := os.ReadFile("../../docs/operations.md")
-	block := regexp.MustCompile("(?s)### " + heading + "\n.*?```console\n(.*?)```").FindSubmatch(manual)
+	block := regexp.MustCompile("(?s)## " + heading + "\n.*?```console\n(.*?)```").FindSubmatch(manual)
 	if block == nil {
 		s.t.Fatalf("there is no recipe %q: %v", heading, err)
 	}
 	for line := range strings.Lines(string(block[1])) {
 		machine, command, _ := strings.Cut(line, "$ ")
 		switch words := strings.Fields(command); {
+		case strings.Contains(command, " >"): // [ssh MACHINE] foxmq … >FILE
+			at := machine
+			if words[0] == "ssh" {
+				at, words = words[1], words[2:]
+			}
+			last := len(words) - 1
+			s.write(filepath.Join(machine, words[last][1:]), s.command(at, words[1:last]))
 		case words[0] == "scp":
 			s.copy(machine, words[1:len(words)-1], strings.Replace(words[len(words)-1], ":", "/", 1))
 		case words[1] == "run":
@@ -51,10 +58,17 @@ func (s *site) copy(from string, files []string, to string) {
 	s.t.Helper()
 	for _, file := range files {
 		data, err := os.ReadFile(filepath.Join(s.root, from, file))
-		err = errors.Join(err, os.MkdirAll(filepath.Join(s.root, to), 0o700), os.WriteFile(filepath.Join(s.root, to, filepath.Base(file)), data, 0o600))
-		if err != nil {
-			s.t.Fatal(err)
+		if err != nil || bytes.Contains(data, []byte("PRIVATE KEY")) {
+			s.t.Fatalf("%s cannot be read, or is a private key, which no recipe may copy: %v", file, err)
 		}
+		s.write(filepath.Join(to, filepath.Base(file)), data)
+	}
+}
+
+func (s *site) write(file string, data []byte) {
+	s.t.Helper()
+	if err := os.WriteFile(filepath.Join(s.root, file), data, 0o600); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
@@ -73,8 +87,8 @@ func (s *site) addr(named string) string {
 	return s.udp[named]
 }
 
-// command runs foxmq on a machine, with the addresses that the machines have here.
-func (s *site) command(machine string, args []string) {
+// command runs foxmq on a machine, with the addresses that the machines have here, and returns its standard output.
+func (s *site) command(machine string, args []string) []byte {
 	s.t.Helper()
 	for i := range args {
 		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], s.addr)
@@ -83,11 +97,18 @@ func (s *site) command(machine string, args []string) {
 		}
 	}
 	cmd := exec.Command(cluster.Binary(s.t), args...)
-	cmd.Dir, cmd.Env = filepath.Join(s.root, machine), append(os.Environ(), "FOXMQ_ADMIN_ADDR="+s.nodes[machine].Admin)
-	out, err := cmd.CombinedOutput()
+	cmd.Dir, cmd.Stderr = filepath.Join(s.root, machine), s.t.Output()
+	if n := s.nodes[machine]; n != nil {
+		cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_ADDR="+n.Admin)
+	}
+	if err := os.MkdirAll(cmd.Dir, 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+	out, err := cmd.Output()
 	if s.t.Logf("%s$ foxmq %s\n%s", machine, strings.Join(args, " "), out); err != nil {
 		s.t.Fatal(err)
 	}
+	return out
 }
 
 // expect waits until the machines, one a letter, are the members of a list, with its book and with what was retained at first.
@@ -137,9 +158,10 @@ func TestRecipes(t *testing.T) {
 	kit.Publish(t, stays, "last", "words", 1, true)
 
 	s.nodes["d"].Start() // it has slept since list 2
-	for name, key := range map[string]string{"b": "key_1.pem", "d": "key_3.pem"} {
+	for _, name := range []string{"b", "d"} {
 		n := s.nodes[name]
-		for _, says := range []string{"this node was removed from the cluster", key + " is erased"} {
+		keys, _ := filepath.Glob(filepath.Join(s.root, name, "foxmq.d", "key_*.pem"))
+		for _, says := range []string{"this node was removed from the cluster", keys[0] + " is erased"} {
 			if code := n.WaitEnd(); code != 4 || !strings.Contains(n.Said(), says) {
 				t.Fatalf("%s ends with %d, and does not say %q", name, code, says)
 			}
@@ -155,4 +177,16 @@ func TestRecipes(t *testing.T) {
 	s.start("i", "foxmq.d")
 	s.nodes["i"].AwaitList(2)
 	kit.ExpectRetained(t, s.nodes["i"].MQTT, "last", "words")
+}
+
+// Founders make their own keys, too.
+func TestFoundingRecipe(t *testing.T) {
+	t.Parallel()
+	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
+	s.follow("Starting a new cluster")
+	for _, n := range s.nodes {
+		n.WaitReady()
+	}
+	retain(t, s.nodes["a"], "founded")
+	kit.ExpectRetained(t, s.nodes["d"].MQTT, "kept", "founded")
 }
