@@ -129,7 +129,7 @@ var packages = []struct {
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
-		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
+		"internal/filewatch", "internal/store", "internal/textfile", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
 		"internal/history", "internal/ledger",
