@@ -15,6 +15,7 @@ import (
 // force.
 type Content struct {
 	*File
+	limit textfile.Limit
 	apply func(data []byte) error // parses the content and puts it in force
 	full  bool                    // it was not empty when it was last read
 }
@@ -23,10 +24,20 @@ type Content struct {
 // neither close all connections nor allow everything.
 var errEmptied = errors.New("file is empty; add a comment to it if that is intended")
 
+// errPipe reports a pipe at a reload, which would wait for a writer and hold up all other reloads and the node's shutdown.
+var errPipe = errors.New("file is a pipe, which is read only at the start; use a regular file")
+
 // NewContent returns the content of a file that has not been read.
 func NewContent(path string, log *zap.Logger, apply func(data []byte) error) *Content {
-	c := &Content{File: New(path), apply: apply}
+	c := &Content{File: New(path), limit: textfile.Settings, apply: apply}
 	c.Log = log
+	return c
+}
+
+// NewUsers is NewContent for a file of users or their permissions, which may be larger.
+func NewUsers(path string, log *zap.Logger, apply func(data []byte) error) *Content {
+	c := NewContent(path, log, apply)
+	c.limit = textfile.Users
 	return c
 }
 
@@ -47,6 +58,9 @@ func (c *Content) Refresh(force bool) bool {
 	if !changed && (!force || gone) {
 		return false
 	}
+	if err == nil && c.seen.Mode()&fs.ModeNamedPipe != 0 {
+		err = errPipe
+	}
 	log := c.Log.With(zap.String("file", c.Path()))
 	switch err = c.load(err); {
 	case gone:
@@ -63,7 +77,7 @@ func (c *Content) Refresh(force bool) bool {
 func (c *Content) load(err error) error {
 	var data []byte
 	if err == nil {
-		data, err = textfile.Read(c.Path())
+		data, err = c.limit.Read(c.Path())
 	}
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)

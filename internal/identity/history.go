@@ -3,12 +3,12 @@ package identity
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/tomlfile"
 )
 
@@ -55,7 +55,7 @@ func (id *Identity) Past() string {
 		return ""
 	}
 	var h history
-	if data, err := os.ReadFile(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
+	if data, err := textfile.Settings.ReadBytes(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
 		return "another directory"
 	}
 	return h.DataDir

@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/atomicfile"
 	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/textfile"
 )
 
 // BookOf returns the address book for a later list of the cluster with that founding book.
@@ -179,7 +179,7 @@ const HowToReturn = "it can join again with a new key: foxmq members add"
 func readKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := addressbook.LoadKey(path)
 	if err != nil {
-		if data, _ := os.ReadFile(path); bytes.Equal(data, []byte(erased)) {
+		if data, _ := textfile.Settings.ReadBytes(path); bytes.Equal(data, []byte(erased)) {
 			return nil, fmt.Errorf("%w: %w", membership.ErrRemoved, refuse(HowToReturn, "%s is erased", path))
 		}
 	}

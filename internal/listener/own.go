@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -129,7 +128,7 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 	for _, der := range certificates {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
-	if present, err := os.ReadFile(path); err == nil && bytes.Equal(present, text) {
+	if present, err := textfile.Settings.ReadBytes(path); err == nil && bytes.Equal(present, text) {
 		return
 	}
 	if err := atomicfile.Write(atomicfile.File{Path: path, Data: text, Mode: 0o644}); err != nil {

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
@@ -39,7 +39,7 @@ func SelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Log
 
 // readCertificate returns the DER of the certificate in a file, or nil.
 func readCertificate(path string) []byte {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Settings.ReadBytes(path)
 	if err != nil {
 		return nil
 	}

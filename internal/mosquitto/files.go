@@ -30,7 +30,7 @@ type Files struct {
 // Open reads the files. The ACL file may be "".
 func Open(passwordFile, aclFile string, log *zap.Logger) (*Files, error) {
 	f := &Files{}
-	f.files = append(f.files, filewatch.NewContent(passwordFile, log, func(data []byte) error {
+	f.files = append(f.files, filewatch.NewUsers(passwordFile, log, func(data []byte) error {
 		l, problems := parsePasswords(passwordFile, data)
 		for _, p := range problems {
 			log.Warn("invalid line in password file", zap.Error(p))
@@ -39,7 +39,7 @@ func Open(passwordFile, aclFile string, log *zap.Logger) (*Files, error) {
 		return nil
 	}))
 	if aclFile != "" {
-		f.files = append(f.files, filewatch.NewContent(aclFile, log, func(data []byte) error {
+		f.files = append(f.files, filewatch.NewUsers(aclFile, log, func(data []byte) error {
 			a, err := parseACL(aclFile, data)
 			if err == nil {
 				f.rights.Store(a)

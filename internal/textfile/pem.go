@@ -8,7 +8,7 @@ import (
 
 // ReadPEM reads a file of keys and certificates, whose comments may be in any encoding. An encrypted key is an error.
 func ReadPEM(path string) ([]byte, error) {
-	data, err := read(path)
+	data, err := Settings.read(path)
 	if err != nil {
 		return nil, err
 	}

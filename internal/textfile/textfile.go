@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"unicode/utf8"
 )
 
@@ -16,9 +15,12 @@ var errUTF16 = errors.New("the file is in UTF-16; save it as UTF-8")
 
 var errBinary = errors.New("the file is not text; keys and certificates must be in PEM form")
 
+// Read reads a text file within the limit of Settings.
+func Read(path string) ([]byte, error) { return Settings.Read(path) }
+
 // Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that names the file.
-func Read(path string) ([]byte, error) {
-	text, err := read(path)
+func (l Limit) Read(path string) ([]byte, error) {
+	text, err := l.read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -34,8 +36,8 @@ func Read(path string) ([]byte, error) {
 }
 
 // read returns a file without its byte-order mark, and refuses UTF-16 and binary data.
-func read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+func (l Limit) read(path string) ([]byte, error) {
+	data, err := l.ReadBytes(path)
 	switch {
 	case err != nil:
 		return nil, err

@@ -85,7 +85,7 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 		return nil, newFileMode, nil
 	}
 	if err == nil {
-		data, err = textfile.Read(path)
+		data, err = textfile.Users.Read(path)
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("read users: %w", err)
@@ -95,6 +95,9 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 
 // replace validates the new content before writing it: a record cannot follow `users = { … }`, for example.
 func replace(path string, data []byte, mode fs.FileMode) error {
+	if err := textfile.Users.Check(path, int64(len(data))); err != nil {
+		return fmt.Errorf("with the new record: %w", err)
+	}
 	if _, err := parseAccounts(path, data); err != nil {
 		return fmt.Errorf("with the new record the file would not parse: %w", err)
 	}

@@ -27,7 +27,7 @@ type Entry struct {
 
 // List returns the users in the file, sorted by name.
 func List(path string) ([]Entry, error) {
-	data, err := textfile.Read(path)
+	data, err := textfile.Users.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}

@@ -40,14 +40,14 @@ func Open(c Config) (*Store, error) {
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}}})
 	s.files = []*filewatch.Content{
-		filewatch.NewContent(c.UsersFile, s.log, func(data []byte) error {
+		filewatch.NewUsers(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
 			if err == nil {
 				s.accounts.Store(a)
 			}
 			return err
 		}),
-		filewatch.NewContent(c.PermissionsFile, s.log, func(data []byte) error {
+		filewatch.NewUsers(c.PermissionsFile, s.log, func(data []byte) error {
 			p, err := parsePermissions(c.PermissionsFile, data)
 			if err == nil {
 				s.permissions.Store(p)
