@@ -20,6 +20,9 @@ func Expressions(data []byte) []Expression {
 		all   []Expression
 		table []string
 		p     unstable.Parser
+
+		counted uint32 // offset of the last expression
+		line    = 1    // and its line
 	)
 	p.Reset(data)
 	for p.NextExpression() {
@@ -30,7 +33,9 @@ func Expressions(data []byte) []Expression {
 		} else {
 			table = path
 		}
-		all = append(all, Expression{Path: path, First: 1 + bytes.Count(data[:offset], []byte{'\n'})})
+		line += bytes.Count(data[counted:offset], []byte{'\n'})
+		counted = offset
+		all = append(all, Expression{Path: path, First: line})
 	}
 	lines := bytes.Split(data, []byte{'\n'})
 	for i := range all {

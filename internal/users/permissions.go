@@ -45,7 +45,7 @@ func (p *permissions) of(user string) *Rules {
 
 func parsePermissions(path string, data []byte) (*permissions, error) {
 	var f permissionsFile
-	if err := tomlfile.Decode(path, data, &f); err != nil {
+	if err := tomlfile.DecodeEntries(path, data, "permissions", &f); err != nil {
 		return nil, err
 	}
 	wrong := mistakes{path: path, data: data}
