@@ -80,11 +80,23 @@ func openState(path string, readOnly bool) (*state, error) {
 }
 
 func (s *state) open(readOnly bool) error {
-	err := s.guard("open", func() (err error) {
+	err := s.openMapped(readOnly, mapSize(AddressSpace()))
+	if errors.Is(err, syscall.ENOMEM) {
+		err = s.openMapped(readOnly, 0)
+	}
+	if isJudgement(err) {
+		err = s.corrupt(err.Error())
+	}
+	return err
+}
+
+// openMapped opens the file with a memory map of that size, or of the file's size if that is larger.
+func (s *state) openMapped(readOnly bool, size int) error {
+	return s.guard("open", func() (err error) {
 		s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
 			Timeout:         time.Second,
 			FreelistType:    bbolt.FreelistMapType,
-			InitialMmapSize: mapSize,
+			InitialMmapSize: size,
 			ReadOnly:        readOnly,
 			NoStatistics:    true,
 			OpenFile: func(name string, flag int, mode os.FileMode) (*os.File, error) {
@@ -94,10 +106,6 @@ func (s *state) open(readOnly bool) error {
 		})
 		return err
 	})
-	if isJudgement(err) {
-		err = s.corrupt(err.Error())
-	}
-	return err
 }
 
 // isJudgement reports whether an error of bbolt.Open is about the file's content, and not about the system or a lock.
@@ -132,7 +140,7 @@ func (s *state) guard(what string, f func() error) (err error) {
 		}
 	}()
 	if err := f(); err != nil {
-		return fmt.Errorf("%s %s: %w", what, s.path, err)
+		return fmt.Errorf("%s %s: %w", what, s.path, explainMapping(err))
 	}
 	return nil
 }

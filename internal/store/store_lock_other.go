@@ -4,8 +4,8 @@ package store
 
 import "os"
 
-// mapSize is left to bbolt: on Windows the file would grow to it at once.
-const mapSize = 0
+// largestMap is left to bbolt: on Windows the file would grow to it at once.
+const largestMap = 0
 
 // lockFile relies on bbolt's lock of the state file.
 func lockFile(*os.File) error { return nil }

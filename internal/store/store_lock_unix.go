@@ -8,9 +8,8 @@ import (
 	"syscall"
 )
 
-// mapSize is the address space for the state file. As long as the file fits, bbolt need not remap it, which would wait
-// until all Views are closed.
-const mapSize = 1 << (29 + 7*(^uint(0)>>63)) // 512 MiB, or 64 GiB on 64-bit systems
+// largestMap is the address space that a state file reserves if the process has no limit.
+const largestMap = 1 << (29 + 7*(^uint(0)>>63)) // 512 MiB, or 64 GiB on 64-bit systems
 
 // lockFile locks an open file until it is closed or the process ends.
 func lockFile(f *os.File) error {

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package store
+
+// AddressSpace knows of no limit. If there is one, the first attempt to map the state file fails, and a smaller one follows.
+func AddressSpace() uint64 { return unlimited }
