@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/topic"
@@ -28,6 +29,7 @@ type Client struct {
 	cancel    context.CancelFunc
 	publisher func() *client.Publisher // the same one every time
 	replies   replies
+	gone      atomic.Pointer[dialError] // set once a connection was refused because the server has stopped
 
 	mu            sync.Mutex
 	publishes     bool                       // there is a publisher; guarded by mu
@@ -58,11 +60,23 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 
 // link is how to connect under a client id.
 func (c *Client) link(id string) client.Link {
-	return client.Link{Dial: c.dial, Options: client.Options{ClientID: id, Inflight: 1 << 15}, Log: c.log}
+	return client.Link{Dial: c.connect, Options: client.Options{ClientID: id, Inflight: 1 << 15}, Log: c.log}
+}
+
+// connect dials the server, and remembers why it has stopped if it has.
+func (c *Client) connect(ctx context.Context) (net.Conn, error) {
+	conn, err := c.dial(ctx)
+	if gone, ok := errors.AsType[*dialError](err); ok {
+		c.gone.Store(gone)
+	}
+	return conn, err
 }
 
 // Pending is a message that was accepted.
-type Pending struct{ sent *client.Sent }
+type Pending struct {
+	client *Client
+	sent   *client.Sent
+}
 
 // Send returns as soon as the message is accepted, so that many can be on their way at once; Wait tells what becomes of it. It
 // waits while there is no room, and then fails if ctx ends: the message was not sent. Messages are ordered as Send is called.
@@ -81,7 +95,7 @@ func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	if err != nil {
 		return nil, explain(err)
 	}
-	return &Pending{sent}, nil
+	return &Pending{c, sent}, nil
 }
 
 // toPublish returns the publisher, and makes it if there is none.
@@ -105,6 +119,10 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
+	}
+	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
+		// Not an ErrStopped, from which a program may conclude that its message was not sent.
+		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
 	}
 	if err != nil {
 		return Place{}, explain(err)

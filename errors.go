@@ -12,7 +12,7 @@ import (
 
 // Errors that can be told apart with errors.Is.
 var (
-	// ErrStopped says that the server has stopped.
+	// ErrStopped says that the server has stopped. If Run has failed, the error also wraps that of Run.
 	ErrStopped = errors.New("foxmq: the server has stopped")
 	// ErrRemoved is the end of Run on a node that a change of members has left out. It cannot run again with its key.
 	ErrRemoved = membership.ErrRemoved
@@ -38,10 +38,30 @@ func (e *ReasonError) Error() string {
 	return fmt.Sprintf("foxmq: refused: %s (0x%02X)", mqtt.ReasonCode(e.Code), e.Code)
 }
 
+// stopped returns the error of calls to a server whose Run has ended with cause, which is nil after a clean stop.
+func stopped(cause error) error {
+	if cause == nil {
+		return ErrStopped
+	}
+	return fmt.Errorf("%w: %w", ErrStopped, cause)
+}
+
+// dialError is the error of dialing a server that has stopped. It is a net.ErrClosed too, by which MQTT clients know that another
+// attempt is of no use.
+type dialError struct {
+	cause error // of Run; nil after a clean stop
+}
+
+func (e *dialError) Error() string   { return stopped(e.cause).Error() }
+func (e *dialError) Unwrap() []error { return []error{stopped(e.cause), net.ErrClosed} }
+
 // explain turns an error of the MQTT client into one that programs know.
 func explain(err error) error {
+	var gone *dialError
 	var refused *client.RefusedError
 	switch {
+	case errors.As(err, &gone):
+		return stopped(gone.cause)
 	case errors.As(err, &refused) && refused.First > 0:
 		return &GapError{First: refused.First}
 	case errors.As(err, &refused) && refused.Reason != "":

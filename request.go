@@ -7,11 +7,12 @@ import (
 	"sync"
 )
 
-// Request publishes a message and waits for the reply to it, until ctx ends: whether anybody replies is not known before. Who
-// replies is whoever has subscribed to the message's topic, with Delivery.Reply or as any MQTT 5 client. Of several replies the
-// first counts.
+// Request publishes a message and waits for the reply to it, until ctx ends or the server stops: whether anybody replies is not known
+// before. Who replies is whoever has subscribed to the message's topic, with Delivery.Reply or as any MQTT 5 client. Of several
+// replies the first counts.
 func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
-	if err := c.replies.listen(ctx, c); err != nil {
+	listening, err := c.replies.listen(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	key, answer := rand.Text(), make(chan *Message, 1)
@@ -30,8 +31,10 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 			if _, err := sent.Wait(ctx); err != nil {
 				return nil, err
 			}
-		case <-c.ctx.Done():
-			return nil, ErrClosed
+		case <-listening.Done(): // the client was closed, or the server has stopped
+			if len(answer) == 0 {
+				return nil, listening.Err()
+			}
 		case <-ctx.Done():
 			return nil, fmt.Errorf("foxmq: no reply from %.100s: %w", m.Topic, ctx.Err())
 		}
@@ -61,20 +64,20 @@ type replies struct {
 	waiting map[string]chan *Message // by correlation data; guarded by mu
 }
 
-// listen subscribes to the reply topic, unless that has been done.
-func (r *replies) listen(ctx context.Context, c *Client) error {
+// listen returns the subscription to the reply topic, which it makes if there is none.
+func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) {
 	select {
 	case r.lock <- struct{}{}:
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 	defer func() { <-r.lock }()
 	if r.active != nil && r.active.Err() == nil {
-		return nil
+		return r.active, nil
 	}
 	var err error
 	r.active, err = c.Subscribe(ctx, c.replyTopic(), r.take)
-	return err
+	return r.active, err
 }
 
 // expect sets who waits for a reply; nil: nobody does any more.
