@@ -1,7 +1,6 @@
 package foxmq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,9 +111,16 @@ func (s *Server) now() (i *instance, changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.over {
-		return nil, nil, cmp.Or(s.ended, ErrStopped)
+		return nil, nil, stopped(s.ended)
 	}
 	return s.current, s.changed, nil
+}
+
+// failure returns the error with which Run has ended, or nil.
+func (s *Server) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ended
 }
 
 // Listening waits until the node listens. It may not be ready yet, since that can take other nodes.
@@ -189,7 +195,10 @@ func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx
 // dial connects a program that is to be trusted, if it has a name.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := pipe.New(program)
-	if err := s.inside.Take(ctx, theirs); err != nil {
+	switch err := s.inside.Take(ctx, theirs); {
+	case errors.Is(err, net.ErrClosed):
+		return nil, &dialError{s.failure()}
+	case err != nil:
 		return nil, err
 	}
 	return ours, nil
@@ -201,8 +210,14 @@ func (s *Server) Client(name string) (*Client, error) {
 	return newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
 }
 
-// Serve takes MQTT clients from a listener of the program's own, until that fails or the node stops, which closes it.
-func (s *Server) Serve(l net.Listener) error { return s.inside.Serve(l) }
+// Serve takes MQTT clients from a listener of the program's own, until that fails or the node stops, which closes it. It returns nil
+// after a clean stop.
+func (s *Server) Serve(l net.Listener) error {
+	if err := s.inside.Serve(l); err != nil || s.failure() == nil {
+		return err
+	}
+	return stopped(s.failure())
+}
 
 // Disconnect closes the connection of a client, whichever node of the cluster it is connected to. Its session stays, and it may
 // connect again.
