@@ -1,0 +1,87 @@
+package foxmq_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/foxmq/foxmq"
+)
+
+func TestErrorsCarryTheCauseOfAFailedRun(t *testing.T) {
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+	own, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := foxmq.New(foxmq.Options{MQTTAddr: busy.Addr().String()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := s.Client("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, m := soon(t), foxmq.Message{Topic: "a"}
+	go func() { _ = s.Run(ctx) }() // as the documentation has it
+
+	handle := func(context.Context, *foxmq.Delivery) error { return nil }
+	second := func(_ any, err error) error { return err }
+	errs := map[string]error{
+		"Publish":           second(c.Publish(ctx, m)),
+		"Send":              second(c.Send(ctx, m)),
+		"Request":           second(c.Request(ctx, m)),
+		"Subscribe":         second(c.Subscribe(ctx, "a", handle)),
+		"Subscribe durable": second(c.Subscribe(ctx, "a", handle, foxmq.Durable("d"))),
+		"Subscribe NoLocal": second(c.Subscribe(ctx, "a", handle, foxmq.NoLocal())),
+		"Receipt":           second(c.Receipt(ctx, foxmq.Place{Index: 1})),
+		"Forget":            c.Forget(ctx, "d"),
+		"Listening":         s.Listening(ctx),
+		"Ready":             s.Ready(ctx),
+		"Disconnect":        s.Disconnect(ctx, "a"),
+		"Dial":              second(s.Dial(ctx)),
+		"Serve":             s.Serve(own),
+	}
+	for method, err := range errs {
+		if !errors.Is(err, foxmq.ErrStopped) || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), busy.Addr().String()) {
+			t.Errorf("%s: %v", method, err)
+		}
+	}
+	if !errors.Is(errs["Dial"], net.ErrClosed) {
+		t.Errorf("Dial: %v is no net.ErrClosed", errs["Dial"])
+	}
+}
+
+func TestARequestEndsWithTheServer(t *testing.T) {
+	s, stop := run(t, foxmq.Options{})
+	c, err := s.Client("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	asked := make(chan struct{}, 1)
+	if _, err := c.Subscribe(soon(t), "a", func(context.Context, *foxmq.Delivery) error { asked <- struct{}{}; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error)
+	go func() {
+		_, err := c.Request(soon(t), foxmq.Message{Topic: "a"})
+		ended <- err
+	}()
+	<-asked
+	if _, err := c.Publish(soon(t), foxmq.Message{Topic: "b"}); err != nil { // acknowledged after the request
+		t.Fatal(err)
+	}
+	stop()
+	if err := <-ended; err != foxmq.ErrStopped { //nolint:errorlint // after a clean stop it is the sentinel itself
+		t.Errorf("Request: %v", err)
+	}
+}
