@@ -183,16 +183,31 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 	if p.Lines {
 		return lines(cmd.InOrStdin()), nil
 	}
-	data, err := []byte(p.Message), error(nil)
-	if p.File != "" {
-		data, err = os.ReadFile(p.File)
-	} else if p.Stdin {
-		data, err = io.ReadAll(cmd.InOrStdin())
+	if p.File == "" && !p.Stdin {
+		return p.repeated([]byte(p.Message)), nil
 	}
+	data, err := readMessage(cmd.InOrStdin(), p.File)
 	if err != nil {
 		return nil, fmt.Errorf("read the message: %w", err)
 	}
 	return p.repeated(data), nil
+}
+
+// readMessage reads a file whole, or standard input if path is "".
+func readMessage(in io.Reader, path string) ([]byte, error) {
+	if path != "" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxMessage+1))
+	if len(data) > maxMessage {
+		return nil, fmt.Errorf("%s is larger than 256 MiB, the most that MQTT allows; send it in parts", cmp.Or(path, "standard input"))
+	}
+	return data, err
 }
 
 // repeated returns a message as often as it is to be published.
@@ -209,14 +224,14 @@ func (p *publication) repeated(message []byte) iter.Seq2[[]byte, error] {
 	}
 }
 
-// maxLineMessage is the longest message of MQTT.
-const maxLineMessage = 256 << 20
+// maxMessage is the longest message of MQTT.
+const maxMessage = 256 << 20
 
 // lines returns the lines of a text, without a byte-order mark. A line is valid until the next one.
 func lines(in io.Reader) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		scanner := bufio.NewScanner(in)
-		scanner.Buffer(make([]byte, 64<<10), maxLineMessage)
+		scanner.Buffer(make([]byte, 64<<10), maxMessage)
 		for first := true; scanner.Scan(); first = false {
 			line := scanner.Bytes()
 			if first {

@@ -98,6 +98,9 @@ func hintOnExisting(err error, path string) error {
 	return err
 }
 
+// maxAnswer bounds a line of standard input: the longest name or password that MQTT allows, and the end of the line.
+const maxAnswer = 65535 + len("\r\n")
+
 // console asks a person, or where there is none, reads standard input.
 type console struct {
 	lines  *bufio.Reader
@@ -106,7 +109,7 @@ type console struct {
 }
 
 func newConsole(cmd *cobra.Command) *console {
-	c := &console{lines: bufio.NewReader(cmd.InOrStdin()), out: cmd.ErrOrStderr()}
+	c := &console{lines: bufio.NewReaderSize(cmd.InOrStdin(), maxAnswer), out: cmd.ErrOrStderr()}
 	if f, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		c.secret = func() ([]byte, error) { return term.ReadPassword(int(f.Fd())) }
 	}
@@ -149,12 +152,26 @@ func (c *console) username() (string, error) {
 
 // line reads a line of standard input, which may lack its end.
 func (c *console) line(what string) (string, error) {
-	line, err := c.lines.ReadString('\n')
-	line = strings.TrimRight(line, "\r\n")
+	read, err := c.lines.ReadSlice('\n')
+	line := strings.TrimRight(string(read), "\r\n")
 	if err != nil && (line == "" || !errors.Is(err, io.EOF)) {
-		return "", fmt.Errorf("read %s: %w", what, err)
+		return "", c.unanswered(what, err)
 	}
 	return line, nil
+}
+
+// unanswered explains why a name or a password could not be read.
+func (c *console) unanswered(what string, err error) error {
+	switch {
+	case errors.Is(err, bufio.ErrBufferFull):
+		return fmt.Errorf("read %s: the line is longer than 65,535 bytes, the most that MQTT allows", what)
+	case !errors.Is(err, io.EOF):
+		return fmt.Errorf("read %s: %w", what, err)
+	case c.secret != nil:
+		return fmt.Errorf("no %s was typed", what)
+	}
+	return hint.With(fmt.Errorf("cannot ask for the %s: standard input is not a terminal, and has ended", what),
+		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
 }
 
 // password asks twice. RETURN alone makes a password, which is shown this once.
@@ -190,7 +207,7 @@ func (c *console) ask(prompt string) (string, error) {
 	answer, err := c.secret()
 	fmt.Fprintln(c.out)
 	if err != nil {
-		return "", fmt.Errorf("read password: %w", err)
+		return "", c.unanswered("password", err)
 	}
 	return string(answer), nil
 }
