@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,8 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/inuse"
+	"github.com/foxmq/foxmq/internal/config"
 )
 
 // readyWithin is how long the nodes may take to be ready, and askEvery how often they are asked.
@@ -34,7 +31,11 @@ const maxDevNodes = 32
 type dev struct {
 	exe                              string // the binary that each node runs
 	nodes                            int
-	mqttPort, adminPort, clusterPort int // of the first node; the others have the next ones
+	mqttPort, adminPort, clusterPort int           // of the first node; the others have the next ones
+	mqttHost, adminHost              string        // "": loopback
+	listeners                        []devListener // the optional ones that are switched on
+	settings                         []string      // variables for all nodes
+	hasToken                         bool          // the settings give the admin token
 	logFormat                        string
 	verbose                          bool // show all of the nodes' logs, and not only warnings
 	out, err                         io.Writer
@@ -44,17 +45,23 @@ type dev struct {
 type devNode struct {
 	name                 string
 	mqtt, admin, cluster string
-	pid                  int // of its process, once it is started
+	listeners            []string // addresses, in the order of dev.listeners
+	pid                  int      // of its process, once it is started
 }
 
+const devLong = `Run a cluster on loopback, without users. It keeps a history, so that messages can be read back and have receipts.
+Its address book, keys and data are in a temporary directory. Ctrl-C stops all nodes and removes the directory.
+
+All nodes get the settings of foxmq run that are given as flags or variables; foxmq.toml is not read.
+An address is that of the first node, and the others have the next ports.`
+
 func newDev() *cobra.Command {
-	d := &dev{}
+	d, settings := &dev{}, newDevSettings()
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a cluster on this machine, to try things out",
-		Long: `Run a cluster on loopback, without users. Its address book, keys and data are in a temporary directory.
-Ctrl-C stops all nodes and removes the directory.`,
-		Args: arguments(0, 0),
+		Long:  devLong,
+		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if d.nodes < 1 || d.nodes > maxDevNodes {
 				return usagef("--nodes %d: want 1 to %d", d.nodes, maxDevNodes)
@@ -63,17 +70,21 @@ Ctrl-C stops all nodes and removes the directory.`,
 				return fmt.Errorf("find own binary: %w", err)
 			}
 			d.out, d.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			if err := settings.apply(d, cmd.Flags()); err != nil {
+				return err
+			}
 			ctx, stop := interruptible(cmd.Context())
 			defer stop()
 			return d.run(ctx)
 		},
 	}
+	cmd.Flags().SortFlags = false
 	cmd.Flags().IntVar(&d.nodes, "nodes", 4, "`number` of nodes")
 	cmd.Flags().IntVar(&d.mqttPort, "port", 1883, "MQTT `port` of the first node; the others have the next ones")
 	cmd.Flags().IntVar(&d.adminPort, "admin-port", 9883, "admin `port` of the first node")
 	cmd.Flags().IntVar(&d.clusterPort, "cluster-port", 19793, "UDP `port` to begin at; those in use are left out")
 	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "show all that the nodes log, and not only warnings")
-	cmd.Flags().StringVarP(&d.logFormat, "log", "l", "compact", "`format` of the nodes' logs")
+	cmd.Flags().AddFlagSet(settings.flags)
 	return cmd
 }
 
@@ -101,7 +112,7 @@ func (d *dev) run(ctx context.Context) (err error) {
 		if err := waitReady(groupCtx, nodes); err != nil {
 			return err
 		}
-		d.welcome(nodes)
+		d.welcome(dir, nodes)
 		return nil
 	})
 	err = group.Wait()
@@ -110,50 +121,6 @@ func (d *dev) run(ctx context.Context) (err error) {
 		return nil
 	}
 	return err
-}
-
-// plan chooses the ports. That MQTT is on 1883 is what people will type, so a port that is in use is an error; the
-// ports between the nodes can be any.
-func (d *dev) plan() ([]devNode, error) {
-	nodes := make([]devNode, d.nodes)
-	udp := d.clusterPort
-	for i := range nodes {
-		n := &nodes[i]
-		n.name = "node" + strconv.Itoa(i)
-		var err error
-		if n.mqtt, err = freeTCP(d.mqttPort+i, "--port"); err != nil {
-			return nil, err
-		}
-		if n.admin, err = freeTCP(d.adminPort+i, "--admin-port"); err != nil {
-			return nil, err
-		}
-		if n.cluster, udp, err = freeUDP(udp); err != nil {
-			return nil, err
-		}
-	}
-	return nodes, nil
-}
-
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-
-// freeTCP returns the address with the port, if it can be listened on.
-func freeTCP(port int, flag string) (string, error) {
-	l, err := net.Listen("tcp", loopback(port))
-	if err != nil {
-		return "", hint.With(fmt.Errorf("port %d is not free: %w", port, err),
-			"stop %s, or choose where the ports begin: foxmq dev %s %d", inuse.Holder(err), flag, 20000+port%10000)
-	}
-	return loopback(port), l.Close()
-}
-
-// freeUDP returns the first address from the port on that can be listened on, and the port behind it.
-func freeUDP(port int) (addr string, next int, err error) {
-	for ; port <= 65535; port++ {
-		if l, err := net.ListenPacket("udp", loopback(port)); err == nil {
-			return loopback(port), port + 1, l.Close()
-		}
-	}
-	return "", 0, errors.New("no UDP port is free")
 }
 
 func writeDevBook(dir string, nodes []devNode) error {
@@ -171,16 +138,21 @@ func writeDevBook(dir string, nodes []devNode) error {
 // start starts the nodes. Those that could be started are the group's, also after an error.
 func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, nodes []devNode) error {
 	log := &sharedWriter{w: d.err}
-	var env []string
+	// Settings are passed as variables, since other users can see a command line. Of two with one name the last counts.
+	env := append([]string{"FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"}, d.settings...)
 	if !d.verbose && os.Getenv("FOXMQ_LOG") == "" && os.Getenv("RUST_LOG") == "" {
-		env = []string{"FOXMQ_LOG=warn"}
+		env = append(env, "FOXMQ_LOG=warn")
 	}
 	for i := range nodes {
 		n := &nodes[i]
-		process, err := startChild(ctx, &prefixer{out: log, prefix: n.name + " | "}, env, d.exe,
-			"run", dir, "--until-eof", "--allow-anonymous-login", "--log", d.logFormat,
-			"--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)),
-			"--mqtt-addr", n.mqtt, "--admin-addr", n.admin, "--cluster-addr", n.cluster)
+		args := []string{
+			"run", dir, "--until-eof", "--log", d.logFormat, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)),
+			"--mqtt-addr", n.mqtt, "--admin-addr", n.admin, "--cluster-addr", n.cluster,
+		}
+		for j, addr := range n.listeners {
+			args = append(args, "--"+d.listeners[j].flag(), addr)
+		}
+		process, err := startChild(ctx, &prefixer{out: log, prefix: n.name + " | "}, env, d.exe, args...)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", n.name, err)
 		}
@@ -215,17 +187,30 @@ func waitReady(ctx context.Context, nodes []devNode) error {
 	return nil
 }
 
-// welcome says how to use the cluster.
-func (d *dev) welcome(nodes []devNode) {
+// welcome says how to use the cluster, whose configuration directory is dir.
+func (d *dev) welcome(dir string, nodes []devNode) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d MQTT nodes are ready, for anyone on this machine:\n", len(nodes))
+	audience := "anyone on this machine"
+	if d.mqttHost != "" && d.mqttHost != loopbackHost {
+		audience = "anyone who can reach them"
+	}
+	fmt.Fprintf(&b, "%d MQTT nodes are ready, for %s:\n", len(nodes), audience)
 	for _, n := range nodes {
-		fmt.Fprintf(&b, "    %s   http://%s/readyz\n", n.mqtt, n.admin)
+		fmt.Fprintf(&b, "    %s   %s/readyz", n.mqtt, adminURL(n.admin))
+		for i, addr := range n.listeners {
+			fmt.Fprintf(&b, "   %s %s", d.listeners[i].name, addr)
+		}
+		fmt.Fprintln(&b)
 	}
 	fmt.Fprintf(&b, "Subscribe on one and publish on another:\n")
 	fmt.Fprintf(&b, "    %s sub -p %d 'swarm/#' -v\n", os.Args[0], d.mqttPort+len(nodes)-1)
 	fmt.Fprintf(&b, "    %s pub -p %d swarm/hello 'first!'\n", os.Args[0], d.mqttPort)
-	fmt.Fprintf(&b, "Watch them at http://%s, with the token of: %s token show --admin-addr %[1]s\n", nodes[0].admin, os.Args[0])
+	fmt.Fprintf(&b, "Their configuration is in %s. Receipts are verified with its %s.\n", dir, config.AddressBookFile)
+	if d.hasToken {
+		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", adminURL(nodes[0].admin))
+	} else {
+		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", adminURL(nodes[0].admin), os.Args[0], nodes[0].admin)
+	}
 	fmt.Fprintf(&b, "Ctrl-C stops them.")
 	fmt.Fprintln(d.out, b.String())
 }

@@ -49,8 +49,8 @@ func freePorts(t *testing.T, n int) int {
 		l.Close()
 		free := true
 		for p := port; p < port+n && free; p++ {
-			_, err := freeTCP(p, "")
-			free = err == nil
+			l, err := net.Listen("tcp", loopback(p))
+			free = err == nil && l.Close() == nil
 		}
 		if free {
 			return port

@@ -28,6 +28,9 @@ func envNames(flag string) []string {
 	}
 }
 
+// Variable returns the name of the variable that sets a flag.
+func Variable(flag string) string { return envNames(flag)[0] }
+
 // Merge gives each flag of flags that was not on the command line its value from the environment, or else from
 // the settings file, which need not exist. The error has a line for each mistake, which names the
 // variable, or the file and the line; getenv returns "" for a variable that is not set.

@@ -22,7 +22,7 @@ var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(T
 func Unread(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
 	read := []string{"LOG"} // by package logging
 	for _, flag := range append(names(flags), others...) {
-		read = append(read, strings.TrimPrefix(envNames(flag)[0], variablePrefix))
+		read = append(read, strings.TrimPrefix(Variable(flag), variablePrefix))
 	}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// endless is an input without an end, and without an end of a line.
+type endless struct{}
+
+func (endless) Read(b []byte) (int, error) {
+	clear(b)
+	return len(b), nil
+}
+
+func TestEndlessInputIsRefused(t *testing.T) {
+	for want, args := range map[string][]string{
+		"read password: the line is longer than 65,535 bytes": {"user", "generate", "alice"},
+		"standard input is larger than 256 MiB":               {"pub", "-p", "1", "-t", "a", "-s"},
+	} {
+		var errs bytes.Buffer
+		if code := run(t.Context(), args, stdio{endless{}, io.Discard, &errs}); code == exitOK || !strings.Contains(errs.String(), want) {
+			t.Errorf("%v: exit code %d: %s", args, code, errs.String())
+		}
+	}
+}
+
+// TestEveryFileHasALimit has foxmq check read each file of a configuration while that one is too large.
+func TestEveryFileHasALimit(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit string
+		flags []string
+	}{
+		"foxmq.toml": {limit: "16"}, "address-book.toml": {limit: "16"}, "key_0.pem": {limit: "16"},
+		"tokens.toml": {limit: "16"}, "bridges.toml": {limit: "16"},
+		"users.toml": {limit: "128"}, "permissions.toml": {limit: "128"},
+		"token":    {"16", []string{"--admin-token-file", "token"}},
+		"cert.pem": {"16", []string{"--mqtts", "--tls-cert-file", "cert.pem", "--tls-key-file", "key_0.pem"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Chdir(dir)
+			if said, code := command(t, "address-book", "from-list", "-O", dir, "127.0.0.1:19793"); code != exitOK {
+				t.Fatal(said)
+			}
+			f, err := os.Create(filepath.Join(dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			if err := f.Truncate(200e6); err != nil {
+				t.Fatal(err)
+			}
+			said, code := command(t, append([]string{"check", dir}, c.flags...)...)
+			if code == exitOK || !strings.Contains(said, name+": the file is larger than "+c.limit+" MiB; check ") {
+				t.Errorf("exit code %d: %s", code, said)
+			}
+		})
+	}
+}
