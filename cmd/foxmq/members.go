@@ -82,7 +82,7 @@ func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []st
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		var nodes admins
 		for _, addr := range *addrs {
-			nodes = append(nodes, &adminClient{addr: addr, token: node.token, timeout: node.timeout})
+			nodes = append(nodes, &adminClient{addr: addr, token: node.token, secure: node.secure, warnings: node.warnings, timeout: node.timeout})
 		}
 		if nodes == nil {
 			nodes = admins{node}
@@ -183,9 +183,12 @@ func writeList(w io.Writer, list *admin.MemberList) error {
 	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tSTATE")
 	for _, m := range list.Members {
 		state := "missing"
-		if m.Self {
+		switch {
+		case m.Unresponsive:
+			state = "unresponsive"
+		case m.Self:
 			state = "asked"
-		} else if m.Connected {
+		case m.Connected:
 			state = "connected"
 		}
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", m.Node, cmp.Or(m.Address, "-"), m.Key, state)
