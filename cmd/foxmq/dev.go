@@ -35,7 +35,8 @@ type dev struct {
 	mqttHost, adminHost              string        // "": loopback
 	listeners                        []devListener // the optional ones that are switched on
 	settings                         []string      // variables for all nodes
-	hasToken                         bool          // the settings give the admin token
+	adminTLS, needsLogin             bool
+	hasToken                         bool // the settings give the admin token
 	logFormat                        string
 	verbose                          bool // show all of the nodes' logs, and not only warnings
 	out, err                         io.Writer
@@ -187,16 +188,27 @@ func waitReady(ctx context.Context, nodes []devNode) error {
 	return nil
 }
 
+// pages returns the URL of a node's pages.
+func (d *dev) pages(n devNode) string {
+	if d.adminTLS {
+		return strings.Replace(adminURL(n.admin), "http:", "https:", 1)
+	}
+	return adminURL(n.admin)
+}
+
 // welcome says how to use the cluster, whose configuration directory is dir.
 func (d *dev) welcome(dir string, nodes []devNode) {
 	var b strings.Builder
 	audience := "anyone on this machine"
-	if d.mqttHost != "" && d.mqttHost != loopbackHost {
+	switch {
+	case d.needsLogin:
+		audience = "clients that log in"
+	case d.mqttHost != "" && d.mqttHost != loopbackHost:
 		audience = "anyone who can reach them"
 	}
 	fmt.Fprintf(&b, "%d MQTT nodes are ready, for %s:\n", len(nodes), audience)
 	for _, n := range nodes {
-		fmt.Fprintf(&b, "    %s   %s/readyz", n.mqtt, adminURL(n.admin))
+		fmt.Fprintf(&b, "    %s   %s/readyz", n.mqtt, d.pages(n))
 		for i, addr := range n.listeners {
 			fmt.Fprintf(&b, "   %s %s", d.listeners[i].name, addr)
 		}
@@ -207,9 +219,9 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	fmt.Fprintf(&b, "    %s pub -p %d swarm/hello 'first!'\n", os.Args[0], d.mqttPort)
 	fmt.Fprintf(&b, "Their configuration is in %s. Receipts are verified with its %s.\n", dir, config.AddressBookFile)
 	if d.hasToken {
-		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", adminURL(nodes[0].admin))
+		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", d.pages(nodes[0]))
 	} else {
-		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", adminURL(nodes[0].admin), os.Args[0], nodes[0].admin)
+		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", d.pages(nodes[0]), os.Args[0], nodes[0].admin)
 	}
 	fmt.Fprintf(&b, "Ctrl-C stops them.")
 	fmt.Fprintln(d.out, b.String())

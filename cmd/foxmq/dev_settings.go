@@ -73,6 +73,7 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	}
 	o := &s.options
 	d.logFormat, d.hasToken = o.LogFormat, o.AdminToken != "" || o.AdminTokenFile != ""
+	d.adminTLS, d.needsLogin = o.AdminTLS || o.AdminTLSCertFile != "", !o.AllowAnonymousLogin
 	if l := s.listener("mqtt", "tcp"); s.flags.Changed(l.flag()) {
 		d.mqttHost, d.mqttPort = l.host, l.port
 	}

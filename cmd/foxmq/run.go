@@ -87,12 +87,14 @@ func newRun() *cobra.Command {
 func configure(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 	o.Dir = append(args, config.DefaultDir)[0]
 	o.SourcesFile = filepath.Join(o.Dir, config.SettingsFile)
-	return errors.Join(config.Merge(settings, os.Getenv, o.SourcesFile), o.Validate())
+	err := config.Merge(settings, os.Getenv, o.SourcesFile)
+	o.AdminFallback = !settings.Changed("admin-addr")
+	return errors.Join(err, o.Validate())
 }
 
 // unread returns an error for each variable FOXMQ_… that no command reads.
 func unread(settings *pflag.FlagSet) []error {
-	return config.Unread(settings, os.Environ(), "server", "username", "password", "cafile", "timeout", "live")
+	return config.Unread(settings, os.Environ(), "server", "username", "password", "cafile", "timeout", "live", "admin-ca-file")
 }
 
 // hintOnAccess says what to do about a file or directory that the node may not use.
