@@ -22,7 +22,7 @@ have a name and a role, and their hashes are in tokens.toml of the configuration
 changes; copy it to the other nodes, and the tokens hold there too.`
 
 func newToken() *cobra.Command {
-	group := newGroup("token", "Manage tokens for the API and the pages", newTokenShow(), newTokenAdd(), newTokenList(), newTokenRemove())
+	group := newGroup("token", "Manage tokens for the API and the pages", newTokenShow(), newTokenGenerate(), newTokenAdd(), newTokenList(), newTokenRemove())
 	group.Long = tokenLong
 	return group
 }
