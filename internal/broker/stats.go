@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/latency"
+	"github.com/foxmq/foxmq/internal/loss"
 )
 
 // Stats is what the broker has counted since it was made. Each refusal of semantics.md, "Bad input" has a counter.
@@ -56,6 +57,7 @@ type Stats struct {
 type counters struct {
 	clients, connections atomic.Int64
 	deliveryLatency      latency.Meter
+	losses               loss.Ledger
 
 	received, delivered, bytesReceived, bytesSent        atomic.Uint64
 	refusedConnections, refusedConnects                  atomic.Uint64

@@ -1,0 +1,104 @@
+package loss
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// The kinds of owners.
+const (
+	Queue  = "queue"
+	Client = "client"
+	Group  = "shared subscription"
+	Bridge = "bridge"
+)
+
+// Owner says whose messages were dropped: whom they were for, or else who sent them. Clients choose these names, so they must be
+// escaped wherever they are shown.
+type Owner struct {
+	Kind string `json:"kind" jsonschema:"queue, client, shared subscription or bridge"`
+	Name string `json:"name" jsonschema:"the name, client id or filter; a long one is cut off"`
+	User string `json:"user,omitzero" jsonschema:"the client's user"`
+}
+
+// String returns a text such as `client "truck-7" of user "fleet"`.
+func (o Owner) String() string {
+	if o.User != "" {
+		return fmt.Sprintf("%s %q of user %q", o.Kind, o.Name, o.User)
+	}
+	return fmt.Sprintf("%s %q", o.Kind, o.Name)
+}
+
+// Drop says that some messages of one owner were dropped.
+type Drop struct {
+	Reason Reason
+	Owner  Owner
+	Count  uint64
+}
+
+// Bounds of a Ledger.
+const (
+	MaxOwners = 16  // for each reason
+	maxName   = 128 // characters
+)
+
+// Total is what a node has counted for one reason since it started.
+type Total struct {
+	Reason string    `json:"reason"`
+	Count  uint64    `json:"count" jsonschema:"messages of all owners, listed or not"`
+	Last   time.Time `json:"last,omitzero" jsonschema:"when the last one was dropped"`
+	Owners []Tally   `json:"owners,omitzero" jsonschema:"the latest owners, the last one first"`
+}
+
+// Tally is one owner's part of a Total. It begins anew if the owner has been pushed out of the list.
+type Tally struct {
+	Owner
+	Count uint64    `json:"count"`
+	Last  time.Time `json:"last"`
+}
+
+// Ledger counts dropped messages by reason and owner. The zero value is empty. It is safe for concurrent use.
+type Ledger struct {
+	mu     sync.Mutex
+	totals [len(descriptions)]Total
+}
+
+// Add counts messages that were dropped at the given time.
+func (l *Ledger) Add(d Drop, at time.Time) {
+	if d.Count == 0 {
+		return
+	}
+	owner := Owner{d.Owner.Kind, shorten(d.Owner.Name), shorten(d.Owner.User)}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &l.totals[d.Reason]
+	if t.Count += d.Count; at.After(t.Last) {
+		t.Last = at
+	}
+	tally := Tally{owner, d.Count, at}
+	if i := slices.IndexFunc(t.Owners, func(known Tally) bool { return known.Owner == owner }); i >= 0 {
+		tally.Count += t.Owners[i].Count
+		t.Owners = slices.Delete(t.Owners, i, i+1)
+	}
+	t.Owners = slices.Insert(t.Owners[:min(len(t.Owners), MaxOwners-1)], 0, tally)
+}
+
+func shorten(name string) string {
+	if len(name) <= maxName {
+		return name
+	}
+	return fmt.Sprintf("%.*s", maxName, name)
+}
+
+// Snapshot returns a total for each of Reasons, in that order, also for those that have not occurred.
+func (l *Ledger) Snapshot() []Total {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	totals := slices.Clone(l.totals[:])
+	for i := range totals {
+		totals[i].Reason, totals[i].Owners = Reason(i).String(), slices.Clone(totals[i].Owners)
+	}
+	return totals
+}

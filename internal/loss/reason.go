@@ -1,0 +1,168 @@
+// Package loss names the reasons for which FoxMQ drops a message that it has acknowledged, and counts such messages.
+//
+// Whoever drops one makes a [Drop] of it, and the node's [Ledger] adds it up. Status, pages, log and alerts all read the ledger.
+//
+// Every node applies the same stream, so every node counts what queues, persistent sessions, shared subscriptions and bridges
+// drop. What happens on a connection is counted only by the node that has it. The counts of several nodes must not be added.
+package loss
+
+// Reason is why a message was dropped.
+type Reason uint8
+
+// The reasons. Their names are stable, their numbers are not.
+const (
+	QueueFull Reason = iota
+	DeadLettersFull
+	QueueExpired
+	SessionFull
+	GroupFull
+	ClusterFull
+	RetainedFull
+	ClientSlow
+	TooLarge
+	PublishDenied
+	RecipientChanged
+	BridgeFull
+	BridgeGap
+	BridgeRefused
+	HistoryGap
+
+	MessageExpired
+	SessionExpired
+	SessionEnded
+	RecipientAbsent
+	ReadDenied
+	ClientRefused
+	QueueRemoved
+	BridgeSkipped
+)
+
+// Description explains a Reason to an operator.
+type Description struct {
+	Name   string // in JSON, metrics and logs
+	Fault  bool   // nobody asked for the loss, so it deserves a warning
+	AtMost bool   // positions of the stream are counted, and not every position has a message for the owner
+	Cause  string // a sentence that says what happened
+	Remedy string // a sentence that says what prevents it
+}
+
+var descriptions = [...]Description{
+	QueueFull: {
+		Name: "queue_full", Fault: true, Cause: "A full queue dropped new messages.",
+		Remedy: "Add workers, or use `foxmq queue set` with --max-messages, --max-bytes or --at-limit refuse.",
+	},
+	DeadLettersFull: {
+		Name: "dead_letters_full", Fault: true, Cause: "A queue had no room for more dead letters, and dropped messages that had failed.",
+		Remedy: "Read the dead letters from $queue/NAME.dead, or discard them with `foxmq queue remove NAME.dead`.",
+	},
+	QueueExpired: {
+		Name: "queue_expired", Fault: true, Cause: "A queue had no member for too long, and was removed with its messages.",
+		Remedy: "Keep a worker subscribed, or use `foxmq queue set` with a longer --expiry.",
+	},
+	SessionFull: {
+		Name: "session_full", Fault: true, Cause: "A persistent session was full, and new messages for it were dropped.",
+		Remedy: "Have the client connect and read more often, or let it read the history instead.",
+	},
+	GroupFull: {
+		Name: "group_full", Fault: true, Cause: "No member of a shared subscription could take its messages.",
+		Remedy: "Add members, or use a queue, which keeps messages while nobody can take them.",
+	},
+	ClusterFull: {
+		Name: "cluster_full", Fault: true, Cause: "All sessions and queues together were at the cluster's limit, and new messages were dropped.",
+		Remedy: "Find the largest sessions and queues, and empty or remove them.",
+	},
+	RetainedFull: {
+		Name: "retained_full", Fault: true, Cause: "Wills or messages from a bridge were delivered, but there was no room to retain them.",
+		Remedy: "Delete retained messages that are no longer needed.",
+	},
+	ClientSlow: {
+		Name: "client_slow", Fault: true, Cause: "A client read too slowly, and messages that waited for it were dropped.",
+		Remedy: "Use a persistent session at QoS 1, or raise --max-queued-messages, --max-queued-bytes or --max-queued-bytes-total.",
+	},
+	TooLarge: {
+		Name: "too_large", Fault: true, Cause: "Messages exceeded a subscriber's Maximum Packet Size, and were not sent.",
+		Remedy: "Raise the client's Maximum Packet Size, or publish smaller messages.",
+	},
+	PublishDenied: {
+		Name: "publish_denied", Fault: true, Cause: "Another broker's MQTT 3 bridge sent forbidden messages, which were acknowledged and dropped.",
+		Remedy: "Permit the topics for its user, or leave them out of that bridge.",
+	},
+	RecipientChanged: {
+		Name: "recipient_changed", Fault: true, Cause: "Another user took over a client id, and the $to messages that waited for it were dropped.",
+		Remedy: "Give each user client ids of its own.",
+	},
+	BridgeFull: {
+		Name: "bridge_full", Fault: true, AtMost: true, Cause: "A bridge's backlog reached its limit, and the oldest messages were not sent.",
+		Remedy: "Repair the other side, raise the bridge's limit, or set at-limit = \"refuse\".",
+	},
+	BridgeGap: {
+		Name: "bridge_gap", Fault: true, AtMost: true, Cause: "A bridge skipped messages that no node had on its disk any more.",
+		Remedy: "Keep enough disk space free, and let bridges catch up before you replace or restore all nodes.",
+	},
+	BridgeRefused: {
+		Name: "bridge_refused", Fault: true, Cause: "A bridge set aside messages that it could not pass on; they are deleted after 7 days.",
+		Remedy: "Read them and the reason from $foxmq/refused/NAME/+, and publish them again.",
+	},
+	HistoryGap: {
+		Name: "history_gap", Fault: true, AtMost: true, Cause: "The history no longer had messages that a subscriber was about to read.",
+		Remedy: "Raise --keep-stream, or have the client read faster.",
+	},
+
+	MessageExpired: {
+		Name: "message_expired", Cause: "Messages reached their Message Expiry Interval before they were delivered.",
+		Remedy: "Publish with a longer interval, or read sooner.",
+	},
+	SessionExpired: {
+		Name: "session_expired", Cause: "A persistent session expired while messages waited for it.",
+		Remedy: "Connect with a longer Session Expiry Interval, up to --max-session-expiry.",
+	},
+	SessionEnded: {
+		Name: "session_ended", Cause: "A client disconnected or started a clean session before it had taken all its messages.",
+		Remedy: "Subscribe at QoS 1 in a persistent session, or use a queue.",
+	},
+	RecipientAbsent: {
+		Name: "recipient_absent", Cause: "Messages to $to were addressed to a client that was not connected.",
+		Remedy: "Give the recipient a persistent session. MQTT 5 senders are told with reason code 0x10.",
+	},
+	ReadDenied: {
+		Name: "read_denied", Cause: "Messages that were queued for a client were dropped because it may not read their topics.",
+		Remedy: "Permit the topics, or have the client subscribe only to what it may read.",
+	},
+	ClientRefused: {
+		Name: "client_refused", Cause: "A subscriber answered messages with an error, and they were not sent again.",
+		Remedy: "Use a queue, which tries again and keeps what fails.",
+	},
+	QueueRemoved: {
+		Name: "queue_removed", Cause: "An operator removed a queue with its messages, or its dead letters.",
+		Remedy: "Let the workers empty a queue before you remove it.",
+	},
+	BridgeSkipped: {
+		Name: "bridge_skipped", AtMost: true, Cause: "An operator skipped a bridge's backlog, or removed the bridge.",
+		Remedy: "Let a bridge catch up before you remove it.",
+	},
+}
+
+// Describe explains the reason.
+func (r Reason) Describe() Description { return descriptions[r] }
+
+// String returns the reason's name.
+func (r Reason) String() string { return descriptions[r].Name }
+
+// Reasons returns all reasons, the faults first.
+func Reasons() []Reason {
+	all := make([]Reason, len(descriptions))
+	for i := range all {
+		all[i] = Reason(i)
+	}
+	return all
+}
+
+// Named returns the reason with that name. A newer node may report one that this program does not know.
+func Named(name string) (r Reason, ok bool) {
+	for i := range descriptions {
+		if descriptions[i].Name == name {
+			return Reason(i), true
+		}
+	}
+	return 0, false
+}
