@@ -38,6 +38,7 @@ var packages = []struct {
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
 	{"internal/latency", nil},
+	{"internal/loss", nil},
 	{"internal/multisha", nil},
 	{"internal/merkle", []string{"internal/multisha"}},
 	{"internal/ledger", []string{"internal/merkle", "internal/multisha"}},
@@ -65,7 +66,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
-		"internal/ledger", "internal/merkle",
+		"internal/ledger", "internal/loss", "internal/merkle",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -132,7 +133,7 @@ var packages = []struct {
 		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/history", "internal/ledger",
+		"internal/history", "internal/ledger", "internal/loss",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users", "internal/receipt",
 	}},
@@ -145,7 +146,7 @@ var packages = []struct {
 	}},
 	{"internal/bridge", []string{
 		"internal/ask", "internal/bridge/plan", "internal/bridge/side", "internal/fair", "internal/history", "internal/ledger", "internal/mqtt",
-		"internal/queues", "internal/replica", "internal/topic",
+		"internal/loss", "internal/queues", "internal/replica", "internal/topic",
 	}},
 	{"internal/admin", []string{
 		"internal/bridge", "internal/bridge/plan", "internal/replica",
