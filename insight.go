@@ -3,10 +3,12 @@ package foxmq
 import (
 	"context"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/inspect"
@@ -30,7 +32,8 @@ func (i *instance) numbers() []int { return membership.Numbers(i.node.Node().Lis
 
 // defineQuestions makes the parts that ask the members and answer them.
 func (i *instance) defineQuestions() {
-	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading})
+	i.monitor = status.NewMonitor(i.readStatus, workQueues{i}.List, i.log.Named("problems"))
+	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
 	i.offload = offload.Node{Load: i.load, Shed: i.broker.Shed, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload")}
 }
 
@@ -52,27 +55,36 @@ func (i *instance) Ready() (ready bool, reason string) {
 func (i *instance) Index() uint64 { return i.node.Index() }
 
 // status returns all that the node says about itself.
-func (i *instance) status() status.Status {
+func (i *instance) status() status.Status { return i.monitor.Status() }
+
+// readStatus returns the status without the problems, which the monitor finds in it.
+func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: build.Version(), Member: i.id.Self, Alone: i.alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
 		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
 		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
-	s.Bridges = i.bridges.Status()
+	s.Bridges, s.Losses = i.bridges.Status(), i.broker.Losses().Snapshot()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}
 	if i.gossip.any() {
 		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
 	}
+	var limits status.Limits
+	config.Copy(&limits, new(i.server.limits.options()))
+	s.SetLimits(limits)
 	return s
 }
 
+// problems returns what is wrong in the whole cluster.
+func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
+	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx) }))
+}
+
 func (i *instance) reading() inspect.Reading {
-	var limits status.Limits
-	config.Copy(&limits, new(i.server.limits.options()))
-	return new(i.status()).Reading(limits, time.Since(i.server.made))
+	return new(i.status()).Reading(i.kept.Keep, time.Since(i.server.made))
 }
 
 func (i *instance) memberList() admin.MemberList { return new(i.status()).Members(i.list()) }

@@ -21,7 +21,7 @@ func newStatus() *cobra.Command {
 		timeout                time.Duration
 		verbose, asJSON, again bool
 	)
-	var tokens *tokenFlags
+	var flags *accessFlags
 	cmd := &cobra.Command{
 		Use:   "status [ADMIN_ADDR...]",
 		Short: "Show the state of the cluster, as one node or several tell it",
@@ -32,19 +32,25 @@ are asked with one token, if any; it may also be in FOXMQ_ADMIN_TOKEN.
 Members that were not asked follow in a table of their own, with what the others know of them: whether they are connected and for how
 long, how far their clocks are ahead, and the highest machine level that their programs speak.
 
+Below the tables is a line for each problem that a node reports, with its remedy. In JSON they are the status's "problems".
+
 LAG is by how many transactions a node is behind the first of those that were asked. Two nodes with one INDEX have one
 HASH, or something is wrong. With --verbose, UNANSWERED is how many events of the node the peer has not answered yet,
 and DELAY how long the node thinks that a message takes to it.`,
 		RunE: func(cmd *cobra.Command, addrs []string) error {
-			if len(addrs) == 0 {
-				addrs = []string{localAdmin(config.DefaultDir)}
-			}
-			token, err := tokens.read()
+			access, err := flags.access(cmd)
 			if err != nil {
 				return err
 			}
+			var nodes []*adminClient
+			for _, addr := range addrs {
+				nodes = append(nodes, access.client(addr))
+			}
+			if nodes == nil {
+				nodes = append(nodes, access.localClient(config.DefaultDir))
+			}
 			show := func(ctx context.Context, w io.Writer) error {
-				answers := askAll(ctx, addrs, token, timeout)
+				answers := askAll(ctx, nodes, timeout)
 				if asJSON {
 					return errors.Join(writeJSON(w, answers), failures(answers))
 				}
@@ -56,7 +62,7 @@ and DELAY how long the node thinks that a message takes to it.`,
 			return show(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	tokens = newTokenFlags(cmd)
+	flags = newTokenFlags(cmd)
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show each node's peers too")
 	cmd.Flags().BoolVarP(&again, "watch", "w", false, "show it again every second, until Ctrl-C")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "show all that the nodes say, as JSON")
@@ -72,22 +78,22 @@ type answer struct {
 	err    error           // not nil: there is no answer
 }
 
-// askAll asks all nodes at once and returns their answers in the order of addrs.
-func askAll(ctx context.Context, addrs []string, token string, timeout time.Duration) []answer {
+// askAll asks all nodes at once and returns their answers in the same order.
+func askAll(ctx context.Context, nodes []*adminClient, timeout time.Duration) []answer {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := make([]answer, len(addrs))
+	answers := make([]answer, len(nodes))
 	var all sync.WaitGroup
-	for i, addr := range addrs {
-		all.Go(func() { answers[i] = askStatus(ctx, addr, token) })
+	for i, node := range nodes {
+		all.Go(func() { answers[i] = askStatus(ctx, node) })
 	}
 	all.Wait()
 	return answers
 }
 
-func askStatus(ctx context.Context, addr, token string) answer {
-	a := answer{addr: addr}
-	a.body, a.err = (&adminClient{addr: addr, token: token}).exchange(ctx, http.MethodGet, "/status", nil)
+func askStatus(ctx context.Context, node *adminClient) answer {
+	a := answer{addr: node.addr}
+	a.body, a.err = node.exchange(ctx, http.MethodGet, "/status", nil)
 	if a.err == nil {
 		a.err = json.Unmarshal(a.body, &a.status)
 	}

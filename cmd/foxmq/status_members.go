@@ -18,15 +18,15 @@ type seenMember struct {
 	node node.PeerStatus
 }
 
-// unasked returns the members that were not asked, by number. Of several nodes the one counts that reaches the member, or that reached it
-// last.
+// unasked returns the members that were not asked, by number. It prefers the report of a node that is connected to the member,
+// or else of the one that was connected last.
 func unasked(answers []answer) map[int]seenMember {
 	all := map[int]seenMember{}
 	for _, a := range answers {
 		for _, p := range a.status.Peers {
 			known, ok := all[p.Member]
 			if !ok || p.Connected && !known.Connected || p.Connected == known.Connected && p.For < known.For {
-				all[p.Member] = seenMember{p, seenAs(&a.status, p.Member)}
+				all[p.Member] = seenMember{p, a.status.SeenAs(p.Member)}
 			}
 		}
 	}

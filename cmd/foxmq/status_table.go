@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/assembly"
-	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/status"
 )
@@ -41,12 +40,10 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	if err := writeMembers(w, answers); err != nil {
 		return err
 	}
-	writeLost(w, answers)
 	writeAlone(w, answers)
 	writeLists(w, answers)
 	writeLevels(w, answers)
-	writeClocks(w, answers)
-	writeOffenders(w, answers)
+	writeProblems(w, answers)
 	if verbose && slices.ContainsFunc(answers, func(a answer) bool { return len(a.status.Peers) > 0 }) {
 		fmt.Fprintln(t, "\nNODE\tPEER\tADDR\tCONNECTED\tLAG\tUNANSWERED\tDELAY\tROUND TRIP")
 		for _, a := range answers {
@@ -58,15 +55,6 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 
 // levelText writes a machine level. A program that knows of none is at the first.
 func levelText(is uint64) string { return strconv.FormatUint(max(is, 1), 10) }
-
-// writeLost writes a line for each node that waits since its cluster has lost all data: where they were, and what to do.
-func writeLost(w io.Writer, answers []answer) {
-	for _, a := range answers {
-		if a.err == nil && strings.HasPrefix(a.status.Reason, assembly.AllLost) {
-			fmt.Fprintf(w, "node %d: %s\n", a.status.Member, a.status.Reason)
-		}
-	}
-}
 
 // writeAlone writes a line for each node that has no address book.
 func writeAlone(w io.Writer, answers []answer) {
@@ -86,73 +74,17 @@ func writeLevels(w io.Writer, answers []answer) {
 	}
 }
 
-// writeClocks writes a line for each node whose clock is wrong.
-func writeClocks(w io.Writer, answers []answer) {
-	for _, a := range answers {
-		ahead := a.status.Node.ClockAhead
-		if a.err != nil || ahead == nil || ahead.Abs() <= node.ClockTolerance {
-			continue
-		}
-		which := "ahead of"
-		if *ahead < 0 {
-			which = "behind"
-		}
-		fmt.Fprintf(w, "node %d: the system clock is %v %s those of the other members; correct it, for example by NTP\n",
-			a.status.Member, ahead.Abs().Round(time.Second), which)
-	}
-}
-
-// writeOffenders writes a line for each peer that has misbehaved, as far as a node can tell.
-func writeOffenders(w io.Writer, answers []answer) {
-	for _, a := range answers {
-		if a.err != nil {
-			continue
-		}
-		s := &a.status
-		for _, p := range s.Peers {
-			if what := offences(&p, seenAs(s, p.Member)); what != "" {
-				fmt.Fprintf(w, "node %d: member %d is misbehaving: %s\n", s.Member, p.Member, what)
-			}
+// writeProblems writes a line for each problem, the most severe first.
+func writeProblems(w io.Writer, answers []answer) {
+	var nodes []*status.Status
+	for i := range answers {
+		if answers[i].err == nil {
+			nodes = append(nodes, &answers[i].status)
 		}
 	}
-}
-
-// worthTelling is for how long a peer is slowed before somebody should know.
-const worthTelling = 10 * time.Second
-
-// offences says what a peer has done since the node's start that no correct one does, or nothing.
-func offences(p *gossip.PeerStatus, seen node.PeerStatus) string {
-	var all []string
-	for _, o := range []struct {
-		count uint64
-		what  string
-	}{
-		{p.Malformed, "malformed"},
-		{p.Breaches, "breaches"},
-		{p.Crowdings, "crowdings"},
-		{seen.BadSignatures, "bad signatures"},
-		{seen.Forks, "forks"},
-	} {
-		if o.count > 0 {
-			all = append(all, fmt.Sprintf("%s %d", o.what, o.count))
-		}
+	for _, p := range status.Merge(nodes) {
+		fmt.Fprintf(w, "%s: %s\n", p.Reporters(), strings.TrimSuffix(p.Text+"; "+p.Remedy, "; "))
 	}
-	if seen.Slowed >= worthTelling {
-		all = append(all, "slowed for "+seen.Slowed.Round(time.Second).String())
-	}
-	if p.KeptAway > 0 {
-		all = append(all, "kept away for "+p.KeptAway.Round(time.Second).String())
-	}
-	return strings.Join(all, ", ")
-}
-
-// seenAs returns how the node sees a member, zero if it does not say.
-func seenAs(s *status.Status, member int) node.PeerStatus {
-	i := slices.IndexFunc(s.Node.Peers, func(n node.PeerStatus) bool { return n.Member == member })
-	if i < 0 {
-		return node.PeerStatus{}
-	}
-	return s.Node.Peers[i]
 }
 
 func writeNode(w io.Writer, s *status.Status, lag uint64) {

@@ -11,6 +11,7 @@
 package inspect
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -43,6 +44,8 @@ type Config struct {
 	Broker  *broker.Broker
 	Members *ask.Members
 	Reading func() Reading // of this node, now
+	// Problems returns what is wrong, given the answers of all nodes.
+	Problems func(context.Context, Nodes) []Problem
 }
 
 // Cluster is the cluster as this node can see it.

@@ -24,6 +24,18 @@ type Node struct {
 	DiskFree    int64   `json:"disk_free" jsonschema:"bytes; -1: unknown"`
 	Limits      []Limit `json:"limits"`
 	Rates
+
+	// Nodes of earlier releases do not tell these.
+	History  *Stream   `json:"history,omitzero" jsonschema:"what it keeps of the ordered stream"`
+	Problems []Problem `json:"problems,omitzero" jsonschema:"what it finds wrong"`
+}
+
+// Stream sums up the part of the ordered stream that a node keeps.
+type Stream struct {
+	Keep    string `json:"keep" jsonschema:"its setting keep-stream"`
+	Bytes   int64  `json:"bytes"`
+	First   uint64 `json:"first" jsonschema:"the lowest index; 0: it keeps nothing"`
+	Missing uint64 `json:"missing" jsonschema:"indexes above that which it lacks"`
 }
 
 // Limit is a limit and how much of it is used.

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/latency"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/sources"
 )
@@ -29,11 +30,13 @@ type metric struct {
 type collector struct {
 	status func() Status
 	build  *prometheus.Desc
+	wrong  *prometheus.Desc
 	fields []column
 	peers  []column // of gossip.PeerStatus
 	seen   []column // of node.PeerStatus
 	users  []column // of sources.Status
 	bridge []column // of bridge.Status
+	losses []column // of loss.Total
 }
 
 // NewCollector returns a collector of what status returns, which must be safe for concurrent use.
@@ -41,18 +44,21 @@ func NewCollector(of func() Status) prometheus.Collector {
 	return &collector{
 		status: of,
 		build:  prometheus.NewDesc("foxmq_build_info", "Version of the program; always 1.", []string{"version"}, nil),
+		wrong:  prometheus.NewDesc("foxmq_problems", "Problems of this kind that the node reports; foxmq status names them.", []string{"kind"}, nil),
 		fields: columns(reflect.TypeFor[Status](), metrics),
 		peers:  columns(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "peer"),
 		seen:   columns(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "peer"),
 		users:  columns(reflect.TypeFor[sources.Status](), sourceMetrics, "source"),
 		bridge: columns(reflect.TypeFor[bridge.Status](), bridgeMetrics, "bridge"),
+		losses: columns(reflect.TypeFor[loss.Total](), lossMetrics, "reason"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
-	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge) {
+	to <- c.wrong
+	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge, c.losses) {
 		to <- m.desc
 	}
 }
@@ -61,6 +67,15 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 func (c *collector) Collect(to chan<- prometheus.Metric) {
 	s := c.status()
 	to <- prometheus.MustNewConstMetric(c.build, prometheus.GaugeValue, 1, s.Version)
+	count := map[string]float64{}
+	for _, p := range s.Problems {
+		count[p.Kind]++
+	}
+	for _, k := range kinds {
+		if k.find != nil {
+			to <- prometheus.MustNewConstMetric(c.wrong, prometheus.GaugeValue, count[k.name], k.name)
+		}
+	}
 	collect(to, c.fields, reflect.ValueOf(s))
 	for _, p := range s.Peers {
 		collect(to, c.peers, reflect.ValueOf(p), fmt.Sprint(p.Member))
@@ -70,6 +85,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, u := range s.Sources {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)
+	}
+	for _, t := range s.Losses {
+		collect(to, c.losses, reflect.ValueOf(t), t.Reason)
 	}
 	for _, b := range s.Bridges {
 		collect(to, c.bridge, reflect.ValueOf(b), b.Name)

@@ -1,4 +1,5 @@
-// Package status is what a node says about itself: as JSON on /status, and in numbers on /metrics.
+// Package status is what a node says about itself: as JSON on /status, and in numbers on /metrics. It also has the one list
+// of what can be wrong (kinds.go): a Monitor applies that to a node's status, and Merge joins what several nodes have found.
 package status
 
 import (
@@ -13,6 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/guard"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/quiclistener"
@@ -43,6 +46,10 @@ type Status struct {
 	History history.Stats       `json:"history"`
 	Memory  Memory              `json:"memory"`
 	Store   *Store              `json:"store,omitempty"` // nil: the node keeps nothing
+
+	Losses   []loss.Total      `json:"losses"` // acknowledged messages that were dropped, by reason
+	Limits   []inspect.Limit   `json:"limits"`
+	Problems []inspect.Problem `json:"problems"` // nil: the node is of an earlier release
 }
 
 // Store is store.Stats, with what the last scrub found in short: damage may fill pages.
