@@ -65,6 +65,7 @@ type instance struct {
 	tokens       *tokens.Store // of admin
 	members      *ask.Members
 	cluster      *inspect.Cluster
+	monitor      *status.Monitor
 	offload      offload.Node
 	tracer       *trace.Tracer
 }
@@ -246,6 +247,7 @@ func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
 	group.Go(func() error { i.bridges.Run(core); return nil })
+	group.Go(func() error { i.monitor.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
