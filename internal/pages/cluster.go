@@ -2,9 +2,7 @@ package pages
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/inspect"
@@ -110,53 +108,4 @@ func (c *cluster) Fullest() (fullest []meter) {
 		}
 	}
 	return fullest
-}
-
-type verdict struct{ Tone, Title, Detail string }
-
-// Verdict answers whether the cluster is well.
-func (c *cluster) Verdict() verdict {
-	connected := 0
-	for _, n := range c.Nodes {
-		if n.Self || n.Connected {
-			connected++
-		}
-	}
-	switch worries := c.worries(); {
-	case connected < c.Quorum:
-		return verdict{"bad", "No quorum", fmt.Sprintf(
-			"This node reaches %d of %d members, itself included, and ordering takes %d. Publishes wait: start the missing nodes.",
-			connected, len(c.Nodes), c.Quorum)}
-	case c.Ready == 0:
-		return verdict{"bad", "No node is ready", worries}
-	case worries != "":
-		return verdict{"warn", "Needs attention", worries}
-	case len(c.Nodes) == 1:
-		return verdict{"good", "All is well", "This node runs alone: no other takes over if it fails."}
-	case len(c.Nodes) == c.Quorum:
-		return verdict{"good", "All is well", "All nodes are ready, and ordering takes all of them."}
-	}
-	return verdict{"good", "All is well", fmt.Sprintf("All nodes are ready. Ordering survives the loss of %s.", plural(len(c.Nodes)-c.Quorum, "node"))}
-}
-
-func (c *cluster) worries() string {
-	var all []string
-	for _, n := range c.Nodes {
-		switch {
-		case n.Forks > 0:
-			all = append(all, fmt.Sprintf("Node %d has signed conflicting events.", n.Node))
-		case n.Says == nil:
-			all = append(all, fmt.Sprintf("Node %d did not answer: %s.", n.Node, short(n.Silence)))
-		case !n.Says.Ready:
-			all = append(all, fmt.Sprintf("Node %d is not ready: %s.", n.Node, short(n.Says.Reason)))
-		case n.Says.Dropped > 0:
-			all = append(all, fmt.Sprintf("Node %d drops messages for slow clients.", n.Node))
-		}
-	}
-	for _, m := range c.Fullest() {
-		if m.Percent() >= nearLimit {
-			all = append(all, fmt.Sprintf("The limit “%s” is %.0f %% used.", short(m.Name), m.Percent()))
-		}
-	}
-	return strings.Join(all, " ")
 }

@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// colours is the number of classes c0, c1, … in the style sheet.
-const colours = 6
-
 // float converts a number of any type, since templates do not.
 func float(number any) float64 {
 	return reflect.ValueOf(number).Convert(reflect.TypeFor[float64]()).Float()
@@ -89,12 +86,10 @@ func when(t time.Time) string {
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
 
-func colour(member int) string { return fmt.Sprint("c", uint(member)%colours) }
-
 // formats are what templates may call. None returns markup: all that they return is escaped.
 var formats = template.FuncMap{
 	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
 	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,
-	"long": long, "millis": millis, "link": link, "lasted": lasted,
+	"long": long, "millis": millis, "link": link, "lasted": lasted, "sentence": sentence, "tone": tone,
 	"list": func(items ...any) []any { return items },
 }

@@ -10,13 +10,15 @@ import (
 
 func overview(v *visit) (any, error) {
 	var (
-		c    *cluster
-		past inspect.History
-		both errgroup.Group // each waits for a node that hangs
+		c     *cluster
+		past  inspect.History
+		wrong inspect.Problems
+		all   errgroup.Group // each waits for a node that hangs
 	)
-	both.Go(func() (err error) { c, err = askCluster(v); return err })
-	both.Go(func() (err error) { past, err = get[inspect.History](v, "/v1/history"); return err })
-	if err := both.Wait(); err != nil {
+	all.Go(func() (err error) { c, err = askCluster(v); return err })
+	all.Go(func() (err error) { past, err = get[inspect.History](v, "/v1/history"); return err })
+	all.Go(func() (err error) { wrong, err = get[inspect.Problems](v, "/v1/problems"); return err })
+	if err := all.Wait(); err != nil {
 		return nil, err
 	}
 
@@ -37,8 +39,9 @@ func overview(v *visit) (any, error) {
 	if dropped.most > 0 {
 		rates = append(rates, dropped)
 	}
+	problems, notes := splitProblems(wrong.Data)
 	return map[string]any{
-		"Cluster": c,
+		"Cluster": c, "Verdict": c.verdict(problems), "Problems": problems, "Notes": notes,
 		"Tiles": []chart{
 			newChart("Clients", count, clients),
 			newChart("Messages in / s", compact, in),

@@ -53,6 +53,9 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /traces":        page{"traces", "Traces", often, traces}.serve,
 		"GET /trace":         page{"trace", "Traces", often, oneTrace}.serve,
 		"GET /bans":          page{"bans", "Bans", often, bans}.serve,
+		"GET /queues":        page{"queues", "Queues", often, queues}.serve,
+		"GET /users":         page{"users", "Users", rarely, users}.serve,
+		"GET /history":       page{"history", "History", often, history}.serve,
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
 
 		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // an empty frame
@@ -71,6 +74,11 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /bridges/resume":    steerBridge(http.MethodPut, "resume", "Resumed").serve,
 		"POST /bridges/discard":   steerBridge(http.MethodDelete, "refused", "Deleted the refused messages of").serve,
 		"POST /bridges/skip":      action(skipBridge).serve,
+		"POST /queues/set":        action(setQueue).serve,
+		"POST /queues/remove":     action(removeQueue).serve,
+		"POST /users/add":         action(addUser).serve,
+		"POST /users/remove":      action(removeUser).serve,
+		"POST /history/erase":     action(erase).serve,
 		"POST /logout":            s.logOut,
 	} {
 		mux.Handle(pattern, s.loggedIn(serve))

@@ -40,10 +40,10 @@ func short(text string) string { return legible(text, shortText, "") }
 
 func long(text string) string { return legible(text, longText, "") }
 
-// sentence makes one of an error's message.
+// sentence makes one of an error's message or a problem's text.
 func sentence(message string) string {
 	_, n := utf8.DecodeRuneInString(message)
-	return legible(strings.ToUpper(message[:n])+message[n:], 4*shortText, "") + "."
+	return legible(strings.ToUpper(message[:n])+message[n:], 5*shortText, "") + "."
 }
 
 // digest returns a short name for a text.

@@ -91,6 +91,7 @@ document.addEventListener("submit", async (event) => {
   const page = parse(answer.text);
   const said = $(answer.ok ? "#outcome p" : "#failure", page)?.textContent ?? answer.text.slice(0, answer.ok ? 0 : 200);
   Object.assign($("output", form), { className: answer.ok ? "good" : "bad", textContent: said });
+  if (answer.ok) for (const secret of form.querySelectorAll("[type=password]")) secret.value = "";
   if (answer.ok && Number($("#content").dataset.every)) update(page, "#content");
 });
 

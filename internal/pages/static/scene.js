@@ -2,10 +2,9 @@
 // A step is the number of events that the node had at some moment. The scene can show any step.
 
 const COLUMN = innerWidth > 760 ? 40 : 30, TOP = 30, ORDER = 76, MARGIN = 50; // pixels
-const COLOURS = 6;
 
 export const nameOf = (ref) => `${ref.creator}.${ref.seq}`;
-export const colourOf = (member) => `c${member % COLOURS}`;
+export const colourOf = (member) => `c${member}`;
 export const count = (n) => n.toLocaleString("en");
 
 // Date drops what is finer than a millisecond. A missing time is NaN.
