@@ -22,12 +22,10 @@ import (
 
 // adminClient asks the admin listener of a node.
 type adminClient struct {
-	addr     string
-	local    bool         // addr is the one that the node on this machine is configured with
-	token    string       // that the command was given, or ""
-	secure   *http.Client // as in adminAccess
-	warnings io.Writer    // the same
-	timeout  time.Duration
+	adminAccess
+	addr    string
+	local   bool // addr is the one that the node on this machine is configured with
+	timeout time.Duration
 
 	found    atomic.Value // the token in the node's data directory, once the node has asked for it
 	localTLS atomic.Bool  // the node on this machine has turned out to speak TLS

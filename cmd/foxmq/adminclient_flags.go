@@ -17,14 +17,14 @@ import (
 // adminAccess is what a command uses for all admin listeners that it asks. The zero value has no token, and trusts the system's
 // authorities.
 type adminAccess struct {
-	token    string
+	token    string       // that the command was given, or ""
 	secure   *http.Client // trusts the authorities of --admin-ca-file; nil: there is no such file
 	warnings io.Writer    // nil: none are written
 }
 
 // client returns a client for the admin listener at an address.
 func (a adminAccess) client(addr string) *adminClient {
-	return &adminClient{addr: addr, token: a.token, secure: a.secure, warnings: a.warnings}
+	return &adminClient{adminAccess: a, addr: addr}
 }
 
 // localClient returns a client for the node on this machine that has that configuration directory.
@@ -75,22 +75,14 @@ func newAccessFlags(cmd *cobra.Command, settings ...string) *accessFlags {
 	return f
 }
 
-// read returns the token of the flags or else of the environment, "" if there is none.
-func (f *accessFlags) read() (string, error) {
-	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
-		return "", err
-	}
-	return config.Token(f.settings.AdminToken, f.settings.AdminTokenFile)
-}
-
 // access returns what the flags say, or else the environment.
 func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
 	a.warnings = cmd.ErrOrStderr()
-	if a.token, err = f.read(); err == nil && f.caFile != "" {
+	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
+		return a, err
+	}
+	if a.token, err = config.Token(f.settings.AdminToken, f.settings.AdminTokenFile); err == nil && f.caFile != "" {
 		a.secure, err = trusting(f.caFile)
 	}
 	return a, err
 }
-
-// tokenFlags is the name by which status.go knows accessFlags.
-type tokenFlags = accessFlags

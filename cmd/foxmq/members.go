@@ -84,7 +84,7 @@ func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []st
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		var nodes admins
 		for _, addr := range *addrs {
-			nodes = append(nodes, &adminClient{addr: addr, token: node.token, secure: node.secure, warnings: node.warnings, timeout: node.timeout})
+			nodes = append(nodes, &adminClient{adminAccess: node.adminAccess, addr: addr, timeout: node.timeout})
 		}
 		if nodes == nil {
 			nodes = admins{node}

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// typed runs a command line, and returns its exit code and all that it says.
+func typed(t *testing.T, line string) (code int, said string) {
+	var out strings.Builder
+	code = run(t.Context(), strings.Fields(line), stdio{strings.NewReader(""), &out, &out})
+	return code, out.String()
+}
+
+func expectTyped(t *testing.T, line string, code int, says string) {
+	t.Helper()
+	if got, said := typed(t, line); got != code || !strings.Contains(said, says) {
+		t.Errorf("foxmq %s: want exit code %d and %q, got %d and\n%s", line, code, says, got, said)
+	}
+}
+
+func TestCommandsAskByTLS(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var dir string
+	secure := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.AdminAddr, o.AdminTLS, dir = "127.0.0.1:0", true, o.Dir })
+	plain := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.AdminAddr = "127.0.0.1:0" })
+	addr, plainAddr := secure.Server(0).Addr("admin").String(), plain.Server(0).Addr("admin").String()
+	trust := " --admin-ca-file " + filepath.Join(dir, "key_0.crt")
+
+	for command, says := range map[string]string{
+		"health --admin-addr": "ready", "status": "ready", "ban list --admin-addr": "", "members --admin": "list 1",
+		"token show --admin-addr": "foxmq", "user list --cluster --admin-addr": "",
+	} {
+		expectTyped(t, command+" "+addr+trust, 0, says)
+		expectTyped(t, command+" https://"+addr+trust, 0, says)
+		expectTyped(t, command+" http://"+plainAddr+trust, 0, says)
+		expectTyped(t, command+" https://"+addr, 1, "--admin-ca-file takes the certificates to trust")
+		expectTyped(t, command+" "+addr, 1, "the admin listener speaks TLS")
+		expectTyped(t, command+" "+plainAddr+trust, 1, "the admin listener speaks no TLS")
+	}
+	expectTyped(t, "backup saved --admin-addr "+addr+trust, 0, "saved")
+	expectTyped(t, "health --admin-ca-file saved", 1, "--admin-ca-file")
+
+	t.Setenv("FOXMQ_ADMIN_ADDR", addr) // as in a container, whose health check has no flags
+	for _, command := range []string{"health", "status", "token show"} {
+		expectTyped(t, command, 0, "")
+	}
+
+	_, token := typed(t, "token show")
+	client := http.Client{Transport: unverified.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := client.PostForm("https://"+addr+"/login", url.Values{"token": {token}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if cookies := resp.Cookies(); len(cookies) != 1 || !cookies[0].Secure {
+		t.Errorf("the login sets %v", cookies)
+	}
+}
+
+// writeAdminPair writes admin.pem with a new certificate for a name, and its key.
+func writeAdminPair(t *testing.T, name string) {
+	t.Helper()
+	key, err := addressbook.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, certErr := tlsutil.SelfSigned(key, []string{name})
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(certErr, keyErr,
+		os.WriteFile("admin.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600),
+		os.WriteFile("admin-key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAdminCertificateIsCheckedAndReadAgain(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const check = "check --allow-anonymous-login --admin-tls-cert-file admin.pem"
+	expectTyped(t, check, 1, "admin-tls-cert-file and admin-tls-key-file go together")
+	expectTyped(t, check+" --admin-tls-key-file admin-key.pem", 1, "read certificate: open admin.pem")
+	writeAdminPair(t, "elsewhere.example")
+	expectTyped(t, check+" --admin-tls-key-file admin-key.pem", 0, "no errors")
+
+	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
+		o.AdminAddr, o.AdminTLSCertFile, o.AdminTLSKeyFile = "127.0.0.1:0", "admin.pem", "admin-key.pem"
+	})
+	health := "health --admin-ca-file admin.pem --admin-addr " + c.Server(0).Addr("admin").String()
+	expectTyped(t, health, 1, "ask by a name that the certificate has")
+	writeAdminPair(t, "127.0.0.1")
+	kit.Await(t, "the new certificate", func() bool { code, _ := typed(t, health); return code == 0 })
+}
+
+func TestTokenForAnotherMachine(t *testing.T) {
+	var tokens atomic.Int32
+	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			tokens.Add(1)
+		}
+		_, _ = w.Write([]byte("{}"))
+	})
+	plain, secure := httptest.NewServer(count), httptest.NewTLSServer(count)
+	defer plain.Close()
+	defer secure.Close()
+	var sent strings.Builder // to the listener with TLS
+	usual := direct
+	defer func() { direct = usual }()
+	direct = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != "secure.example:9883" {
+			return new(net.Dialer).DialContext(ctx, network, plain.Listener.Addr().String())
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, network, secure.Listener.Addr().String())
+		return overheard{conn, &sent}, err
+	}}}
+
+	const token, warning = " --admin-token 0123456789abcdef", "in clear text"
+	for args, warnings := range map[string]int{"plain.example" + token: 1, "plain.example": 0, "localhost" + token: 0, "[::1]" + token: 0} {
+		if code, said := typed(t, "level --admin-addr "+args); code != 0 || strings.Count(said, warning) != warnings {
+			t.Errorf("%s: exit code %d, and %s", args, code, said)
+		}
+	}
+	if tokens.Load() != 3 {
+		t.Errorf("%d of 3 tokens have arrived", tokens.Load())
+	}
+	expectTyped(t, "level --admin-addr secure.example"+token, 1, "the admin listener speaks TLS")
+	if sent.Len() == 0 || strings.Contains(sent.String(), "0123456789abcdef") {
+		t.Errorf("an eavesdropper reads %q", sent.String())
+	}
+}
+
+// overheard is a connection that keeps what is written to it.
+type overheard struct {
+	net.Conn
+	sent *strings.Builder
+}
+
+func (c overheard) Write(b []byte) (int, error) {
+	c.sent.Write(b)
+	return c.Conn.Write(b)
+}
