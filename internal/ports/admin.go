@@ -8,7 +8,9 @@ import (
 )
 
 // adminShares reports whether the admin listener shows the certificate of the MQTT listeners.
-func (c *Config) adminShares() bool { return c.AdminAddr != "" && c.AdminTLS && c.AdminTLSCertFile == "" }
+func (c *Config) adminShares() bool {
+	return c.AdminAddr != "" && c.AdminTLS && c.AdminTLSCertFile == ""
+}
 
 // adminCertificates reads the certificate that is for the admin listener alone. It returns nil if there is none.
 func (c *Config) adminCertificates() (*listener.Certificates, error) {

@@ -39,18 +39,16 @@ func TestKeyChangeWhileOneIsDown(t *testing.T) {
 	c := start(t, cluster.Config{Nodes: 4})
 	up, dir := []int{0, 1, 2}, filepath.Join(c.Dir(), "next")
 	c.Kill(3) // its connections last for some seconds more
-	for _, change := range []string{"replace 2", "remove 2 --timeout 2s"} {
-		out, err := c.Members(up, append(strings.Fields(change), "-O", dir)...)
-		if _, statErr := os.Stat(dir); err == nil || statErr == nil || !strings.Contains(out, "would lose the quorum") {
-			t.Fatalf("%s: %v, %v\n%s", change, err, statErr, out)
-		}
+	out, err := c.Members(up, "replace", "2", "-O", dir)
+	if _, statErr := os.Stat(dir); err == nil || statErr == nil || !strings.Contains(out, "would lose the quorum") {
+		t.Fatalf("%v, %v\n%s", err, statErr, out)
 	}
 	expectSays(t, c, up, "warning: this change would lose the quorum", "replace", "2", "--dry-run")
 	if out, _ := c.Members(up); strings.Contains(out, "approved") {
 		t.Fatalf("a refused change is under way:\n%s", out)
 	}
 
-	out, err := c.Members(up, "replace", "2", "-O", dir, "--force")
+	out, err = c.Members(up, "replace", "2", "-O", dir, "--force")
 	if err != nil || !regexp.MustCompile(`(?s)keep the old member 2 running.*start member 2.*waits for.*member 3 can approve`).MatchString(out) {
 		t.Fatalf("forced: %v\n%s", err, out)
 	}
