@@ -38,6 +38,7 @@ var packages = []struct {
 	{"internal/blocks", nil},
 	{"internal/queues", nil},
 	{"internal/latency", nil},
+	{"internal/loss", nil},
 	{"internal/multisha", nil},
 	{"internal/merkle", []string{"internal/multisha"}},
 	{"internal/ledger", []string{"internal/merkle", "internal/multisha"}},
@@ -65,7 +66,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
-		"internal/ledger", "internal/merkle",
+		"internal/ledger", "internal/loss", "internal/merkle",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -80,7 +81,7 @@ var packages = []struct {
 	}},
 	{"internal/ports", []string{
 		"internal/guard", "internal/inuse", "internal/listener", "internal/logging", "internal/quiclistener", "internal/tlsutil",
-		"internal/websocket",
+		"internal/hint", "internal/websocket",
 	}},
 	{"internal/history", []string{"internal/ask", "internal/atomicfile", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic"}},
 	{"internal/clusterusers", []string{"internal/passwords", "internal/replica", "internal/users"}},
@@ -130,10 +131,10 @@ var packages = []struct {
 	}},
 	{"internal/identity", []string{
 		"internal/addressbook", "internal/atomicfile", "internal/config", "internal/consensus/driver", "internal/epoch", "internal/event",
-		"internal/filewatch", "internal/store", "internal/tomlfile", "internal/membership",
+		"internal/filewatch", "internal/store", "internal/textfile", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/history", "internal/ledger",
+		"internal/history", "internal/ledger", "internal/loss",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users", "internal/receipt",
 	}},
@@ -146,20 +147,20 @@ var packages = []struct {
 	}},
 	{"internal/bridge", []string{
 		"internal/ask", "internal/bridge/plan", "internal/bridge/side", "internal/fair", "internal/history", "internal/ledger", "internal/mqtt",
-		"internal/queues", "internal/replica", "internal/topic",
+		"internal/loss", "internal/queues", "internal/replica", "internal/topic",
 	}},
 	{"internal/admin", []string{
 		"internal/bridge", "internal/bridge/plan", "internal/replica",
 		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
-		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership",
+		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership", "internal/logging",
 	}},
 	{"internal/status", []string{
 		"internal/bridge",
 		"internal/history",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
-		"internal/membership",
+		"internal/membership", "internal/assembly", "internal/loss",
 	}},
 	{"internal/pages", []string{"internal/admin", "internal/bridge", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{
@@ -175,7 +176,7 @@ var packages = []struct {
 	{"cmd/simulate", []string{"internal/event", "internal/consensus", "internal/sim", "internal/sim/picture"}},
 	// The package that programs import, and the command, which is one of them.
 	{"", []string{
-		"internal/ledger",
+		"internal/atomicfile", "internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
 		"internal/fair",
 		"internal/bridge", "internal/bridge/plan", "internal/textfile",
