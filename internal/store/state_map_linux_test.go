@@ -50,6 +50,9 @@ func TestStoresWorkInLimitedAddressSpace(t *testing.T) {
 		return
 	}
 	leaveSpace(t, 2<<30)
+	if AddressSpace() > 1<<40 {
+		t.Skip("the race detector has taken most of the address space")
+	}
 	for range 4 {
 		s := open(t, t.TempDir())
 		checkpoint(t, s, "base", "meta", values(10, 1))
@@ -70,7 +73,12 @@ func TestAStateFileWithoutRoomIsNotTakenForDamaged(t *testing.T) {
 	s := open(t, dir)
 	checkpoint(t, s, "base", "meta", values(10, 1))
 	s.Close()
-	leaveSpace(t, 48<<20) // less than the share that a state file reserves
+	for range 16 { // so that the share of a state file is more than what is left
+		if _, err := syscall.Mmap(-1, 0, 1<<30, syscall.PROT_NONE, syscall.MAP_PRIVATE|syscall.MAP_ANON); err != nil {
+			t.Skipf("cannot fill the address space: %v", err)
+		}
+	}
+	leaveSpace(t, 768<<20)
 	if got := look(t, dir); len(got.State) != 10 {
 		t.Fatalf("%d records", len(got.State))
 	}

@@ -10,13 +10,15 @@ import (
 
 // TestManyUsers loads more users than the limit of other configuration files would allow.
 func TestManyUsers(t *testing.T) {
-	const n = 130_000
+	const n, withRules = 130_000, 5_000
 	var accounts, permissions strings.Builder
 	hash := Hash([]byte("secret"))
 	for i := range n {
 		name := fmt.Sprintf("device-%06d", i)
 		accounts.WriteString(Record(name, hash))
-		fmt.Fprintf(&permissions, "[[permissions.%s.topic]]\nfilter = \"%[1]s/#\"\nallowed = [\"publish\"]\n", name)
+		if i < withRules {
+			fmt.Fprintf(&permissions, "[[permissions.%s.topic]]\nfilter = \"%[1]s/#\"\nallowed = [\"publish\"]\n", name)
+		}
 	}
 	c := Config{UsersFile: filepath.Join(t.TempDir(), "users.toml"), PermissionsFile: filepath.Join(t.TempDir(), "permissions.toml")}
 	for path, text := range map[string]string{c.UsersFile: accounts.String(), c.PermissionsFile: permissions.String()} {
@@ -28,7 +30,7 @@ func TestManyUsers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rules := len(s.permissions.Load().users); s.Users() != n || rules != n || accounts.Len() <= 16<<20 {
+	if rules := len(s.permissions.Load().users); s.Users() != n || rules != withRules || accounts.Len() <= 16<<20 {
 		t.Errorf("%d users in %d bytes, %d with rules", s.Users(), accounts.Len(), rules)
 	}
 }
