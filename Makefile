@@ -159,12 +159,13 @@ bench-failover: build ## how long order pauses when one of four nodes is killed
 .PHONY: image
 image: ## the container image foxmq:latest
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/linux/foxmq ./cmd/foxmq
+	$(GO) run -C packaging ./roots >bin/linux/ca-certificates.crt
 	docker build -q -t foxmq:latest .
 
 .PHONY: test-docker
 test-docker: image ## four containers; each is stopped in turn while the others serve; then the pods of packaging/kubernetes.yaml
 	sh test/docker/docker.sh
-	cd packaging && $(GO) test ./...
+	cd packaging && $(GO) test -count=1 ./...
 
 DIST ?= $(CURDIR)/dist
 .PHONY: release
