@@ -1,6 +1,10 @@
-# The image holds the static binary that `make image` builds, and nothing else: no shell, no library, no secret.
+# The image holds the static binary and the public certificate authorities, which `make image` builds, and nothing else: no shell,
+# no library, no secret.
 FROM scratch
 COPY bin/linux/foxmq /foxmq
+COPY bin/linux/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+# The PEM files in /foxmq.d/authorities are trusted as well.
+ENV SSL_CERT_DIR=/etc/ssl/certs:/foxmq.d/authorities
 EXPOSE 1883/tcp 19793/udp
 # The configuration, if there is any, and below it the node's data, if --data-dir says nothing else.
 VOLUME /foxmq.d

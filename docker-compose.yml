@@ -5,11 +5,23 @@
 # Without that, `docker-compose up` says that foxmq.d does not exist. MQTT is on the host's ports 1883 to 1886. Anonymous
 # login is on, for a first try: replace FOXMQ_ALLOW_ANONYMOUS_LOGIN by a users.toml before you let others in.
 #
+# The nodes' pages are at http://127.0.0.1:9883 to 9886. This prints the token to log in with:
+#
+#   docker-compose exec node0 /foxmq token show
+#
 # The directory is mounted as a whole, and not its files: of a file that is replaced, a container keeps the old one. So each
 # node sees all keys here; on machines of their own, give each only its key_N.pem.
 version: "2.4"
 
 services:
+  # Runs once, and makes the token without which an admin listener cannot be reached from outside its container.
+  token:
+    image: foxmq:latest
+    command: ["token", "generate", "/token/admin-token"]
+    network_mode: none
+    volumes:
+      - token:/token
+
   node0:
     image: foxmq:latest
     hostname: node0
@@ -17,7 +29,11 @@ services:
     environment: &environment
       FOXMQ_ALLOW_ANONYMOUS_LOGIN: "true"
       FOXMQ_LOG: "info"
-    ports: ["1883:1883"]
+      FOXMQ_ADMIN_ADDR: "0.0.0.0:9883"
+      FOXMQ_ADMIN_TOKEN_FILE: "/token/admin-token"
+    depends_on: &token
+      token: {condition: service_completed_successfully}
+    ports: ["1883:1883", "127.0.0.1:9883:9883"]
     volumes:
       - &configuration
         type: bind
@@ -25,6 +41,7 @@ services:
         target: /foxmq.d
         read_only: true
       - data0:/data
+      - token:/token:ro
     networks:
       foxmq:
         ipv4_address: 172.28.19.2
@@ -40,10 +57,12 @@ services:
     hostname: node1
     command: ["run", "/foxmq.d", "--data-dir", "/data", "-f", "/foxmq.d/key_1.pem"]
     environment: *environment
-    ports: ["1884:1883"]
+    depends_on: *token
+    ports: ["1884:1883", "127.0.0.1:9884:9883"]
     volumes:
       - *configuration
       - data1:/data
+      - token:/token:ro
     networks:
       foxmq:
         ipv4_address: 172.28.19.3
@@ -55,10 +74,12 @@ services:
     hostname: node2
     command: ["run", "/foxmq.d", "--data-dir", "/data", "-f", "/foxmq.d/key_2.pem"]
     environment: *environment
-    ports: ["1885:1883"]
+    depends_on: *token
+    ports: ["1885:1883", "127.0.0.1:9885:9883"]
     volumes:
       - *configuration
       - data2:/data
+      - token:/token:ro
     networks:
       foxmq:
         ipv4_address: 172.28.19.4
@@ -70,10 +91,12 @@ services:
     hostname: node3
     command: ["run", "/foxmq.d", "--data-dir", "/data", "-f", "/foxmq.d/key_3.pem"]
     environment: *environment
-    ports: ["1886:1883"]
+    depends_on: *token
+    ports: ["1886:1883", "127.0.0.1:9886:9883"]
     volumes:
       - *configuration
       - data3:/data
+      - token:/token:ro
     networks:
       foxmq:
         ipv4_address: 172.28.19.5
@@ -88,6 +111,7 @@ networks:
         - subnet: 172.28.19.0/24
 
 volumes:
+  token:
   data0:
   data1:
   data2:

@@ -4,6 +4,11 @@
 #   foxmq user add alice
 #   kubectl create secret generic foxmq --from-file=foxmq.d
 #
+# Two more Secrets are optional: the files that bridges and user sources name, and certificate authorities besides the public ones.
+#
+#   kubectl create secret generic foxmq-secrets --from-file=foxmq.d/secrets
+#   kubectl create secret generic foxmq-authorities --from-file=foxmq.d/authorities
+#
 # Clients connect to the service foxmq, port 1883. For another number of nodes change the address book and `replicas`.
 apiVersion: v1
 kind: Service
@@ -73,6 +78,7 @@ spec:
           args: [run, /etc/foxmq, --data-dir, /data, --secret-key-file, /key.pem]
           env:
             - {name: FOXMQ_CLUSTER_ADDR, value: "0.0.0.0:19793"}
+            - {name: SSL_CERT_DIR, value: "/etc/ssl/certs:/etc/foxmq/authorities"}
             - name: NUMBER
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
@@ -92,18 +98,26 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: configuration, mountPath: /etc/foxmq, readOnly: true}
+            - {name: secrets, mountPath: /etc/foxmq/secrets, readOnly: true}
+            - {name: authorities, mountPath: /etc/foxmq/authorities, readOnly: true}
             - {name: keys, mountPath: /key.pem, subPathExpr: key_$(NUMBER).pem, readOnly: true}
             - {name: data, mountPath: /data}
       volumes:
         - name: configuration # changed users and permissions take effect without a restart
           secret:
             secretName: foxmq
-            optional: true # the last three files; without an address book the node does not start
+            optional: true # all files but the first; without an address book the node does not start
             items:
               - {key: address-book.toml, path: address-book.toml}
               - {key: users.toml, path: users.toml}
               - {key: permissions.toml, path: permissions.toml}
               - {key: foxmq.toml, path: foxmq.toml}
+              - {key: tokens.toml, path: tokens.toml}
+              - {key: bridges.toml, path: bridges.toml}
+        - name: secrets # the node reads them as a member of fsGroup
+          secret: {secretName: foxmq-secrets, optional: true, defaultMode: 0440}
+        - name: authorities
+          secret: {secretName: foxmq-authorities, optional: true}
         - name: keys
           secret: {secretName: foxmq}
   volumeClaimTemplates:

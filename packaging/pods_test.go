@@ -2,6 +2,7 @@ package packaging
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,91 +10,163 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestPodsMakeACluster starts the pods of the manifest as containers, with what the kubelet would give them.
-func TestPodsMakeACluster(t *testing.T) {
-	m := read(t)
-	spec := m.set.Spec.Template.Spec
-	node := spec.Containers[0]
-	if exec.Command("docker", "image", "inspect", node.Image).Run() != nil {
-		t.Skip("Docker does not run, or has no image: make image")
-	}
-	dir, name := t.TempDir(), fmt.Sprintf("foxmqpods%d", os.Getpid())
-	secret := filepath.Join(dir, "foxmq.d")
-	var addrs []string
-	for i := range *m.set.Spec.Replicas {
-		addrs = append(addrs, fmt.Sprintf("%s-%d.%s:19793", m.set.Name, i, m.set.Spec.ServiceName))
-	}
-	prepare := []string{"run", "--rm", "-v", secret + ":/foxmq.d", node.Image}
-	docker(t, append(append(prepare, "address-book", "from-list"), addrs...)...)
-	docker(t, append(prepare, "user", "add", "alice", "secret")...)
-	docker(t, "network", "create", name)
-	t.Cleanup(func() { docker(t, "network", "rm", name) })
+// secrets has the files of each Secret, by their names.
+type secrets map[string]map[string][]byte
 
-	for i, addr := range addrs {
-		pod := fmt.Sprint(name, "-", i)
+// pods are the pods of the manifest as containers, with what the kubelet would give them.
+type pods struct {
+	set     appsv1.StatefulSet
+	name    string // of their network; each container has its number behind it
+	secrets secrets
+}
+
+// newPods makes a network, and the one Secret that the manifest needs.
+func newPods(t *testing.T) *pods {
+	t.Helper()
+	needImage(t)
+	p := &pods{set: read(t).set, name: fmt.Sprintf("foxmqpods%d", os.Getpid()), secrets: secrets{"foxmq": {}}}
+	dir := t.TempDir()
+	prepare := []string{"run", "--rm", "--user", fmt.Sprint(os.Getuid()), "-v", dir + ":/foxmq.d", image}
+	book := append(prepare, "address-book", "from-list")
+	for i := range p.count() {
+		book = append(book, p.host(i)+":19793")
+	}
+	docker(t, book...)
+	docker(t, append(prepare, "user", "add", "alice", "secret")...)
+	files, _ := filepath.Glob(filepath.Join(dir, "*"))
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		must(t, err)
+		p.secrets["foxmq"][filepath.Base(file)] = data
+	}
+	docker(t, "network", "create", p.name)
+	t.Cleanup(func() { docker(t, "network", "rm", p.name) })
+	return p
+}
+
+func (p *pods) count() int             { return int(*p.set.Spec.Replicas) }
+func (p *pods) container(i int) string { return fmt.Sprint(p.name, "-", i) }
+
+func (p *pods) host(i int) string {
+	return fmt.Sprintf("%s-%d.%s", p.set.Name, i, p.set.Spec.ServiceName)
+}
+
+// start starts all pods, and waits until their probes succeed.
+func (p *pods) start(t *testing.T) {
+	t.Helper()
+	spec := p.set.Spec.Template.Spec
+	node := spec.Containers[0]
+	for i := range p.count() {
 		inPod := strings.NewReplacer("$(NUMBER)", fmt.Sprint(i))
 		args := []string{
-			"run", "-d", "--name", pod, "--network", name, "--network-alias", strings.TrimSuffix(addr, ":19793"),
-			"--user", fmt.Sprint(*spec.SecurityContext.RunAsUser), "--read-only", "--cap-drop", "ALL",
+			"run", "-d", "--name", p.container(i), "--network", p.name, "--network-alias", p.host(i), "--read-only", "--cap-drop", "ALL",
+			"--user", fmt.Sprintf("%d:%d", *spec.SecurityContext.RunAsUser, *spec.SecurityContext.RunAsGroup),
+			"--group-add", fmt.Sprint(os.Getgid()), // the group of the files, instead of fsGroup
 		}
 		for _, e := range node.Env {
 			args = append(args, "-e", e.Name+"="+e.Value)
 		}
+		mounted := map[string]string{}
 		for _, mount := range node.VolumeMounts {
-			from := volume(t, &spec, mount.Name, secret, filepath.Join(dir, pod, mount.Name))
-			args = append(args, "-v", filepath.Join(from, inPod.Replace(mount.SubPathExpr))+":"+mount.MountPath)
+			from := p.volume(t, &spec, mount.Name)
+			if outer := mounted[filepath.Dir(mount.MountPath)]; outer != "" { // the kubelet makes the place for a nested mount
+				must(t, os.Mkdir(filepath.Join(outer, filepath.Base(mount.MountPath)), 0o755))
+			}
+			mounted[mount.MountPath] = from
+			bind := filepath.Join(from, inPod.Replace(mount.SubPathExpr)) + ":" + mount.MountPath
+			if mount.ReadOnly {
+				bind += ":ro"
+			}
+			args = append(args, "-v", bind)
 		}
 		docker(t, append(append(args, node.Image), node.Args...)...)
-		t.Cleanup(func() { docker(t, "rm", "-f", pod) })
+		t.Cleanup(func() { docker(t, "rm", "-f", "-v", p.container(i)) })
 	}
-	for i := range addrs {
-		probe := append([]string{"exec", fmt.Sprint(name, "-", i)}, node.ReadinessProbe.Exec.Command...)
+	for i := range p.count() {
+		probe := append([]string{"exec", p.container(i)}, node.ReadinessProbe.Exec.Command...)
 		for late := time.Now().Add(2 * time.Minute); exec.Command("docker", probe...).Run() != nil; time.Sleep(time.Second) {
 			if time.Now().After(late) {
-				t.Fatalf("pod %d is not ready:\n%s", i, docker(t, "logs", fmt.Sprint(name, "-", i)))
+				t.Fatalf("pod %d is not ready:\n%s", i, docker(t, "logs", p.container(i)))
 			}
 		}
-		docker(t, append([]string{"exec", fmt.Sprint(name, "-", i)}, node.LivenessProbe.Exec.Command...)...)
+		docker(t, append([]string{"exec", p.container(i)}, node.LivenessProbe.Exec.Command...)...)
 	}
 }
 
-// volume makes the directory that the kubelet would mount: the files of the secret that the volume has, or an empty one for data.
-func volume(t *testing.T, spec *corev1.PodSpec, name, secret, dir string) string {
+// volume makes the directory that the kubelet would mount: an empty one for data, or for a Secret links to its files in ..data.
+func (p *pods) volume(t *testing.T, spec *corev1.PodSpec, name string) string {
 	t.Helper()
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(dir, 0o777); err != nil { // instead of fsGroup
-		t.Fatal(err)
-	}
+	dir := t.TempDir()
+	must(t, os.Chmod(dir, 0o777)) // instead of fsGroup
 	for _, v := range spec.Volumes {
 		if v.Name != name {
 			continue
 		}
-		files := v.Secret.Items
-		if len(files) == 0 {
-			entries, _ := os.ReadDir(secret)
-			for _, e := range entries {
-				files = append(files, corev1.KeyToPath{Key: e.Name(), Path: e.Name()})
+		secret, items := p.secrets[v.Secret.SecretName], v.Secret.Items
+		optional := v.Secret.Optional != nil && *v.Secret.Optional
+		if secret == nil && !optional {
+			t.Fatalf("the pod waits for the Secret %s", v.Secret.SecretName)
+		}
+		if len(items) == 0 {
+			for key := range secret {
+				items = append(items, corev1.KeyToPath{Key: key, Path: key})
 			}
 		}
-		for _, f := range files {
-			data, err := os.ReadFile(filepath.Join(secret, f.Key))
-			if os.IsNotExist(err) && v.Secret.Optional != nil && *v.Secret.Optional {
-				continue
-			}
-			if err == nil {
-				err = os.WriteFile(filepath.Join(dir, f.Path), data, 0o644)
-			}
-			if err != nil {
-				t.Fatal(err)
+		mode := fs.FileMode(corev1.SecretVolumeSourceDefaultMode)
+		if v.Secret.DefaultMode != nil {
+			mode = fs.FileMode(*v.Secret.DefaultMode)
+		}
+		must(t, os.Mkdir(filepath.Join(dir, "..version"), 0o755))
+		must(t, os.Symlink("..version", filepath.Join(dir, "..data")))
+		for _, item := range items {
+			if data, ok := secret[item.Key]; ok {
+				must(t, os.WriteFile(filepath.Join(dir, "..version", item.Path), data, mode))
+				must(t, os.Symlink(filepath.Join("..data", item.Path), filepath.Join(dir, item.Path)))
+			} else if !optional {
+				t.Fatalf("the Secret %s has no %s", v.Secret.SecretName, item.Key)
 			}
 		}
 	}
 	return dir
+}
+
+func TestPodsMakeACluster(t *testing.T) { newPods(t).start(t) }
+
+// TestPodsHaveSecretsAndAuthorities bridges a message to an HTTPS server that has a private authority and wants a secret.
+func TestPodsHaveSecretsAndAuthorities(t *testing.T) {
+	p := newPods(t)
+	gateway := docker(t, "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", p.name)
+	hook := startWebhook(t, strings.TrimSpace(gateway))
+	p.secrets["foxmq-authorities"] = map[string][]byte{"ours.pem": hook.authority}
+	p.secrets["foxmq-secrets"] = map[string][]byte{"login": []byte("Bearer sesame\n")}
+	p.secrets["foxmq"]["bridges.toml"] = fmt.Appendf(nil, `
+[[bridge]]
+name = "alarms"
+out = [{ filter = "alarms/#" }]
+webhook = { url = %q, secret-headers = { Authorization = { file = "login" } } }
+`, hook.url)
+	p.start(t)
+	docker(t, "exec", p.container(0), "/foxmq", "bridge", "apply", "/etc/foxmq/bridges.toml")
+	docker(t, "exec", p.container(0), "/foxmq", "pub", "-u", "alice", "-P", "secret", "-q", "1", "alarms/fire", "now")
+	select {
+	case login := <-hook.logins:
+		if login != "Bearer sesame" {
+			t.Errorf("the webhook was sent %q", login)
+		}
+	case <-time.After(time.Minute):
+		t.Errorf("the webhook got nothing:\n%s", docker(t, "exec", p.container(0), "/foxmq", "bridge", "list"))
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func docker(t *testing.T, args ...string) string {

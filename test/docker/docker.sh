@@ -1,7 +1,7 @@
 #!/bin/sh
 # Four containers from docker-compose.yml. Each node in turn is stopped in a fresh cluster; publish and subscribe
-# must go on working through the other three. Needs docker, docker compose (v1 or v2), mosquitto-clients, and
-# the image foxmq:latest (make image).
+# must go on working through the other three. Needs docker, docker compose (1.29 or later), mosquitto-clients,
+# curl, and the image foxmq:latest (make image).
 set -eu
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -28,9 +28,22 @@ healthy() {
   done
 }
 
+code() { curl -s --noproxy 127.0.0.1 -o /dev/null -w '%{http_code}' "$@" || true; }
+
+# Each node's pages are published, and take the one token that was made for this cluster.
+pages() {
+  token=$(run exec -T node0 /foxmq token show)
+  for port in 9883 9884 9885 9886; do
+    url=http://127.0.0.1:$port
+    got="$(code "$url/login") $(code "$url/status") $(code "$url/status" -H "Authorization: Bearer $token")"
+    if [ "$got" != "200 401 200" ]; then echo "port $port: login, status without and with the token answer $got"; exit 1; fi
+  done
+}
+
 for stopped in 0 1 2 3; do
   run up -d >/dev/null 2>&1
   healthy 0 1 2 3
+  pages
   run stop -t 5 "node$stopped" >/dev/null 2>&1
   others=$(for i in 0 1 2 3; do [ $i = $stopped ] || printf '%s ' $i; done)
   for from in $others; do
