@@ -34,8 +34,10 @@ func TestOldContentStaysIfTheFileCannotBeReadWhole(t *testing.T) {
 		if err := c.replace(path); err != nil {
 			t.Fatal(err)
 		}
-		if content.Refresh(false) || content.Refresh(false) || inForce != "old" {
-			t.Errorf("%s was put in force", what)
+		for range 2 { // it is logged once
+			if content.Refresh(false) || inForce != "old" {
+				t.Errorf("%s was put in force", what)
+			}
 		}
 		if all := logged.All(); len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()), c.want) {
 			t.Errorf("%s: the log is %v", what, all)
