@@ -20,7 +20,7 @@ import (
 // First is the level of the first release, Highest the highest that this program supports.
 const (
 	First   = 1
-	Highest = 6
+	Highest = 7
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.

@@ -28,7 +28,7 @@ type mixedClient struct {
 func oneOf[T any](x *mixture, list ...T) T { return list[x.IntN(len(list))] }
 
 func (x *mixture) oneIn(n int) bool { return x.IntN(n) == 0 }
-func (x *mixture) risen() bool      { return x.m.Level() == level.Highest }
+func (x *mixture) risen() bool      { return x.m.Level() >= replica.LevelWithQueues }
 
 func (x *mixture) message() *replica.Message {
 	m := &replica.Message{
