@@ -6,6 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 	"github.com/foxmq/foxmq/internal/topic"
@@ -42,8 +43,9 @@ type Machine struct {
 	messages uint32 // delivered so far at this index
 	matching matching
 	topics   interner
-	loans    []Publish // see Lend
-	counts   Counts    // some fields are only computed by Counts
+	loans    []Publish   // see Lend
+	counts   Counts      // some fields are only computed by Counts
+	drops    []loss.Drop // of the transaction being applied
 
 	changes changes
 	hash    lthash.Hash       // of the records
@@ -146,6 +148,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 	if len(m.work.due) > 0 {
 		m.assignJobs(res)
+	}
+	if m.drops != nil {
+		res.Drops, m.drops = m.drops, nil
 	}
 	m.count(res.Outcome)
 	if res.InTree {
