@@ -20,7 +20,7 @@ func (i *instance) newBridges() *bridge.Bridges {
 	cluster := i.id.Founding.Hash()
 	return bridge.New(bridge.Config{
 		Cluster: hex.EncodeToString(cluster[:8]), SecretsDir: i.secretsDir(), NodeTimeout: i.options.NodeTimeout,
-		Stream: i.broker, Node: i.node, History: i.history, Members: i.members, Log: i.log.Named("bridge"),
+		Stream: i.broker, Node: i.node, History: i.history, Members: i.members, Losses: i.broker.Losses(), Log: i.log.Named("bridge"),
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -26,6 +27,7 @@ type Config struct {
 	Node    Node
 	History *history.Store
 	Members *ask.Members
+	Losses  *loss.Ledger
 	Log     *zap.Logger
 }
 

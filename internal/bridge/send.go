@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/loss"
 )
 
 // settledAfter is how long a connection has to last until the bridge counts as working. Sending may succeed while receiving fails.
@@ -96,6 +97,7 @@ func (o *owner) sendable(batch []*side.Record) (records []side.Record, positions
 			waited := uint32(max(0, time.Since(r.Time)/time.Second))
 			if waited > 0 && waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies) {
 				o.expired.Add(1)
+				o.cfg.Losses.Add(loss.Drop{Reason: loss.MessageExpired, Owner: loss.Owner{Kind: loss.Bridge, Name: o.spec.Name}, Count: 1}, time.Now())
 				continue
 			}
 			r.Expiry -= min(waited, r.Expiry)

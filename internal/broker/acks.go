@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/session"
@@ -74,10 +75,14 @@ func ignoreUnknown(err error) error {
 func (c *client) onPuback(p *mqtt.Puback) error {
 	return ignoreUnknown(c.outbox.progress(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
-		if p.Code.Failed() {
-			return s.Refuse(p.PacketID)
+		if !p.Code.Failed() {
+			return s.PubAck(p.PacketID)
 		}
-		return s.PubAck(p.PacketID)
+		err := s.Refuse(p.PacketID)
+		if err == nil && !c.works.Load() { // a job goes back to its queue
+			c.lose(loss.ClientRefused, 1)
+		}
+		return err
 	}))
 }
 
@@ -94,7 +99,9 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	var next session.Receipt
 	err := c.outbox.progress(func(s *session.Session[outgoing]) (err error) {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
-		next, err = s.PubRec(p.PacketID, p.Code >= 0x80)
+		if next, err = s.PubRec(p.PacketID, p.Code.Failed()); err == nil && p.Code.Failed() {
+			c.lose(loss.ClientRefused, 1)
+		}
 		return err
 	})
 	switch {

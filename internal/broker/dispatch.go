@@ -78,6 +78,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 	for i := range results {
 		r := &results[i]
 		d.clock.set(r.Time, d.now)
+		if r.Drops != nil {
+			d.broker.recordDrops(r)
+		}
 		if s, ok := r.Token.Owner.(submitter); ok && r.Own {
 			s.applied(d, r)
 		} else {
@@ -135,8 +138,8 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 		d.lost(e, mqtt.AdministrativeAction)
 	case replica.Overflow:
 		d.traceOverflow(r, e)
-		if c := d.holder(e); c != nil && c.close(mqtt.QuotaExceeded) {
-			d.broker.counters.slowReaders.Add(1)
+		if c := d.holder(e); c != nil {
+			c.closeSlow(mqtt.QuotaExceeded)
 		}
 	case replica.Banned:
 		d.banned(e.Ban)

@@ -1,6 +1,70 @@
 package broker
 
-import "github.com/foxmq/foxmq/internal/loss"
+import (
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/session"
+)
 
 // Losses returns the node's ledger of acknowledged messages that were dropped.
 func (b *Broker) Losses() *loss.Ledger { return &b.counters.losses }
+
+// recordDrops records what the machine has dropped, with the time of the transaction: a node that catches up must not take old
+// losses for new ones. What a node replays from its own log does not come here at all.
+func (b *Broker) recordDrops(r *replica.Result) {
+	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
+	for _, d := range r.Drops {
+		b.Losses().Add(d, at)
+	}
+}
+
+// lose records that acknowledged messages for the client, or from it, were dropped.
+func (c *client) lose(reason loss.Reason, count uint64) {
+	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: loss.Owner{Kind: loss.Client, Name: c.id, User: c.user}, Count: count}, time.Now())
+}
+
+// loseEntry records that an entry is not sent, if its message was acknowledged.
+func (c *client) loseEntry(reason loss.Reason, e *session.Entry[outgoing]) {
+	if acknowledged(e) {
+		c.lose(reason, 1)
+	}
+}
+
+// acknowledged reports whether the entry has a message that was published at QoS 1 or 2, at whatever QoS it is sent.
+func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
+
+// loseSession records what is dropped with the session of a connection that has ended: what was not sent, and what the client has
+// not confirmed. The machine still has the numbered messages.
+func (c *client) loseSession(s *session.Session[outgoing], slow bool) {
+	count := uint64(s.Unconfirmed())
+	for e := range s.Counted() {
+		if acknowledged(e) {
+			count++
+		}
+	}
+	if slow {
+		c.lose(loss.ClientSlow, count)
+	} else {
+		c.lose(loss.SessionEnded, count)
+	}
+}
+
+// closeSlow closes the connection of a client that does not read fast enough.
+func (c *client) closeSlow(reason mqtt.ReasonCode) {
+	c.outbox.whileConnected(func() { c.outbox.slow = true })
+	if c.close(reason) {
+		c.broker.counters.slowReaders.Add(1)
+	}
+}
+
+// loseHistory records the gap, if that is why the client cannot go on reading the history.
+func (c *client) loseHistory(err error) {
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
+		c.lose(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)
+	}
+}

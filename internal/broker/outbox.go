@@ -21,6 +21,7 @@ type outbox struct {
 	session    *session.Session[outgoing] // guarded by mu; set before connected
 	unsent     uint64                     // no delivery from this number on has left, for the End of a lasting session; guarded by mu, set when closing
 	closedFor  mqtt.ReasonCode            // the reason code of the end, if the broker has one; guarded by mu, set when closing
+	slow       bool                       // it is closed because the client does not read; guarded by mu
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	writing    bool                       // a writer goroutine runs; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu

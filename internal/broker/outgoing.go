@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/session"
@@ -65,12 +66,12 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 	case session.Dropped:
 		c.broker.counters.queueDropped.Add(1)
 		c.dropped.Add(1)
+		c.loseEntry(loss.ClientSlow, e)
 		e.Message.trace().Mark(trace.Dropped, "the queue is full")
 	case session.Overflow:
+		c.loseEntry(loss.ClientSlow, e)
 		e.Message.trace().Mark(trace.Dropped, "the queue is full; the client is disconnected")
-		if c.close(mqtt.QuotaExceeded) {
-			c.broker.counters.slowReaders.Add(1)
-		}
+		c.closeSlow(mqtt.QuotaExceeded)
 	}
 }
 
@@ -110,25 +111,35 @@ func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Propertie
 // takes reports whether the client may get the message and accepts packets of its size. A message that is too large
 // is skipped as if it had been sent [MQTT-3.1.2-25]. Its index, if it has one, names it in traces.
 func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
+	why, withheld := o.withholds(e, index)
+	// A subscription may be wider than the permissions. What they filter out is lost only if the machine had queued it.
+	if withheld && (why != loss.ReadDenied || e.Numbered) {
+		o.client.loseEntry(why, e)
+	}
+	return !withheld
+}
+
+// withholds returns why the client is not sent the message, and does not count that as a loss.
+func (o *outbox) withholds(e *session.Entry[outgoing], index uint64) (why loss.Reason, withheld bool) {
 	c := o.client
 	if c.broker.config.Tracer.On() {
 		c.broker.traceDelivery(c, &e.Message, index)
 	}
 	if m := e.Message.message; !m.Direct && !c.mayReceive(m.Topic, m.Properties) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
-		return false
+		return loss.ReadDenied, true
 	}
 	if c.maxPacket == 0 {
-		return true
+		return 0, false
 	}
 	var p mqtt.Publish
 	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
 	if o.fits(p.Size(c.version)) {
-		return true
+		return 0, false
 	}
 	c.broker.counters.oversized.Add(1)
 	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
-	return false
+	return loss.TooLarge, true
 }
 
 // fits reports whether the client accepts packets of this size.

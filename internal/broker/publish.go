@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -182,6 +183,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	u.notOrdered(token, code)
 	if c.version != mqtt.V5 {
 		code = mqtt.Success
+		c.lose(loss.PublishDenied, uint64(min(token.Kind, 1)))
 	}
 	if token.Kind > 0 {
 		c.outbox.acknowledge(token, code)

@@ -123,14 +123,15 @@ func (t *queueTotal) release(c *cost) {
 	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
 }
 
-// abandon releases the cost of a queue that will not be sent. The caller holds mu; a helper does the work, since the
-// queue may be long.
+// abandon records the loss of a queue that will not be sent, and releases its cost. The caller holds mu; a helper does the work,
+// since the queue may be long.
 func (o *outbox) abandon(s *session.Session[outgoing]) {
-	c := o.client
-	if s.Bytes() == 0 {
+	c, slow := o.client, o.slow
+	if _, inFlight := s.Load(); s.Bytes() == 0 && inFlight == 0 {
 		return
 	}
 	c.helpers.Go(func() {
+		c.loseSession(s, slow)
 		var left cost
 		for e := range s.Counted() {
 			left.add(e)

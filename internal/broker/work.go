@@ -157,7 +157,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		}
 		e := d.addressed(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
-		if e.Withheld = !c.outbox.takes(&e, job.Place.Index); e.Withheld && job.Dead {
+		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index); e.Withheld && job.Dead {
 			continue // it stays assigned until the connection ends: a refusal would bring it back at once, for ever
 		}
 		c.outbox.push(&e)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/session"
 	"github.com/foxmq/foxmq/internal/trace"
@@ -128,6 +129,9 @@ func (o *outbox) send(out *output) error {
 		switch {
 		case s.Expired:
 			c.broker.counters.expired.Add(1)
+			if !s.Withheld {
+				c.loseEntry(loss.MessageExpired, &s.Entry)
+			}
 			continue
 		case s.Withheld:
 			continue
@@ -206,8 +210,10 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 // giveUp closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
 func (o *outbox) giveUp(err error) {
 	c := o.client
-	if c.close(0) && errors.Is(err, os.ErrDeadlineExceeded) {
-		c.broker.counters.slowReaders.Add(1)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.closeSlow(0)
+	} else {
+		c.close(0)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -117,7 +117,7 @@ var descriptions = [...]Description{
 		Remedy: "Connect with a longer Session Expiry Interval, up to --max-session-expiry.",
 	},
 	SessionEnded: {
-		Name: "session_ended", Cause: "A client disconnected or started a clean session before it had taken all its messages.",
+		Name: "session_ended", Cause: "A connection ended, or a client started a clean session, while messages waited for it.",
 		Remedy: "Subscribe at QoS 1 in a persistent session, or use a queue.",
 	},
 	RecipientAbsent: {

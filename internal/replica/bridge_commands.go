@@ -1,6 +1,11 @@
 package replica
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/loss"
+)
 
 // bridgeCommand is a command that concerns bridges. The outcome is Unknown if it names a bridge that does not exist.
 type bridgeCommand interface {
@@ -79,6 +84,7 @@ func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
 		delete(old, spec.Name)
 		switch {
 		case !spec.Sends:
+			m.loseBacklog(b, m.index, ByOperator)
 			b.Place = 0
 		case !b.Sends:
 			b.Place = m.index + 1
@@ -88,6 +94,7 @@ func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
 		m.changedBridge(b)
 	}
 	for _, b := range old {
+		m.loseBacklog(b, m.index, ByOperator)
 		m.changes.drop(b)
 	}
 	return Applied
@@ -122,6 +129,7 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 		if to <= b.Place {
 			return Stale
 		}
+		m.loseBacklog(b, to, c.Cause)
 		b.skip(to, c.Cause)
 	case Pause, Resume:
 		b.Paused = c.Action == Pause
@@ -167,8 +175,14 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 		return Full
 	}
 	b.publisher.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
-	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) && c.IfAbsent {
-		return Full
+	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) {
+		if c.IfAbsent {
+			return Full
+		}
+		m.lose(loss.RetainedFull, b.owner(), 1)
+	}
+	if strings.HasPrefix(c.Message.Topic, RefusedPrefix) {
+		m.lose(loss.BridgeRefused, b.owner(), 1)
 	}
 	if c.Source != "" {
 		b.offsets[c.Source] = c.Offset

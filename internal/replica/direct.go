@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/topic"
+import (
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/topic"
+)
 
 // A direct message, on $to/<client id>/…, goes to one session. It has no Deliver effect, so no subscription, history, bridge or
 // receipt ever sees it.
@@ -21,6 +24,7 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) bool {
 	}
 	if to == nil {
 		m.counts.DirectUnknown++
+		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(one(msg.QoS > 0)))
 		m.published(Undeliverable, from, msg, res)
 		return true
 	}
@@ -33,6 +37,7 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) bool {
 // discardDirect removes the direct messages that wait for a session, because another user resumes it.
 func (m *Machine) discardDirect(s *session) {
 	for _, p := range s.queue.where(func(p *pending) bool { return p.body.message.Direct }) {
+		m.loseDelivery(loss.RecipientChanged, s, &p.pending)
 		m.complete(&s.queue, p.number)
 		m.counts.DirectDiscarded++
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -155,6 +156,7 @@ type Result struct {
 	Header  Header // zero if it cannot be decoded
 	Outcome Outcome
 	Effects []Effect
+	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	// Own means that this node submitted the transaction since its start, with Token. Own results arrive once each,
 	// in the order of submission, and never with the outcome Ignored. The machine leaves both fields zero; the node
 	// package sets them.

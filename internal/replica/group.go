@@ -140,6 +140,7 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 		return
 	}
 	m.counts.SharedLost++
+	m.loseShared(g, b)
 	if len(g.online) > 0 {
 		start, _ := from(g.online, g.members[g.turn].joined)
 		next := g.online[start%len(g.online)]

@@ -126,10 +126,11 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 		h := &s.hit
 		slices.Sort(h.ids)
 		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
-		if s.bookmark != nil {
-			m.fallBehind(s, &p)
+		if s.bookmark != nil && m.fallBehind(s, &p) {
+			m.refuse(s, res)
+		} else {
+			m.send(s, p, res)
 		}
-		m.send(s, p, res)
 		h.ids = nil // the delivery owns them now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
@@ -147,6 +148,7 @@ func (m *Machine) send(s *session, p pending, res *Result) {
 	case p.qos == 0:
 		res.send(s, 0, &p)
 	case !m.fits(s, p.body, p.own()):
+		m.loseOverflow(s, p.body, p.own())
 		m.refuse(s, res)
 	default:
 		number := m.reserve(s, 1)

@@ -1,5 +1,7 @@
 package replica
 
+import "github.com/foxmq/foxmq/internal/loss"
+
 // Only deliveries that were never offered to a connection expire in the state. Others may have been sent, which only the
 // connection's node can tell.
 
@@ -36,6 +38,7 @@ func (m *Machine) expireQueue(s *session) {
 		b := q.expiring.Remove(0)
 		for i := 0; i < len(b.list); {
 			if at, ok := b.deadline(i); ok && at <= m.time {
+				m.loseDelivery(loss.MessageExpired, s, &b.list[i])
 				m.completeAt(b, i)
 				m.counts.QueueExpired++
 			} else {

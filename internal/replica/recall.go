@@ -106,18 +106,21 @@ func (m *Machine) stopReading(h *holding) {
 }
 
 // fallBehind makes the subscriptions that had caught up read the history again if the queue has no room for a new message.
-func (m *Machine) fallBehind(s *session, p *pending) {
+// It reports whether the session will read the message from there.
+func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	b := s.bookmark
 	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.own()) {
-		return
+		return false
 	}
 	reading := slices.Clone(b.reading)
 	for _, filter := range b.live {
+		later = later || topic.Match(filter, p.body.message.Topic)
 		m.plain.Unsubscribe(filter, s)
 		reading = append(reading, s.subscriptions[filter].behind(Start{Index: m.index, Number: m.messages}))
 	}
 	b.live = nil
 	m.setReading(s, reading)
+	return later
 }
 
 // setReading replaces the subscriptions of a session that read the history. A bookmark without any subscription is removed.

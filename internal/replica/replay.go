@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/loss"
 )
 
 // A new subscription may match a million retained messages. From levelWithCursors on, a transaction sends only one batch
@@ -122,6 +124,7 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	case p.qos == 0:
 		res.send(s, 0, &p)
 	case !m.roomInAll(p.body, p.own(), m.overhead()):
+		m.lose(loss.ClusterFull, s.owner(), 1)
 		m.refuse(s, res)
 		return false
 	default:

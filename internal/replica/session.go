@@ -3,6 +3,9 @@ package replica
 import (
 	"maps"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.
@@ -249,6 +252,7 @@ func (m *Machine) finish(s *session, res *Result) {
 	}
 	s.expiry = 0
 	m.handOn(s, res)
+	m.loseQueue(s)
 	m.empty(&s.queue)
 	s.endAt.stop()
 	for _, p := range s.unreleased {
@@ -272,11 +276,13 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	m.setWill(s, nil)
 	m.changes.touch(s)
 	if will.Direct {
-		m.sendDirect(s, will, res)
+		if !m.sendDirect(s, will, res) {
+			m.loseOverflow(m.clients[topic.Recipient(will.Topic)], &body{message: will}, 0)
+		}
 		return
 	}
-	if will.Retain {
-		m.retain(s, will)
+	if will.Retain && !m.retain(s, will) {
+		m.lose(loss.RetainedFull, s.owner(), 1)
 	}
 	m.deliver(s, will, res)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/queues"
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -74,7 +75,8 @@ type lane struct {
 	name     string
 	waiting  queues.Heap[*job]
 	assigned map[*job]struct{}
-	bytes    int // of both
+	jobs     int // of both
+	bytes    int // their size
 	workers  map[*session]*worker
 	ready    queues.Heap[*worker] // those that can take a job
 	due      bool                 // it is in work.due
@@ -141,9 +143,9 @@ func (m *Machine) watchIdle(q *workQueue, since int64) {
 	}
 }
 
-func (m *Machine) removeQueue(q *workQueue) {
+func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 	for _, l := range q.lanes() {
-		m.purge(l)
+		m.purge(l, why)
 		for _, w := range l.workers {
 			m.removeWorker(w)
 		}
@@ -159,11 +161,10 @@ func (m *Machine) removeQueue(q *workQueue) {
 func (m *Machine) expireWork() {
 	w := &m.work
 	for len(w.expiring) > 0 && w.expiring[0].at <= m.time {
-		m.removeJob(w.expiring[0].job)
-		m.counts.QueueExpired++
+		m.expireJob(w.expiring[0].job)
 	}
 	for len(w.idle) > 0 && w.idle[0].ends() <= m.time {
-		m.removeQueue(w.idle[0])
+		m.removeQueue(w.idle[0], loss.QueueExpired)
 	}
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"math"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/topic"
 )
 
@@ -57,9 +58,9 @@ func (c *RemoveQueue) apply(m *Machine) Outcome {
 	case l == nil:
 		return Unknown
 	case l == &l.queue.dead:
-		m.purge(l)
+		m.purge(l, loss.QueueRemoved)
 	default:
-		m.removeQueue(l.queue)
+		m.removeQueue(l.queue, loss.QueueRemoved)
 	}
 	return Applied
 }

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/loss"
 )
 
 // job is a message in a work queue. It either waits, or is assigned to a connected session.
@@ -55,14 +57,29 @@ func (m *Machine) deliverToQueues(e *Effect) {
 func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
-	if len(l.waiting)+len(l.assigned) >= int(q.Messages) || l.bytes+b.message.size() > int(q.Bytes) ||
-		!m.roomInAll(b, jobOverhead, m.overhead()) {
-		q.dropped++
-		m.counts.WorkDropped++
-		return
+	switch full := !l.hasRoom(b.message.size()); {
+	case full && l == &q.dead:
+		m.dropJob(q, loss.DeadLettersFull)
+	case full:
+		m.dropJob(q, loss.QueueFull)
+	case !m.roomInAll(b, jobOverhead, m.overhead()):
+		m.dropJob(q, loss.ClusterFull)
+	default:
+		q.serial++
+		m.shelve(m.newJob(l, q.serial, b))
 	}
-	q.serial++
-	m.shelve(m.newJob(l, q.serial, b))
+}
+
+// hasRoom reports whether the queue's limits allow one more job of that size in the lane.
+func (l *lane) hasRoom(size int) bool {
+	return l.jobs < int(l.queue.Messages) && l.bytes+size <= int(l.queue.Bytes)
+}
+
+// dropJob counts a message for which a queue has no room.
+func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
+	q.dropped++
+	m.counts.WorkDropped++
+	m.lose(why, q.live.owner(), 1)
 }
 
 // newJob returns a job, which the caller passes to shelve or entrust.
@@ -83,8 +100,15 @@ func (m *Machine) removeJob(j *job) {
 	m.changes.drop(j)
 }
 
+func (m *Machine) expireJob(j *job) {
+	m.removeJob(j)
+	m.counts.QueueExpired++
+	m.lose(loss.MessageExpired, j.lane.owner(), 1)
+}
+
 // accountJob updates the counts for a job that is added (sign 1) or removed (sign -1).
 func (m *Machine) accountJob(j *job, sign int) {
+	j.lane.jobs += sign
 	j.lane.bytes += sign * j.body.message.size()
 	m.counts.Queued += sign
 	m.counts.QueuedBytes += sign * jobOverhead
@@ -135,7 +159,8 @@ func (m *Machine) detach(j *job) {
 }
 
 // purge removes all jobs of a lane.
-func (m *Machine) purge(l *lane) {
+func (m *Machine) purge(l *lane, why loss.Reason) {
+	m.lose(why, l.owner(), uint64(l.jobs))
 	for len(l.waiting) > 0 {
 		m.removeJob(l.waiting[len(l.waiting)-1])
 	}
@@ -147,8 +172,7 @@ func (m *Machine) purge(l *lane) {
 // takeBack makes an assigned job wait again. After its last failure it becomes a dead letter, which cannot fail.
 func (m *Machine) takeBack(j *job, failed bool) {
 	if j.expiry != nil && j.expiry.at <= m.time {
-		m.removeJob(j)
-		m.counts.QueueExpired++
+		m.expireJob(j)
 		return
 	}
 	q := j.lane.queue

@@ -7,6 +7,16 @@ import "iter"
 // Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
 func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
 
+// Unconfirmed returns how many messages without a delivery number were sent, but have got neither PUBACK nor PUBREC.
+func (s *Session[M]) Unconfirmed() (count int) {
+	for _, slot := range s.out.slots.taken {
+		if _, numbered := s.out.numbers[slot.id]; !numbered && (slot.state == awaitsAck || slot.state == awaitsRec) {
+			count++
+		}
+	}
+	return count
+}
+
 // Queue returns the messages in the queue, oldest first.
 func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
 	return func(yield func(*Entry[M]) bool) {
