@@ -253,6 +253,7 @@ func (h *historian) dismiss(err error) {
 		last = mqtt.Disconnect{Code: last.Code}
 	}
 	if c.outbox.disconnect(last) {
+		c.loseHistory(err)
 		c.tellRefusal("reader of the history disconnected", zap.Error(err))
 	}
 }
