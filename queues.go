@@ -22,8 +22,15 @@ func (q workQueues) List() (list []replica.QueueView, err error) {
 
 // Order implements admin.Queues.
 func (q workQueues) Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
-	if q.node.Node().Level() < replica.LevelWithQueues {
+	level := q.node.Node().Level()
+	if level < replica.LevelWithQueues {
 		return 0, fmt.Errorf("%w: %w", admin.ErrLevel, broker.ErrLevel)
+	}
+	if set, ok := cmd.(*replica.SetQueue); ok && level < replica.LevelWithRefusingQueues {
+		if set.AtLimit == replica.RefuseNew {
+			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", admin.ErrLevel, replica.LevelWithRefusingQueues)
+		}
+		set.AtLimit = 0 // all queues drop, and the machine does not know the setting yet
 	}
 	outcomes, err := q.broker.Order(ctx, fair.Key{}, cmd)
 	if err != nil {

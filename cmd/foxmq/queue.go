@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -44,16 +47,30 @@ func newQueueList() *cobra.Command {
 	return cmd
 }
 
+// writeQueues writes a table. It has the column AT LIMIT only if some queue is set to refuse.
 func writeQueues(w io.Writer, list []admin.Queue) error {
+	someRefuse := slices.ContainsFunc(list, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES")
+	endRow := func(atLimit string) {
+		if someRefuse {
+			fmt.Fprint(t, "\t", atLimit)
+		}
+		fmt.Fprintln(t)
+	}
+	fmt.Fprint(t, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES")
+	endRow("AT LIMIT")
 	for _, q := range list {
 		expires := "-"
 		if !q.ExpiresAt.IsZero() {
 			expires = q.ExpiresAt.Format(time.RFC3339)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\n",
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s",
 			printable(q.Name), printable(q.Filter), q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires)
+		if q.Refusing {
+			endRow("refusing now")
+		} else {
+			endRow(printable(q.AtLimit))
+		}
 	}
 	return t.Flush()
 }
@@ -64,6 +81,7 @@ type queueSettings struct {
 	Expiry   string `flag:"expiry" is:"time" help:"time without a member after which it is removed, or never (at first 7d)"`
 	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failures after which a message becomes a dead letter (at first 5)"`
 	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"unacknowledged messages of one member (at first 32)"`
+	AtLimit  string `flag:"at-limit" help:"when it is full: drop new messages, or refuse their publishers (at first drop)"`
 }
 
 func newQueueSet() *cobra.Command {
@@ -76,6 +94,10 @@ func newQueueSet() *cobra.Command {
 		request := admin.QueueSettings{
 			Filter:      append(args, "")[1],
 			MaxMessages: uint32(s.Messages), MaxBytes: uint32(s.Bytes), MaxAttempts: uint32(s.Attempts), Prefetch: uint32(s.Prefetch),
+			AtLimit: s.AtLimit,
+		}
+		if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
+			return usagef("--at-limit: want drop or refuse")
 		}
 		if s.Expiry == "never" {
 			request.Expiry = replica.Never
@@ -87,6 +109,9 @@ func newQueueSet() *cobra.Command {
 			request.Expiry = uint32(expiry / time.Second)
 		}
 		_, err := node.ask(cmd.Context(), http.MethodPut, "/v1/queues/"+pathSegment(args[0]), request)
+		if err != nil && strings.Contains(err.Error(), `unknown field "at_limit"`) {
+			return hint.With(err, "that node runs an older foxmq, whose queues always drop; upgrade all nodes first")
+		}
 		return err
 	})
 	config.Bind(cmd.Flags(), &s)

@@ -30,6 +30,7 @@ type QueueSettings struct {
 	Expiry      uint32 `json:"expiry,omitzero" jsonschema:"seconds without a member after which it is removed; 4294967295: never"`
 	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"failures after which a message becomes a dead letter"`
 	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"unacknowledged messages of one member"`
+	AtLimit     string `json:"at_limit,omitzero" jsonschema:"when it is full: drop new messages, or refuse their publishers"`
 }
 
 // Queue describes a queue.
@@ -42,6 +43,7 @@ type Queue struct {
 	Bytes     int       `json:"bytes" jsonschema:"size of both"`
 	Dead      int       `json:"dead" jsonschema:"dead letters, which $queue/<name>.dead reads"`
 	Dropped   uint64    `json:"dropped" jsonschema:"messages and dead letters for which it had no room"`
+	Refusing  bool      `json:"refusing" jsonschema:"whether it is full and refuses publishers"`
 	ExpiresAt time.Time `json:"expires_at,omitzero" jsonschema:"when it is removed, unless a member joins"`
 }
 
@@ -72,9 +74,9 @@ func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
 	list := make([]Queue, len(views))
 	for i, v := range views {
 		list[i] = Queue{
-			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch},
+			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String()},
 			Members: v.Live.Members, Waiting: v.Live.Waiting, InFlight: v.Live.Assigned, Bytes: v.Live.Bytes,
-			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped,
+			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing,
 		}
 		if v.Ends != math.MaxInt64 {
 			list[i].ExpiresAt = s.cfg.Queues.SystemTime(v.Ends)
@@ -86,17 +88,23 @@ func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
 func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
 	b, most := &in.Body, replica.MaxQueueSettings
 	set := replica.QueueSettings{Messages: b.MaxMessages, Bytes: b.MaxBytes, Expiry: b.Expiry, Attempts: b.MaxAttempts, Prefetch: b.Prefetch}
+	policy := replica.QueuePolicies[b.AtLimit]
 	switch {
 	case !topic.ValidQueueName(in.Name):
 		return none{}, badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
 	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter):
 		return none{}, badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
+	case b.AtLimit != "" && policy == 0:
+		return none{}, badRequest("at_limit: want drop or refuse")
 	case !set.Valid():
 		return none{}, badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
 			most.Messages, most.Bytes, most.Attempts, most.Prefetch)
 	}
 	note(ctx, "settings", fmt.Sprintf("%+v", set))
-	switch outcome, err := s.cfg.Queues.Order(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set}); outcome {
+	if policy != 0 {
+		note(ctx, "at_limit", b.AtLimit)
+	}
+	switch outcome, err := s.cfg.Queues.Order(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
 	case replica.Unknown:
 		return none{}, notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:

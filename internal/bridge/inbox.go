@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 
@@ -36,7 +37,7 @@ func (in *inbox) close() {
 	in.closed = true
 }
 
-// Take implements side.Inbox. It waits while another bridge that would send a message on is at its limit.
+// Take implements side.Inbox. It waits while a queue, or another bridge, refuses one of the messages.
 func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
 	commands := make([]replica.Command, len(messages))
 	for i := range messages {
@@ -49,6 +50,9 @@ func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
 		}
 		commands[i] = cmd
 	}
+	if !await(ctx, func() bool { return !in.queueRefuses(commands) }) {
+		return ctx.Err()
+	}
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if in.closed {
@@ -60,6 +64,15 @@ func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
 		in.received.Add(uint64(len(commands)))
 	}
 	return err
+}
+
+// queueRefuses reports whether a queue refuses one of the imports now. The machine refuses no import, since a later one would move
+// the offset past it.
+func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
+	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		refuses = slices.ContainsFunc(imports, func(c replica.Command) bool { return m.QueueRefuses(c.(*replica.Import).Message.Topic) })
+	})
+	return refuses
 }
 
 // Offsets implements side.Inbox. Its tick waits behind the imports that an earlier connection has left in the pool.

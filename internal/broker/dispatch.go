@@ -193,14 +193,16 @@ func (b *Broker) admitUnordered(c *client) {
 }
 
 // refused answers a publish for which the machine had no room.
-func (d *dispatcher) refused(c *client, token replica.Token) {
+func (d *dispatcher) refused(c *client, r *replica.Result) {
 	d.broker.counters.refusedPublishes.Add(1)
 	switch {
 	case c.version != mqtt.V5:
 		c.close(0)
-	case token.Kind > 0:
-		c.outbox.acknowledge(token, mqtt.QuotaExceeded)
+	case r.Token.Kind > 0:
+		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded)
 		d.wakeLater(c)
+	case r.Outcome == replica.Refused: // the only way to tell a publisher at QoS 0
+		c.close(mqtt.QuotaExceeded)
 	}
 }
 

@@ -40,7 +40,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	switch {
 	case r.Outcome == replica.Stale:
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
-		d.refused(c, r.Token)
+		d.refused(c, r)
 	case r.Token.Kind > 0:
 		c.outbox.acknowledgeWith(r.Token, acceptance(r), c.ownPlace(r))
 		d.wakeLater(c)

@@ -126,6 +126,8 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		field, most = &s.Attempts, limits.Attempts
 	case "prefetch":
 		field, most = &s.Prefetch, limits.Prefetch
+	case "at-limit":
+		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
 	default:
 		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch", settingPrefix+key)
 	}

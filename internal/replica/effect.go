@@ -138,6 +138,8 @@ const (
 	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with
 	// PUBCOMP and 0x92.
 	Unknown
+	// Refused: a work queue that refuses has no room for the message of a Publish (work_refuse.go).
+	Refused
 )
 
 // Token lets a node recognise its own transactions in the results. It is never sent to other nodes.

@@ -115,6 +115,7 @@ type Counts struct {
 	WorkQueues   int    `json:"work_queues"`
 	WorkMessages int    `json:"work_messages"` // jobs, without dead letters
 	WorkDead     int    `json:"work_dead"`     // dead letters
+	WorkRefusing int    `json:"work_refusing"` // queues that are full, and refuse publishers
 	WorkDone     uint64 `json:"work_done"`     // jobs that were acknowledged
 	WorkFailures uint64 `json:"work_failures"` // attempts that failed
 	WorkDropped  uint64 `json:"work_dropped"`  // messages for which a work queue had no room

@@ -15,8 +15,9 @@ import (
 type slowWork struct {
 	now     int64
 	queues  map[string]*slowQueue
-	jobs    []*slowJob    // oldest first
-	members []*slowMember // in turn
+	jobs    []*slowJob        // oldest first
+	members []*slowMember     // in turn
+	lost    map[string]uint64 // by reason and name
 }
 
 type slowQueue struct {
@@ -24,6 +25,7 @@ type slowQueue struct {
 	filter  string
 	used    int64 // when it last had a member, or was set
 	dropped uint64
+	refuses bool
 }
 
 type slowJob struct {
@@ -58,35 +60,51 @@ func (o *slowWork) forget(gone func(*slowJob) bool)   { o.jobs = slices.DeleteFu
 func (o *slowWork) leave(gone func(*slowMember) bool) { o.members = slices.DeleteFunc(o.members, gone) }
 func (o *slowWork) expired(j *slowJob) bool           { return j.ends != 0 && j.ends <= o.now }
 
+func (o *slowWork) lose(why string, gone func(*slowJob) bool) {
+	for _, j := range where(o.jobs, gone) {
+		o.lost[why+" "+j.lane]++
+	}
+	o.forget(gone)
+}
+
+func (o *slowWork) full(lane string) bool {
+	return len(where(o.jobs, func(j *slowJob) bool { return j.lane == lane })) >= int(o.queues[queueOf(lane)].Messages)
+}
+
+func (o *slowWork) refusing(name string) bool {
+	return o.queues[name].refuses && (o.full(name) || o.full(name+".dead"))
+}
+
 func (o *slowWork) pass(seconds int64) {
 	o.now += seconds
-	o.forget(func(j *slowJob) bool { return j.holder == nil && o.expired(j) })
+	o.lose("message_expired", func(j *slowJob) bool { return j.holder == nil && o.expired(j) })
 	for _, m := range o.members {
 		o.queues[queueOf(m.lane)].used = o.now
 	}
 	for name, q := range o.queues {
 		if q.used+int64(q.Expiry) <= o.now {
-			o.remove(name)
+			o.remove(name, "queue_expired")
 		}
 	}
 }
 
-func (o *slowWork) remove(name string) {
+func (o *slowWork) remove(name, why string) {
 	delete(o.queues, name)
-	o.forget(func(j *slowJob) bool { return j.lane == name || queueOf(j.lane) == name })
+	o.lose(why, func(j *slowJob) bool { return j.lane == name || queueOf(j.lane) == name })
 	o.leave(func(m *slowMember) bool { return queueOf(m.lane) == name })
 }
 
-func (o *slowWork) set(name, filter string, s replica.QueueSettings) {
+func (o *slowWork) set(name, filter string, s replica.QueueSettings, p replica.QueuePolicy) {
 	o.queues[name] = cmp.Or(o.queues[name], &slowQueue{filter: filter})
 	if q := o.queues[name]; q.filter == filter {
 		q.QueueSettings, q.used = s, o.now
+		q.refuses = p == replica.RefuseNew || p == 0 && q.refuses
 	}
 }
 
 func (o *slowWork) join(c *slowClient, lane, filter string, terms *replica.QueueTerms) {
 	if lane == queueOf(lane) && o.queues[lane] == nil {
-		o.set(lane, filter, terms.Settings)
+		o.set(lane, filter, terms.Settings, 0)
 	}
 	if q := o.queues[queueOf(lane)]; q != nil && q.filter == filter {
 		o.leave(func(m *slowMember) bool { return m.client == c && m.lane == lane })
@@ -96,6 +114,12 @@ func (o *slowWork) join(c *slowClient, lane, filter string, terms *replica.Queue
 
 func (o *slowWork) publish(name, payload string, ends int64) {
 	for lane, q := range o.queues {
+		if topic.Match(q.filter, name) && o.refusing(lane) {
+			o.lost["refused"]++
+			return
+		}
+	}
+	for lane, q := range o.queues {
 		if topic.Match(q.filter, name) {
 			o.add(&slowJob{lane: lane, payload: payload, ends: ends})
 		}
@@ -103,10 +127,11 @@ func (o *slowWork) publish(name, payload string, ends int64) {
 }
 
 func (o *slowWork) add(j *slowJob) {
-	if q := o.queues[queueOf(j.lane)]; len(where(o.jobs, func(other *slowJob) bool { return other.lane == j.lane })) < int(q.Messages) {
+	if q := o.queues[queueOf(j.lane)]; q.refuses || !o.full(j.lane) {
 		o.jobs = append(o.jobs, j)
 	} else {
 		q.dropped++
+		o.lost[map[bool]string{true: "queue_full ", false: "dead_letters_full "}[j.lane == queueOf(j.lane)]+queueOf(j.lane)]++
 	}
 }
 
@@ -120,7 +145,7 @@ func (o *slowWork) finish(j *slowJob) { o.forget(func(other *slowJob) bool { ret
 
 func (o *slowWork) giveBack(j *slowJob, failed bool) {
 	if j.holder = nil; o.expired(j) {
-		o.finish(j)
+		o.lose("message_expired", func(other *slowJob) bool { return other == j })
 	} else if q := o.queues[j.lane]; failed && q != nil {
 		if j.failures++; j.failures >= q.Attempts {
 			o.finish(j)
@@ -169,7 +194,7 @@ func (o *slowWork) describe() (lines []string) {
 		for _, lane := range []string{name, name + ".dead"} {
 			jobs := where(o.jobs, func(j *slowJob) bool { return j.lane == lane })
 			members := where(o.members, func(m *slowMember) bool { return m.lane == lane })
-			lines = append(lines, fmt.Sprintln(name, len(jobs), len(members), o.queues[name].dropped))
+			lines = append(lines, fmt.Sprintln(name, len(jobs), len(members), o.queues[name].dropped, o.refusing(name)))
 		}
 	}
 	return lines

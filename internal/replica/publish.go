@@ -16,6 +16,8 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		if !m.sendDirect(s, msg, res) {
 			return Full
 		}
+	case m.work.refusing.Len() > 0 && m.refuses(msg):
+		return Refused
 	case msg.Retain:
 		if msg = msg.Keep(); !m.retain(s, msg) {
 			return Full
@@ -94,11 +96,14 @@ func (g *matching) session(s *session, sub subscription) {
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.published(Deliver, from, msg, res)
-	if m.plain.Len() > 0 || m.shared.Len() > 0 {
-		m.deliverByName(from, msg, res)
+	if m.work.refusing.Len() > 0 { // first, so that nothing else takes the room that publish has found
+		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
-	if m.work.filters.Len() > 0 {
-		m.deliverToQueues(&res.Effects[at])
+	if m.plain.Len() > 0 || m.shared.Len() > 0 {
+		m.deliverByName(from, res.Effects[at].Message, res)
+	}
+	if m.work.dropping.Len() > 0 {
+		m.deliverToQueues(&res.Effects[at], &m.work.dropping)
 	}
 	if m.parking.filters.Len() > 0 {
 		m.park(from, res.Effects[at].Message)

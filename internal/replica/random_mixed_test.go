@@ -91,6 +91,10 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 		}
 	case n < 2:
 		return oneOf[replica.Command](x, &replica.Disconnect{ClientID: id}, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
+	case n < 3 && x.m.Level() >= replica.LevelWithRefusingQueues:
+		return &replica.SetQueue{
+			Name: "b", Filter: "t/+", Settings: replica.QueueSettings{Messages: 4}, AtLimit: oneOf(x, replica.DropNew, replica.RefuseNew),
+		}
 	case n < 6:
 		return x.subscribe(conn)
 	case n < 8:

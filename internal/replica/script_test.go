@@ -292,7 +292,7 @@ func showMessage(m *replica.Message) string {
 var (
 	outcomes = map[replica.Outcome]string{
 		replica.Applied: "applied", replica.Stale: "stale", replica.Full: "full", replica.Invalid: "invalid",
-		replica.Ignored: "ignored", replica.Repeated: "repeated", replica.Unknown: "unknown",
+		replica.Ignored: "ignored", replica.Repeated: "repeated", replica.Unknown: "unknown", replica.Refused: "refused",
 	}
 	kinds = map[replica.Kind]string{
 		replica.Deliver: "deliver", replica.Connected: "connected", replica.Superseded: "superseded",

@@ -50,9 +50,10 @@ func (s QueueSettings) or(t QueueSettings) QueueSettings {
 // work has all work queues.
 type work struct {
 	byName   map[string]*workQueue
-	filters  topic.Trie[*workQueue, struct{}]
-	idle     queues.Heap[*workQueue] // those without members that expire
-	expiring queues.Heap[*jobExpiry] // of the waiting jobs
+	dropping topic.Trie[*workQueue, struct{}] // the filters of those that drop when they are full
+	refusing topic.Trie[*workQueue, struct{}] // of the others
+	idle     queues.Heap[*workQueue]          // those without members that expire
+	expiring queues.Heap[*jobExpiry]          // of the waiting jobs
 
 	matched []*workQueue // empty between messages
 	due     []*lane      // where assignJobs may have something to do; empty between transactions
@@ -62,11 +63,13 @@ type workQueue struct {
 	mark
 	heapIndex // in work.idle
 	QueueSettings
+	policy     QueuePolicy
 	filter     string
 	live, dead lane
 	serial     uint64 // the last number given to a job or a turn
 	idleSince  int64  // 0 while it has members
 	dropped    uint64 // messages for which a lane had no room
+	refusing   bool   // see reviewRoom
 }
 
 // lane has either the jobs of a queue or its dead letters, with the members that take them.
@@ -120,7 +123,7 @@ func (m *Machine) roomForQueue(filter string) bool {
 }
 
 func (m *Machine) addQueue(name, filter string, settings QueueSettings) *workQueue {
-	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), filter: filter}
+	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), policy: DropNew, filter: filter}
 	for i, name := range []string{name, name + topic.DeadSuffix} {
 		*q.lanes()[i] = lane{queue: q, name: name, assigned: map[*job]struct{}{}, workers: map[*session]*worker{}}
 	}
@@ -128,7 +131,7 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings) *workQue
 		m.work.byName = map[string]*workQueue{}
 	}
 	m.work.byName[name] = q
-	m.work.filters.Subscribe(filter, q, struct{}{})
+	m.work.filtersOf(q).Subscribe(filter, q, struct{}{})
 	m.subscriptionBytes += subscriptionCost(filter)
 	return q
 }
@@ -152,7 +155,7 @@ func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 	}
 	pull(&m.work.idle, q.heapIndex)
 	delete(m.work.byName, q.live.name)
-	m.work.filters.Unsubscribe(q.filter, q)
+	m.work.filtersOf(q).Unsubscribe(q.filter, q)
 	m.subscriptionBytes -= subscriptionCost(q.filter)
 	m.changes.drop(q)
 }
@@ -175,6 +178,8 @@ type QueueView struct {
 	Live, Dead   LaneView
 	Dropped      uint64 // messages for which it had no room
 	Ends         int64  // on the clock of Result.Time; MaxInt64: it has members, or never expires
+	AtLimit      QueuePolicy
+	Refusing     bool // it is full, and refuses publishers
 }
 
 // LaneView describes the jobs of a queue, or its dead letters.
@@ -191,7 +196,7 @@ func (m *Machine) ViewWorkQueue(name string) (v QueueView, ok bool) {
 		return v, false
 	}
 	q := l.queue
-	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64}
+	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64, q.policy, q.refusing}
 	if q.heapIndex > 0 {
 		v.Ends = q.ends()
 	}

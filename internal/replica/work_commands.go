@@ -19,6 +19,7 @@ type SetQueue struct {
 	Name     string
 	Filter   string // may be empty
 	Settings QueueSettings
+	AtLimit  QueuePolicy // must be zero below LevelWithRefusingQueues
 }
 
 // RemoveQueue removes a work queue with its messages and memberships. If the name ends with topic.DeadSuffix, it only discards the
@@ -44,6 +45,7 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	}
 	pull(&m.work.idle, q.heapIndex) // before its order changes
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
+	m.setPolicy(q, c.AtLimit)
 	m.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {
@@ -67,7 +69,11 @@ func (c *RemoveQueue) apply(m *Machine) Outcome {
 
 // Append implements Command.
 func (c *SetQueue) Append(dst []byte) []byte {
-	return c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+	dst = c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+	if c.AtLimit != 0 {
+		dst = append(dst, byte(c.AtLimit))
+	}
+	return dst
 }
 
 // Append implements Command.
@@ -93,7 +99,9 @@ func (d *decoder) workCommand(kind byte) Command {
 	}
 	switch kind {
 	case kindSetQueue:
-		return d.setQueue()
+		c := d.setQueue()
+		c.AtLimit = d.policy()
+		return c
 	case kindRemoveQueue:
 		return &RemoveQueue{Name: d.laneName()}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // job is a message in a work queue. It either waits, or is assigned to a connected session.
@@ -36,10 +37,10 @@ type jobExpiry struct {
 // Before implements queues.Item. The order of equal times does not matter.
 func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
 
-// deliverToQueues adds the message of a Deliver to the work queues whose filters match it.
-func (m *Machine) deliverToQueues(e *Effect) {
+// deliverToQueues adds the message of a Deliver to the work queues with a matching one of the filters.
+func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, struct{}]) {
 	w := &m.work
-	w.filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
+	filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
 	if len(w.matched) == 0 {
 		return
 	}
@@ -57,7 +58,7 @@ func (m *Machine) deliverToQueues(e *Effect) {
 func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
-	switch full := !l.hasRoom(b.message.size()); {
+	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
 	case full && l == &q.dead:
 		m.dropJob(q, loss.DeadLettersFull)
 	case full:
@@ -110,6 +111,7 @@ func (m *Machine) expireJob(j *job) {
 func (m *Machine) accountJob(j *job, sign int) {
 	j.lane.jobs += sign
 	j.lane.bytes += sign * j.body.message.size()
+	m.reviewRoom(j.lane.queue)
 	m.counts.Queued += sign
 	m.counts.QueuedBytes += sign * jobOverhead
 	if j.lane == &j.lane.queue.dead {

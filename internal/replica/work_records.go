@@ -15,7 +15,11 @@ func (q *workQueue) appendKey(dst []byte) []byte {
 
 func (q *workQueue) appendValue(dst []byte) []byte {
 	dst = q.append(appendString(appendString(dst, q.live.name), q.filter))
-	return appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
+	dst = appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
+	if q.policy == RefuseNew {
+		dst = append(dst, byte(q.policy))
+	}
+	return dst
 }
 
 func (l *loader) workQueue() record {
@@ -28,6 +32,7 @@ func (l *loader) workQueue() record {
 	q := m.addQueue(c.Name, c.Filter, c.Settings)
 	q.serial, q.dropped = d.uvarint(), d.uvarint()
 	m.watchIdle(q, l.time())
+	m.setPolicy(q, d.policy())
 	return q
 }
 

@@ -16,8 +16,9 @@ import (
 type workDraw struct {
 	*rand.Rand
 	slowWork
-	m       *reloaded
-	clients []*slowClient
+	m        *reloaded
+	clients  []*slowClient
+	reported map[string]uint64 // as slowWork.lost, by the machine
 }
 
 func (d *workDraw) of(list ...string) string { return list[d.IntN(len(list))] }
@@ -44,11 +45,14 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 		return &replica.Tick{}
 	case n < 6:
 		cmd := &replica.RemoveQueue{Name: d.lane()}
-		d.remove(cmd.Name)
+		d.remove(cmd.Name, "queue_removed")
 		return cmd
 	case n < 7:
 		cmd := &replica.SetQueue{Name: d.of("a", "b"), Filter: d.filter(), Settings: d.settings()}
-		d.set(cmd.Name, cmd.Filter, cmd.Settings)
+		if d.m.Level() >= replica.LevelWithRefusingQueues {
+			cmd.AtLimit = []replica.QueuePolicy{0, replica.DropNew, replica.RefuseNew, replica.RefuseNew}[d.IntN(4)]
+		}
+		d.set(cmd.Name, cmd.Filter, cmd.Settings, cmd.AtLimit)
 		return cmd
 	case n < 9:
 		lane := d.lane()
@@ -103,30 +107,38 @@ func (d *workDraw) step() (got, want []string) {
 	d.m.now = d.now * 1e9
 	c := d.clients[d.IntN(len(d.clients))]
 	cmd := d.command(c)
-	for _, e := range d.m.apply(c.node, cmd).Effects {
+	res := d.m.apply(c.node, cmd)
+	if res.Outcome == replica.Refused {
+		d.reported["refused"]++
+	}
+	for _, drop := range res.Drops {
+		d.reported[drop.Reason.String()+" "+drop.Owner.Name] += drop.Count
+	}
+	for _, e := range res.Effects {
 		if e.Kind == replica.Assign {
 			got = append(got, fmt.Sprintln(e.ClientID, e.Delivery.Number, string(e.Delivery.Message.Payload)))
 		}
 	}
 	for _, q := range d.m.ViewWorkQueues() {
 		for _, l := range []replica.LaneView{q.Live, q.Dead} {
-			got = append(got, fmt.Sprintln(q.Name, l.Waiting+l.Assigned, l.Members, q.Dropped))
+			got = append(got, fmt.Sprintln(q.Name, l.Waiting+l.Assigned, l.Members, q.Dropped, q.Refusing))
 		}
 	}
-	return got, append(d.assign(), d.describe()...)
+	return append(got, fmt.Sprint(d.reported)), slices.Concat(d.assign(), d.describe(), []string{fmt.Sprint(d.lost)})
 }
 
 func TestWorkQueuesAgainstTheOracle(t *testing.T) {
-	dead := 0
-	for seed := range uint64(40) {
-		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, 6, replica.DefaultLimits)}
+	dead, refused := 0, uint64(0)
+	for seed := range uint64(80) {
+		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, 6+int(seed%2), replica.DefaultLimits)}
+		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
 		d.now, d.queues, d.clients, d.m.every = 1, map[string]*slowQueue{}, []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}, 1+seed%7
 		for step := range 300 {
 			if got, want := d.step(); !slices.Equal(got, want) {
 				t.Fatalf("seed %d, step %d: got %q, want %q", seed, step, got, want)
 			}
 		}
-		dead += d.m.Counts().WorkDead
+		dead, refused = dead+d.m.Counts().WorkDead, refused+d.lost["refused"]
 		damageWorkRecords(t, d.m, d.Rand)
 		d.m.Resettle(4) // as a backup is restored
 		d.m.reload()
@@ -136,12 +148,12 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		d.m.headers[0].Number = 0
 		d.m.apply(0, &replica.RemoveQueue{Name: "a"})
 		d.m.apply(0, &replica.RemoveQueue{Name: "b"})
-		if c := d.m.Counts(); [5]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead} != [5]int{} {
+		if c := d.m.Counts(); [6]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing} != [6]int{} {
 			t.Fatalf("seed %d: left without queues: %+v", seed, c)
 		}
 	}
-	if dead == 0 {
-		t.Error("no run ended with a dead letter")
+	if dead == 0 || refused == 0 {
+		t.Errorf("the runs ended with %d dead letters, and %d messages were refused", dead, refused)
 	}
 }
 

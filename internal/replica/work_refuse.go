@@ -1,0 +1,89 @@
+package replica
+
+import "github.com/foxmq/foxmq/internal/topic"
+
+// A work queue that refuses drops nothing for its own limits. A Publish that it has no room for is Refused, and has no effect at all.
+// What cannot be refused is taken beyond the limits: wills, imports, and dead letters. Full dead letters make it refuse too, which
+// bounds them.
+//
+// Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
+
+// LevelWithRefusingQueues is the first level at which a work queue can refuse.
+const LevelWithRefusingQueues = 7
+
+// QueuePolicy says what a full work queue does with a new message. In commands, zero means the present one, or else DropNew.
+type QueuePolicy byte
+
+// The policies.
+const (
+	DropNew QueuePolicy = iota + 1
+	RefuseNew
+)
+
+// QueuePolicies has the policies by the names that operators know.
+var QueuePolicies = map[string]QueuePolicy{DropNew.String(): DropNew, RefuseNew.String(): RefuseNew}
+
+// String returns "drop" or "refuse".
+func (p QueuePolicy) String() string {
+	if p == RefuseNew {
+		return "refuse"
+	}
+	return "drop"
+}
+
+// filtersOf returns the trie that has the queue's filter.
+func (w *work) filtersOf(q *workQueue) *topic.Trie[*workQueue, struct{}] {
+	if q.policy == RefuseNew {
+		return &w.refusing
+	}
+	return &w.dropping
+}
+
+// setPolicy changes a queue's policy. Zero changes nothing.
+func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
+	if p != 0 {
+		m.work.filtersOf(q).Unsubscribe(q.filter, q)
+		q.policy = p
+		m.work.filtersOf(q).Subscribe(q.filter, q, struct{}{})
+	}
+	m.reviewRoom(q)
+}
+
+// policy reads the policy that may end a SetQueue or a queue's record.
+func (d *decoder) policy() QueuePolicy {
+	if len(d.rest) == 0 || d.level < LevelWithRefusingQueues {
+		return 0
+	}
+	p := QueuePolicy(d.byte())
+	if p != DropNew && p != RefuseNew {
+		d.fail("policy of a queue")
+	}
+	return p
+}
+
+// full reports whether the lane has no room for another job of its average size.
+func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
+
+// reviewRoom updates whether a queue is known to refuse now.
+func (m *Machine) reviewRoom(q *workQueue) {
+	m.counts.WorkRefusing -= one(q.refusing)
+	q.refusing = q.policy == RefuseNew && (q.live.full() || q.dead.full())
+	m.counts.WorkRefusing += one(q.refusing)
+}
+
+// refuses reports whether a queue that refuses has no room for the message, or the cluster has none for all its jobs.
+func (m *Machine) refuses(msg *Message) bool {
+	jobs, full := 0, false
+	m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
+		jobs++
+		full = full || !q.live.hasRoom(msg.size()) || q.dead.full()
+	})
+	queued, bytes := m.counts.Queued+jobs, m.counts.QueuedBytes+msg.size()+jobs*jobOverhead
+	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead())
+}
+
+// QueueRefuses reports whether a queue that would take messages on the topic is full, and refuses them.
+func (m *Machine) QueueRefuses(name string) (found bool) {
+	m.work.refusing.Match(name, func(q *workQueue, _ struct{}) { found = found || q.refusing })
+	return found
+}
