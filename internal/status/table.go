@@ -67,6 +67,7 @@ var metrics = []metric{
 	{"Node.Machine.WorkQueues", "machine_work_queues", "Queues ($queue)."},
 	{"Node.Machine.WorkMessages", "machine_work_messages", "Messages in queues, waiting or in flight, without dead letters."},
 	{"Node.Machine.WorkDead", "machine_work_dead_letters", "Dead letters of all queues."},
+	{"Node.Machine.WorkRefusing", "machine_work_queues_refusing", "Queues that are full and refuse publishers."},
 	{"Node.Machine.WorkDone", "machine_work_done_total", "Messages of queues that were finished."},
 	{"Node.Machine.WorkFailures", "machine_work_failures_total", "Failed attempts to deliver a message of a queue."},
 	{"Node.Machine.WorkDropped", "machine_work_dropped_total", "Messages and dead letters for which a queue had no room."},
