@@ -126,6 +126,8 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		field, most = &s.Attempts, limits.Attempts
 	case "prefetch":
 		field, most = &s.Prefetch, limits.Prefetch
+	case "at-limit":
+		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
 	default:
 		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch", settingPrefix+key)
 	}
@@ -157,7 +159,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		}
 		e := d.addressed(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
-		if e.Withheld = !c.outbox.takes(&e, job.Place.Index); e.Withheld && job.Dead {
+		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index); e.Withheld && job.Dead {
 			continue // it stays assigned until the connection ends: a refusal would bring it back at once, for ever
 		}
 		c.outbox.push(&e)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -137,6 +138,8 @@ const (
 	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with
 	// PUBCOMP and 0x92.
 	Unknown
+	// Refused: a work queue that refuses has no room for the message of a Publish (work_refuse.go).
+	Refused
 )
 
 // Token lets a node recognise its own transactions in the results. It is never sent to other nodes.
@@ -155,6 +158,7 @@ type Result struct {
 	Header  Header // zero if it cannot be decoded
 	Outcome Outcome
 	Effects []Effect
+	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	// Own means that this node submitted the transaction since its start, with Token. Own results arrive once each,
 	// in the order of submission, and never with the outcome Ignored. The machine leaves both fields zero; the node
 	// package sets them.
