@@ -1,0 +1,175 @@
+package losses
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"html"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+func TestEveryReasonIsTestedAndDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/losses.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults, asked, _ := strings.Cut(string(page), "## Losses that somebody asked for")
+	for _, r := range loss.Reasons() {
+		if !slices.ContainsFunc(ways, func(w way) bool { return w.reason == r }) {
+			t.Errorf("no row of ways drops a message for the reason %s", r)
+		}
+		if table := map[bool]string{true: faults, false: asked}[r.Describe().Fault]; !strings.Contains(table, "| `"+r.String()+"` |") {
+			t.Errorf("docs/losses.md lacks %s, or has it in the wrong table", r)
+		}
+	}
+}
+
+func TestEveryLossIsNoticed(t *testing.T) {
+	var (
+		mu     sync.Mutex
+		alerts []any // tests for promtool
+	)
+	t.Run("ways", func(t *testing.T) {
+		for _, w := range ways {
+			t.Run(w.name, func(t *testing.T) {
+				t.Parallel()
+				n := start(t, keepHistory)
+				before := n.ask("GET", "/metrics", nil)
+				w.drop(n)
+				w.awaitCount(n)
+				w.findReports(n)
+				test := w.alertTest(before, n.ask("GET", "/metrics", nil))
+				mu.Lock()
+				defer mu.Unlock()
+				alerts = append(alerts, test)
+			})
+		}
+	})
+	t.Run("alerts", func(t *testing.T) { runAlertTests(t, alerts) })
+}
+
+// awaitCount waits for the loss, and fails if anything else is reported.
+func (w way) awaitCount(n *node) {
+	var got []loss.Total
+	kit.Comes(kit.Patience, func() bool {
+		got = n.lost()
+		return slices.ContainsFunc(got, func(t loss.Total) bool { return t.Count >= w.count })
+	})
+	if len(got) != 1 || got[0].Reason != w.reason.String() || len(got[0].Owners) != 1 || got[0].Owners[0].Owner != w.owner ||
+		got[0].Count < w.count || got[0].Count > w.count && !w.reason.Describe().AtMost {
+		n.t.Fatalf("the node has lost %+v; want %d of %s for %s", got, w.count, w.owner, w.reason)
+	}
+}
+
+// findReports looks for a line with owner and reason in the overview, the status and the log. Only a fault is a warning.
+func (w way) findReports(n *node) {
+	find := func(where, text string) string {
+		for line := range strings.Lines(text) {
+			if strings.Contains(strings.ToLower(line), w.owner.String()) && strings.Contains(line, w.reason.String()) {
+				return line
+			}
+		}
+		n.t.Fatalf("%s does not tell that %s has lost messages for %s:\n%s", where, w.owner, w.reason, text)
+		return ""
+	}
+	fault := w.reason.Describe().Fault
+
+	log, err := os.ReadFile(n.logFile)
+	n.must(err)
+	if line := find("the log", strings.ReplaceAll(string(log), `\"`, `"`)); strings.Contains(line, `"level":"WARN"`) != fault {
+		n.t.Errorf("the level of this line is wrong: %s", line)
+	}
+
+	out, err := n.run("status", n.adminURL())
+	n.must(err)
+	find("foxmq status", out)
+
+	var page string
+	kit.Comes(kit.Patience, func() bool { page = n.overview(); return strings.Contains(page, w.reason.String()) })
+	if find("the overview", html.UnescapeString(page)); fault && strings.Contains(page, "All is well") {
+		n.t.Error("the overview says that all is well")
+	}
+}
+
+// alertTest returns a test for promtool: with the first metrics no alert names the reason, and with the second ones one does.
+func (w way) alertTest(before, after string) any {
+	var series []any
+	for line := range strings.Lines(after) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "} ")
+		if strings.HasPrefix(name, "foxmq_") && strings.Contains(name, w.reason.String()+`"`) {
+			_, rest, _ := strings.Cut(before, "\n"+name+"} ")
+			was, _, _ := strings.Cut(rest, "\n")
+			series = append(series, map[string]any{"series": name + `,job="foxmq"}`, "values": fmt.Sprintf("%s+0x5 %s+0x5", cmp.Or(was, "0"), value)})
+		}
+	}
+	severity := map[bool]string{true: "warning", false: "info"}[w.reason.Describe().Fault]
+	firing := fmt.Sprintf(`count(ALERTS{alertstate="firing", severity=%q, kind=~"(dropped|discarded)_%s"}) or vector(0)`, severity, w.reason)
+	at := func(time string, alerts int) any {
+		return map[string]any{"expr": firing, "eval_time": time, "exp_samples": []any{map[string]any{"labels": "{}", "value": alerts}}}
+	}
+	return map[string]any{"name": w.name, "interval": "1m", "input_series": series, "promql_expr_test": []any{at("5m", 0), at("7m", 1)}}
+}
+
+// runAlertTests has Prometheus evaluate the project's rules.
+func runAlertTests(t *testing.T, tests []any) {
+	promtool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("promtool is missing; it comes with Prometheus")
+	}
+	rules, _ := filepath.Abs("../../packaging/monitoring/alerts.yml")
+	text, _ := json.Marshal(map[string]any{"rule_files": []string{rules}, "tests": tests}) // JSON is YAML
+	file := filepath.Join(t.TempDir(), "tests.yml")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+func TestARestartReportsNoOldLosses(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.queue(admin.QueueSettings{MaxMessages: 1})
+	n.publish(3, message("t"))
+	n.Restart(0)
+	n.publish(1, message("t"))
+	if got := n.lost(); len(got) != 1 || got[0].Count != 1 {
+		t.Errorf("one message was dropped since the start, but the node reports %+v", got)
+	}
+}
+
+// None of this is the loss of an acknowledged message.
+func TestWhatIsNoLoss(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+
+	// A job that one worker cannot take waits for another.
+	n.queue(admin.QueueSettings{MaxAttempts: 1})
+	n.connect(mqtt.Connect{ClientID: "small", MaximumPacketSize: 200}).subscribe("$queue/jobs", 1)
+	n.publish(1, &mqtt.Publish{Topic: "t", Payload: make([]byte, 300), QoS: 1, PacketID: 1})
+	n.connect(mqtt.Connect{ClientID: "undertaker"}).subscribe("$queue/jobs.dead", 1).takes()
+
+	// Senders are told of a refusal, and nobody has promised anything at QoS 0.
+	sender := n.connect(mqtt.Connect{ClientID: "sender"})
+	n.connect(mqtt.Connect{ClientID: "sleeper", SessionExpiry: 600}).subscribe("$share/g/u", 0).leave()
+	sender.gets("PUBACK", &mqtt.Publish{Topic: "$to/nobody"}, message("u"))
+	n.connect(persistent).leave()
+	n.publish(sessionHolds, message("$to/truck"))
+	sender.gets("PUBACK 97", message("$to/truck"))
+
+	if got := n.lost(); len(got) > 0 {
+		t.Errorf("the node reports %+v", got)
+	}
+}

@@ -1,0 +1,287 @@
+package losses
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// way is a way to have a new node drop messages.
+type way struct {
+	name   string
+	reason loss.Reason
+	owner  loss.Owner
+	count  uint64 // at least, if the reason counts positions
+	drop   func(*node)
+}
+
+var (
+	jobs    = loss.Owner{Kind: loss.Queue, Name: "jobs"}
+	truck   = loss.Owner{Kind: loss.Client, Name: "truck", User: "fleet"}
+	guest   = loss.Owner{Kind: loss.Client, Name: "truck", User: "guest"}
+	workers = loss.Owner{Kind: loss.Group, Name: "$share/workers/t"}
+	link    = loss.Owner{Kind: loss.Bridge, Name: "link"}
+
+	persistent = mqtt.Connect{ClientID: "truck", Username: "fleet", SessionExpiry: 600}
+	oneAtATime = mqtt.Connect{ClientID: "truck", Username: "fleet", ReceiveMaximum: 1}
+	shortLived = &mqtt.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1, HasExpiry: true, Expiry: 1}
+)
+
+var ways = []way{
+	{"a full queue", loss.QueueFull, jobs, 2, func(n *node) {
+		n.queue(admin.QueueSettings{MaxMessages: 3})
+		n.publish(5, message("t"))
+	}},
+	{"too many dead letters", loss.DeadLettersFull, jobs, 1, func(n *node) {
+		n.queue(admin.QueueSettings{MaxMessages: 1, MaxAttempts: 1})
+		worker := n.connect(persistent).subscribe("$queue/jobs", 1)
+		for range 2 {
+			n.publish(1, message("t"))
+			n.must(worker.Send(&mqtt.Puback{PacketID: worker.takes(), Code: mqtt.UnspecifiedError}))
+			kit.Await(n.t, "the failure", func() bool { return n.status().Node.Machine.WorkMessages == 0 })
+		}
+	}},
+	{"a queue without members", loss.QueueExpired, jobs, 2, func(n *node) {
+		n.queue(admin.QueueSettings{})
+		n.publish(2, message("t"))
+		n.queue(admin.QueueSettings{Expiry: 1})
+	}},
+	{"a queue that is removed", loss.QueueRemoved, jobs, 2, func(n *node) {
+		n.queue(admin.QueueSettings{})
+		n.publish(2, message("t"))
+		n.ask("DELETE", "/v1/queues/jobs", nil)
+	}},
+	{"a full session", loss.SessionFull, truck, 2, func(n *node) {
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(sessionHolds+2, message("t"))
+	}},
+	{"a will for a full session", loss.SessionFull, truck, 1, func(n *node) {
+		n.connect(persistent).leave()
+		n.publish(sessionHolds, message("$to/truck"))
+		n.connect(mqtt.Connect{ClientID: "dying", Will: &mqtt.Will{Topic: "$to/truck", QoS: 1}}).leave()
+	}},
+	{"a full shared subscription", loss.GroupFull, workers, 2, func(n *node) {
+		n.connect(persistent).subscribe(workers.Name, 1).leave()
+		n.publish(sessionHolds+2, message("t"))
+	}},
+	{"a member that leaves while the others are full", loss.GroupFull, workers, 2, func(n *node) {
+		n.connect(persistent).subscribe(workers.Name, 1).leave()
+		n.publish(sessionHolds, message("t"))
+		other := n.connect(mqtt.Connect{ClientID: "other"}).subscribe(workers.Name, 1)
+		n.publish(2, message("t"))
+		other.leave()
+	}},
+	{"the last member that leaves", loss.SessionEnded, workers, 2, func(n *node) {
+		member := n.connect(oneAtATime).subscribe(workers.Name, 1)
+		n.publish(2, message("t"))
+		member.leave()
+	}},
+	{"a queue in a full cluster", loss.ClusterFull, jobs, 2, func(n *node) {
+		n.queue(admin.QueueSettings{})
+		n.publish(clusterHolds+2, message("t"))
+	}},
+	{"a session in a full cluster", loss.ClusterFull, truck, 2, func(n *node) {
+		n.fillCluster()
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(2, message("t"))
+	}},
+	{"a shared subscription in a full cluster", loss.ClusterFull, workers, 2, func(n *node) {
+		n.fillCluster()
+		n.connect(persistent).subscribe(workers.Name, 1).leave()
+		n.publish(2, message("t"))
+	}},
+	{"a retained message for a session in a full cluster", loss.ClusterFull, truck, 1, func(n *node) {
+		n.fillCluster()
+		n.retain("t")
+		n.must(n.connect(persistent).Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}}))
+	}},
+	{"a will that is not retained", loss.RetainedFull, truck, 1, func(n *node) {
+		n.fillRetained()
+		dying := persistent
+		dying.Will = &mqtt.Will{Topic: "t", Payload: []byte("x"), Retain: true}
+		n.connect(dying).leave()
+	}},
+	{"a bridge's message that is not retained", loss.RetainedFull, link, 1, func(n *node) {
+		n.fillRetained()
+		other := start(n.t)
+		n.bridge("in = [{from = 't'}]\n[bridge.mqtt]\nurl = 'mqtt://%s'", other.Addr(0))
+		kit.Await(n.t, "the bridge's subscription", func() bool { return other.status().Node.Machine.Subscriptions > 0 })
+		other.retain("t")
+	}},
+	{"a slow client", loss.ClientSlow, truck, 1 + clientHolds + 1, func(n *node) {
+		slow := n.connect(oneAtATime).subscribe("t", 1)
+		n.publish(1, message("t"))
+		slow.takes()
+		n.publish(clientHolds+1, message("t"))
+		slow.gets("DISCONNECT 97")
+	}},
+	{"a slow client at QoS 0", loss.ClientSlow, truck, 2, func(n *node) {
+		slow := n.connect(oneAtATime).subscribe("first", 1).subscribe("t", 0)
+		n.publish(1, message("first"))
+		slow.takes()
+		n.publish(1, message("first")) // all else waits behind it
+		n.publish(clientHolds+1, message("t"))
+	}},
+	{"a packet that is too large", loss.TooLarge, truck, 2, func(n *node) {
+		small := persistent
+		small.MaximumPacketSize = 200
+		n.connect(small).subscribe("t", 1)
+		n.publish(2, &mqtt.Publish{Topic: "t", Payload: make([]byte, 300), QoS: 1, PacketID: 1})
+	}},
+	{"a forbidden message of Mosquitto's bridge", loss.PublishDenied, guest, 1, func(n *node) {
+		n.connect(mqtt.Connect{Version: mqtt.V311, Bridge: true, CleanStart: true, ClientID: "truck", Username: "guest"}).gets("PUBACK", message("t"))
+	}},
+	{"another user of a client id", loss.RecipientChanged, truck, 2, func(n *node) {
+		n.connect(persistent).leave()
+		n.publish(2, message("$to/truck"))
+		n.connect(mqtt.Connect{ClientID: "truck", Username: "guest", SessionExpiry: 600})
+	}},
+	{"a session that may no longer read", loss.ReadDenied, guest, 2, func(n *node) {
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(2, message("t"))
+		n.connect(mqtt.Connect{ClientID: "truck", Username: "guest", SessionExpiry: 600})
+	}},
+	{"an absent recipient", loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: "truck"}, 1, func(n *node) {
+		n.connect(mqtt.Connect{ClientID: "sender"}).gets("PUBACK 10", message("$to/truck"))
+	}},
+	{"a subscriber's error at QoS 1", loss.ClientRefused, truck, 1, func(n *node) {
+		c := n.connect(persistent).subscribe("t", 1)
+		n.publish(1, message("t"))
+		n.must(c.Send(&mqtt.Puback{PacketID: c.takes(), Code: mqtt.UnspecifiedError}))
+	}},
+	{"a subscriber's error at QoS 2", loss.ClientRefused, truck, 1, func(n *node) {
+		c := n.connect(oneAtATime).subscribe("t", 2)
+		n.connect(mqtt.Connect{ClientID: "sender"}).gets("PUBREC", &mqtt.Publish{Topic: "t", QoS: 2, PacketID: 1})
+		n.must(c.Send(&mqtt.Pubrec{PacketID: c.takes(), Code: mqtt.UnspecifiedError}))
+	}},
+	{"a session that expires", loss.SessionExpired, truck, 2, func(n *node) {
+		c := n.connect(mqtt.Connect{ClientID: "truck", Username: "fleet", SessionExpiry: 1}).subscribe("t", 1)
+		n.publish(2, message("t"))
+		c.leave()
+		n.passSecond()
+	}},
+	{"a clean start", loss.SessionEnded, truck, 2, func(n *node) {
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(2, message("t"))
+		n.connect(mqtt.Connect{ClientID: "truck", CleanStart: true})
+	}},
+	{"the end of a clean session", loss.SessionEnded, truck, 3, func(n *node) {
+		c := n.connect(oneAtATime).subscribe("t", 1)
+		n.publish(3, message("t"))
+		c.leave()
+	}},
+	{"expiry in a queue", loss.MessageExpired, jobs, 2, func(n *node) {
+		n.queue(admin.QueueSettings{})
+		n.publish(2, shortLived)
+		n.passSecond()
+	}},
+	{"expiry in a session", loss.MessageExpired, truck, 2, func(n *node) {
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(2, shortLived)
+		n.passSecond()
+		n.connect(persistent)
+	}},
+	{"expiry on a connection", loss.MessageExpired, truck, 2, func(n *node) {
+		c := n.connect(oneAtATime).subscribe("t", 1)
+		n.publish(1, message("t"))
+		first := c.takes()
+		n.publish(2, shortLived)
+		n.passSecond()
+		n.must(c.Send(&mqtt.Puback{PacketID: first}))
+	}},
+	{"expiry in a bridge", loss.MessageExpired, link, 2, func(n *node) {
+		n.bridge("out = [{filter = 't'}]\n[bridge.mqtt]\nurl = 'mqtt://%s'", start(n.t).Addr(0))
+		n.ask("PUT", "/v1/bridges/link/pause", nil)
+		n.publish(2, shortLived)
+		n.passSecond()
+		n.ask("PUT", "/v1/bridges/link/resume", nil)
+	}},
+	{"a bridge's limit", loss.BridgeFull, link, 1, func(n *node) {
+		n.webhook(http.StatusServiceUnavailable)
+		n.publish(6, &mqtt.Publish{Topic: "t", Payload: make([]byte, 1<<20), QoS: 1, PacketID: 1})
+	}},
+	{"a message that the other side refuses", loss.BridgeRefused, link, 2, func(n *node) {
+		n.webhook(http.StatusBadRequest)
+		n.publish(2, message("t"))
+	}},
+	{"a backlog that is skipped", loss.BridgeSkipped, link, 2, func(n *node) {
+		n.webhook(http.StatusServiceUnavailable)
+		n.publish(2, message("t"))
+		n.ask("POST", "/v1/bridges/link/skip?all=true", nil)
+	}},
+	{"a bridge that is removed", loss.BridgeSkipped, link, 2, func(n *node) {
+		n.webhook(http.StatusServiceUnavailable)
+		n.publish(2, message("t"))
+		n.ask("PUT", "/v1/bridges/config", admin.BridgeConfig{Remove: true})
+	}},
+	{"a backlog that is gone from the disk", loss.BridgeGap, link, 2, func(n *node) {
+		n.webhook(http.StatusServiceUnavailable)
+		n.publish(2, message("t"))
+		n.removeHistory()
+	}},
+	{"a history that is gone from the disk", loss.HistoryGap, truck, 1, func(n *node) {
+		n.publish(sessionHolds+1, message("t"))
+		c := n.connect(persistent)
+		c.gets("SUBACK 01", &mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "1"),
+		})
+		c.takes()
+		c.leave()
+		n.removeHistory()
+		c = n.connect(persistent)
+		for range sessionHolds {
+			n.must(c.Send(&mqtt.Puback{PacketID: c.takes()}))
+		}
+		c.gets("DISCONNECT 83")
+	}},
+}
+
+func keepHistory(o *foxmq.Options) { o.KeepStream = "1h" }
+
+func (n *node) fillCluster() {
+	n.ask("PUT", "/v1/queues/ballast", admin.QueueSettings{Filter: "ballast"})
+	n.publish(clusterHolds, message("ballast"))
+}
+
+func (n *node) retain(topic string) {
+	m := message(topic)
+	m.Retain = true
+	n.publish(1, m)
+}
+
+func (n *node) fillRetained() {
+	for i := range retainedHolds {
+		n.retain(strconv.Itoa(i))
+	}
+}
+
+// passSecond advances the machine's time, which takes a transaction, by more than a second.
+func (n *node) passSecond() {
+	time.Sleep(1100 * time.Millisecond)
+	n.publish(2, message("other"))
+}
+
+// webhook bridges the topic t to a server that always answers with the status.
+func (n *node) webhook(status int) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	n.t.Cleanup(server.Close)
+	n.bridge("limit = '4MiB'\nout = [{filter = 't'}]\n[bridge.webhook]\nurl = '%s'", server.URL)
+}
+
+// removeHistory restarts the node without its history. A backup makes a checkpoint, or the log would bring the history back.
+func (n *node) removeHistory() {
+	n.ask("GET", "/v1/backup", nil)
+	n.Stop(0)
+	n.must(os.RemoveAll(filepath.Join(n.dataDir, store.HistoryDir)))
+	n.Restart(0)
+}
