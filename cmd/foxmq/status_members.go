@@ -31,6 +31,12 @@ func unasked(answers []answer) map[int]seenMember {
 		}
 	}
 	for _, a := range answers {
+		for _, p := range a.status.Node.Peers {
+			if m, ok := all[p.Member]; ok && p.Unresponsive { // it is enough that one node finds it so
+				m.node.Unresponsive = true
+				all[p.Member] = m
+			}
+		}
 		if a.err == nil {
 			delete(all, a.status.Member)
 		}
@@ -49,7 +55,10 @@ func writeMembers(w io.Writer, answers []answer) error {
 	for _, member := range slices.Sorted(maps.Keys(members)) {
 		m := members[member]
 		state, lasts, rtt, clock, level := "missing", "-", "-", "-", "-"
-		if m.Connected {
+		switch {
+		case m.Connected && m.node.Unresponsive:
+			state = "unresponsive"
+		case m.Connected:
 			state = "connected"
 		}
 		if m.For > 0 { // else the program does not say

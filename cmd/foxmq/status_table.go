@@ -119,11 +119,15 @@ func writePeers(w io.Writer, s *status.Status, first uint64, indexes map[int]uin
 		if p.RTT > 0 {
 			rtt = short(p.RTT)
 		}
+		connected := yes(p.Connected)
+		if s.SeenAs(p.Member).Unresponsive {
+			connected = "unresponsive"
+		}
 		if i := slices.IndexFunc(s.Node.Peers, func(n node.PeerStatus) bool { return n.Member == p.Member }); i >= 0 {
 			unanswered, delay = strconv.FormatUint(s.Node.Peers[i].Lag, 10), short(s.Node.Peers[i].Delay)
 		}
 		fmt.Fprintf(w, "%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
-			s.Member, p.Member, p.Addr, yes(p.Connected), lag, unanswered, delay, rtt)
+			s.Member, p.Member, p.Addr, connected, lag, unanswered, delay, rtt)
 	}
 }
 

@@ -33,6 +33,9 @@ func kindIndex(name string) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
 }
 
+// kindOf returns the kind of a problem that this program has found.
+func kindOf(p *inspect.Problem) *kind { return &kinds[kindIndex(p.Kind)] }
+
 // problem returns a problem of this kind that a node reports.
 func (k *kind) problem(node int, subject, text string) inspect.Problem {
 	return inspect.Problem{
@@ -89,12 +92,12 @@ func (l *look) growth(name string, value uint64) uint64 {
 
 // counted reports a problem if a counter has grown lately by more than what is tolerated. The text says what it counts.
 func (l *look) counted(subject string, value, tolerated uint64, text string) {
-	span := "lately"
-	if l.past == nil {
-		span = "since the node's start"
+	span := " lately"
+	if l.past == nil { // it is not known when they happened
+		span = ""
 	}
 	n := l.growth(subject, value)
-	l.report(n > tolerated, subject, "%s: %d %s", text, n, span)
+	l.report(n > tolerated, subject, "%s: %d%s", text, n, span)
 }
 
 // nearLimit is the part of a limit, in per cent, from which on its use is a problem.

@@ -26,6 +26,14 @@ var memberKinds = []kind{{
 		}
 	},
 }, {
+	name: "member_unresponsive", alert: "FoxMQPeerUnresponsive", severity: inspect.Warning, cluster: true,
+	title: "a member is connected but takes no part", remedy: "check its disk, processor and log",
+	find: func(l *look) {
+		for _, p := range l.Node.Peers {
+			l.report(p.Unresponsive, member(p.Member), "member %d is connected but does not keep up, so the others take its work", p.Member)
+		}
+	},
+}, {
 	name: kindNoAnswer, alert: "FoxMQDown", severity: inspect.Warning, cluster: true,
 	title: "a node does not answer", remedy: "check its process and its log",
 }, {

@@ -5,18 +5,29 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 var queueKinds = []kind{{
+	name: "queue_refuses", alert: "FoxMQWorkQueueRefuses", severity: inspect.Critical, cluster: true,
+	title: "a full queue refuses publishers", remedy: "add workers, or raise its limits with foxmq queue set",
+	find: func(l *look) {
+		for i := range l.queues {
+			if q := &l.queues[i]; q.Refusing {
+				l.report(true, queue(q), "%s is full, so publishers of its topics are refused (workers: %d)", queue(q), q.Live.Members)
+			}
+		}
+	},
+}, {
 	name: "queue_nearly_full", alert: "FoxMQWorkQueueNearlyFull", severity: inspect.Warning, cluster: true,
 	title: "a queue is full or nearly full", remedy: "add workers, or raise its limits with foxmq queue set",
 	find: func(l *look) {
 		for i := range l.queues {
 			q := &l.queues[i]
-			if used := laneUse(q, q.Live); used >= nearLimit {
-				l.report(true, "queue "+q.Name, "queue %q is %d %% full (messages: %d, workers: %d)",
-					q.Name, used, q.Live.Waiting+q.Live.Assigned, q.Live.Members)
+			if used := laneUse(q, q.Live); used >= nearLimit && !q.Refusing {
+				l.report(true, queue(q), "%s is %d %% full (messages: %d, workers: %d)",
+					queue(q), used, q.Live.Waiting+q.Live.Assigned, q.Live.Members)
 			}
 		}
 	},
@@ -27,7 +38,7 @@ var queueKinds = []kind{{
 		for i := range l.queues {
 			q := &l.queues[i]
 			if used := laneUse(q, q.Dead); used >= nearLimit {
-				l.report(true, "queue "+q.Name, "the dead letters of queue %q take %d %% of their room", q.Name, used)
+				l.report(true, queue(q), "the dead letters of %s take %d %% of their room", queue(q), used)
 			}
 		}
 	},
@@ -54,16 +65,19 @@ var queueKinds = []kind{{
 	},
 }}
 
+// queue returns the subject of a problem with a queue, which is the same as that of its losses.
+func queue(q *replica.QueueView) string { return loss.Owner{Kind: loss.Queue, Name: q.Name}.String() }
+
 // laneUse returns how full a queue's messages or its dead letters are, in per cent of the nearer limit.
 func laneUse(q *replica.QueueView, lane replica.LaneView) int {
 	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(lane.Bytes, int(q.Bytes)))
 }
 
-// eachBridge returns a kind's find that looks at one bridge at a time. The subject is "bridge NAME".
+// eachBridge returns a kind's find that looks at one bridge at a time.
 func eachBridge(find func(l *look, b *bridge.Status, subject string)) func(*look) {
 	return func(l *look) {
 		for i := range l.Bridges {
-			find(l, &l.Bridges[i], "bridge "+l.Bridges[i].Name)
+			find(l, &l.Bridges[i], loss.Owner{Kind: loss.Bridge, Name: l.Bridges[i].Name}.String())
 		}
 	}
 }

@@ -68,8 +68,15 @@ var nodeKinds = []kind{{
 	name: "no_quorum", alert: "FoxMQNoQuorum", severity: inspect.Critical, brief: true,
 	title: "the node has no quorum", remedy: "start the missing nodes, or let UDP pass to their addresses",
 	find: func(l *look) {
-		l.report(l.Reason == reasonNoQuorum, "", "the node reaches %d of %d members, itself included, and ordering takes %d, so publishes wait",
-			l.Node.Connected+1, l.Node.Members, event.Members(l.Node.Members).Quorum())
+		reached, needed := l.Node.Connected+1, event.Members(l.Node.Members).Quorum()
+		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed, "",
+			"the node reaches %d of %d members, itself included, and ordering takes %d, so publishes wait", reached, l.Node.Members, needed)
+	},
+}, {
+	name: "withdrawn", alert: "FoxMQNodeWithdrawn", severity: inspect.Critical,
+	title: "the node serves no clients", remedy: "check its disk, processor and network; it admits clients again by itself",
+	find: func(l *look) {
+		l.report(l.Node.Withdrawn != "", "", "the node has closed its clients and admits none: %s", l.Node.Withdrawn)
 	},
 }, {
 	name: "data_lost", alert: "FoxMQNotReady", severity: inspect.Critical,
@@ -81,7 +88,8 @@ var nodeKinds = []kind{{
 	name: "not_ready", alert: "FoxMQNotReady", severity: inspect.Critical, brief: true,
 	title: "the node is not ready", remedy: "if that lasts, see Health in docs/operations.md",
 	find: func(l *look) {
-		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || l.Node.Disk != "" || strings.HasPrefix(l.Reason, assembly.AllLost)
+		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || strings.HasPrefix(l.Reason, assembly.AllLost) ||
+			l.Node.Disk != "" || l.Node.Withdrawn != ""
 		l.report(!l.Ready && !told, "", "the node is not ready: %s", l.Reason)
 	},
 }, {

@@ -14,7 +14,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/latency"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/sources"
@@ -38,6 +40,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 	demand(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "Member")
 	demand(reflect.TypeFor[sources.Status](), sourceMetrics, "")
 	demand(reflect.TypeFor[bridge.Status](), bridgeMetrics, "")
+	demand(reflect.TypeFor[loss.Total](), lossMetrics, "")
 }
 
 // numbers returns the paths of the numeric fields of a struct.
@@ -57,9 +60,12 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			all = append(all, numbers(t, is, path+".")...)
 		case is.Kind() == reflect.String:
 		case is.Kind() == reflect.Slice:
-			members := is == reflect.TypeFor[[]int]() || is == reflect.TypeFor[[]membership.Proposal]() // their numbers count nothing
-			if !members && is != reflect.TypeFor[[]gossip.PeerStatus]() && is != reflect.TypeFor[[]node.PeerStatus]() &&
-				is != reflect.TypeFor[[]sources.Status]() && is != reflect.TypeFor[[]bridge.Status]() {
+			switch reflect.Zero(is).Interface().(type) {
+			case []gossip.PeerStatus, []node.PeerStatus, []sources.Status, []bridge.Status, []loss.Total:
+			case []int, []membership.Proposal: // numbers of members count nothing
+			case []inspect.Limit: // they repeat other numbers
+			case []inspect.Problem, []loss.Tally: // they are only counted, since clients choose their names
+			default:
 				t.Errorf("%s: its elements have no table of metrics", path)
 			}
 		default:
@@ -113,6 +119,9 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	fill(reflect.ValueOf(&s.Sources[0]).Elem(), &next)
 	s.Bridges = []bridge.Status{{Name: "lake"}}
 	fill(reflect.ValueOf(&s.Bridges[0]).Elem(), &next)
+	s.Losses = []loss.Total{{Reason: "queue_full"}}
+	fill(reflect.ValueOf(&s.Losses[0]).Elem(), &next)
+	s.Problems = []inspect.Problem{{Kind: kindMissing, Subject: "member 1"}, {Kind: kindMissing, Subject: "member 2"}}
 	c := NewCollector(func() Status { return s })
 
 	var want strings.Builder
@@ -140,6 +149,13 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s.Peers[0], peerMetrics, fmt.Sprintf("{peer=%q}", fmt.Sprint(s.Peers[0].Member)))
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
 	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
+	expect(s.Losses[0], lossMetrics, `{reason="queue_full"}`)
+	fmt.Fprintln(&want, "# HELP foxmq_problems Problems of this kind that the node reports; foxmq status names them.\n# TYPE foxmq_problems gauge")
+	for _, k := range kinds {
+		if k.name != kindNoAnswer {
+			fmt.Fprintf(&want, "foxmq_problems{kind=%q} %d\n", k.name, map[string]int{kindMissing: 2}[k.name])
+		}
+	}
 	if err := testutil.CollectAndCompare(c, strings.NewReader(want.String())); err != nil {
 		t.Error(err)
 	}

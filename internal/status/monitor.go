@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -15,40 +16,25 @@ import (
 
 const (
 	lookEvery = time.Second
-	// settle is how long a brief kind of problem must last before it is logged, and how long any problem must be gone before its end
-	// is. So one that comes and goes makes two lines.
-	settle = 10 * time.Second
 	// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
 	maxSubjects = 20
-	// The beginnings of one kind are logged logBurst times at once, and then once in logEvery. An end is logged if its beginning was.
-	logBurst = maxSubjects + 1
-	logEvery = 30 * time.Second
 )
 
 // Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called from any goroutine.
 type Monitor struct {
 	read       func() Status
 	readQueues func() ([]replica.QueueView, error)
-	log        *zap.Logger
 	queues     atomic.Pointer[[]replica.QueueView]
+	journal    *journal // only Run uses it
 
-	mu     sync.Mutex
-	past   counters             // guarded by mu
-	known  map[key]*episode     // guarded by mu
-	rested map[string]time.Time // by kind, when it may log a whole burst again; guarded by mu
-}
-
-// episode is a problem from when its condition was first seen until it has been gone for the time to settle.
-type episode struct {
-	inspect.Problem
-	seen   time.Time // last
-	holds  bool      // at the last look
-	logged bool
+	mu    sync.Mutex
+	past  counters          // guarded by mu
+	since map[key]time.Time // when each condition that holds was first seen; guarded by mu
 }
 
 // NewMonitor returns a Monitor of a node's status and queues. Reading the queues may wait for as long as the node runs.
 func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), log *zap.Logger) *Monitor {
-	m := &Monitor{read: read, readQueues: queues, log: log, past: counters{}, known: map[key]*episode{}, rested: map[string]time.Time{}}
+	m := &Monitor{read: read, readQueues: queues, journal: newJournal(log), past: counters{}}
 	m.queues.Store(new([]replica.QueueView))
 	return m
 }
@@ -63,8 +49,10 @@ func (m *Monitor) Run(ctx context.Context) {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
 	for {
+		s := m.Status()
+		m.journal.note(s.Problems, time.Now())
 		// The queues are read on the apply goroutine. If that is stuck, all else must still be found.
-		if m.Status().Node.Machine.WorkQueues == 0 {
+		if s.Node.Machine.WorkQueues == 0 {
 			m.queues.Store(new([]replica.QueueView))
 		} else if reading.CompareAndSwap(false, true) {
 			reader.Go(func() {
@@ -86,9 +74,12 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) Status() Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s, now := m.read(), time.Now()
+	return m.examine(m.read(), time.Now())
+}
+
+func (m *Monitor) examine(s Status, now time.Time) Status {
 	l := look{Status: &s, queues: *m.queues.Load(), now: now, past: m.past}
-	s.Problems = m.follow(bounded(l.all()), now)
+	s.Problems = m.lasting(bounded(l.all()), now)
 	m.past.forget(now)
 	return s
 }
@@ -106,72 +97,23 @@ func bounded(found []inspect.Problem) (kept []inspect.Problem) {
 			kept = append(kept, p)
 			fallthrough
 		default:
-			kept[len(kept)-1].Text = fmt.Sprintf("%s: %d more of this kind", kinds[kindIndex(p.Kind)].title, more)
+			kept[len(kept)-1].Text = fmt.Sprintf("%s: %d more of this kind", kindOf(&p).title, more)
 		}
 	}
 	return kept
 }
 
-// follow compares what was found with what is known, logs the difference, and returns what has lasted long enough to be a problem.
-func (m *Monitor) follow(found []inspect.Problem, now time.Time) []inspect.Problem {
-	problems := []inspect.Problem{}
+// lasting notes since when each condition holds, and returns those that have lasted long enough to be problems.
+func (m *Monitor) lasting(found []inspect.Problem, now time.Time) []inspect.Problem {
+	problems, since := []inspect.Problem{}, map[key]time.Time{}
 	for _, p := range found {
-		k, id := &kinds[kindIndex(p.Kind)], key{p.Kind, p.Subject}
-		e := m.known[id]
-		if e == nil || !e.holds && !e.logged {
-			e = &episode{Problem: inspect.Problem{Since: now}}
-			m.known[id] = e
-		}
-		p.Since = e.Since
-		e.Problem, e.seen = p, now
-		lasted := now.Sub(p.Since)
-		if lasted < k.after {
-			continue
-		}
-		if !e.logged && (!k.brief || lasted >= settle) && m.mayLog(k, now) {
-			e.logged = true
-			m.logBegin(k, &p)
-		}
-		problems = append(problems, p)
-	}
-	for id, e := range m.known {
-		if e.holds = e.seen.Equal(now); e.holds || e.logged && now.Sub(e.seen) < settle {
-			continue
-		}
-		if delete(m.known, id); e.logged {
-			m.log.Info("problem ended: "+kinds[kindIndex(id.kind)].title,
-				logFields(&e.Problem, zap.Duration("lasted", e.seen.Sub(e.Since).Round(time.Second)))...)
+		id := key{p.Kind, p.Subject}
+		p.Since = cmp.Or(m.since[id], now)
+		if since[id] = p.Since; now.Sub(p.Since) >= kindOf(&p).after {
+			problems = append(problems, p)
 		}
 	}
+	m.since = since
 	sortProblems(problems)
 	return problems
-}
-
-// mayLog reports whether a problem of the kind may be logged now, and if so, counts that.
-func (m *Monitor) mayLog(k *kind, now time.Time) bool {
-	wait := max(m.rested[k.name].Sub(now), 0)
-	if wait > (logBurst-1)*logEvery {
-		return false
-	}
-	m.rested[k.name] = now.Add(wait + logEvery)
-	return true
-}
-
-func (m *Monitor) logBegin(k *kind, p *inspect.Problem) {
-	level := zap.WarnLevel
-	if p.Severity == inspect.Info {
-		level = zap.InfoLevel
-	}
-	m.log.Log(level, "problem: "+k.title, logFields(p, optional("hint", p.Remedy))...)
-}
-
-func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
-	return []zap.Field{zap.String("kind", p.Kind), optional("subject", p.Subject), zap.String("detail", p.Text), last}
-}
-
-func optional(name, value string) zap.Field {
-	if value == "" {
-		return zap.Skip()
-	}
-	return zap.String(name, value)
 }

@@ -27,8 +27,8 @@ func projectFile(t *testing.T, path string) string {
 
 // series returns the names that a query can use.
 func series() []string {
-	names := []string{"foxmq_build_info"}
-	for _, m := range slices.Concat(metrics, peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics) {
+	names := []string{"foxmq_build_info", "foxmq_problems"}
+	for _, m := range slices.Concat(metrics, peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics, lossMetrics) {
 		names = append(names, "foxmq_"+m.name)
 	}
 	status := reflect.TypeFor[Status]()

@@ -103,7 +103,8 @@ func (s *Status) member(number int) admin.Member {
 		m.Connected, m.Seconds, m.RTT = p.Connected, int64(p.For.Seconds()), milliseconds(p.RTT)
 	}
 	p := s.SeenAs(number)
-	if m.Lag, m.Speaks, m.Forks = p.Lag, p.Speaks, p.Forks; p.ClockAhead != nil {
+	m.Lag, m.Speaks, m.Forks, m.Unresponsive = p.Lag, p.Speaks, p.Forks, p.Unresponsive
+	if p.ClockAhead != nil {
 		m.ClockAhead = milliseconds(*p.ClockAhead)
 	}
 	return m

@@ -1,5 +1,5 @@
-# Alert rules for Prometheus, for the table in docs/operations.md, "Metrics". Give each cluster a job of its own.
-# FoxMQPoolNearlyFull and FoxMQQueuesNearlyFull have the defaults of their limits: change them together with the flags.
+# Alert rules for Prometheus: one for each kind of problem in docs/problems.md. Give each cluster a job of its own.
+# Nodes of earlier releases have no foxmq_problems. For them, FoxMQPoolNearlyFull and FoxMQQueuesNearlyFull assume the default limits.
 groups:
   - name: foxmq-cluster
     rules:
@@ -26,6 +26,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
           description: Nothing that its clients publish is ordered. Bring the missing members back.
+      - alert: FoxMQNodeWithdrawn
+        expr: foxmq_problems{kind="withdrawn"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has closed its clients and admits none"
+          description: It does not keep up, or has no quorum. Check its disk, processor and network.
       - alert: FoxMQAlone
         expr: foxmq_alone == 1 and on (job) count by (job) (foxmq_alone) > 1
         for: 1m
@@ -40,6 +46,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection to member {{ $labels.peer }}"
           description: The cluster survives one failure fewer.
+      - alert: FoxMQPeerUnresponsive
+        expr: foxmq_node_peer_unresponsive == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} finds that member {{ $labels.peer }} is connected but takes no part"
+          description: The cluster survives one failure fewer. Check that member's disk, processor and log.
       - alert: FoxMQOrderStalled
         expr: changes(foxmq_node_applied_index[2m]) == 0 and min_over_time(foxmq_node_pool_transactions[2m]) > 0
         for: 1m
@@ -48,14 +60,18 @@ groups:
           summary: "{{ $labels.instance }} applies nothing although transactions wait"
           description: See foxmq status and the log.
       - alert: FoxMQNodeLags
-        expr: foxmq_node_applied_index < on (job) group_left max by (job) (foxmq_node_applied_index offset 2m)
+        expr: |
+          foxmq_node_applied_index < on (job) group_left max by (job) (foxmq_node_applied_index offset 2m)
+          or on (job, instance) foxmq_problems{kind="behind"} > 0
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is more than two minutes behind another node"
+          summary: "{{ $labels.instance }} has been behind other nodes for minutes"
           description: Check its processor, disk and network.
       - alert: FoxMQPoolNearlyFull
-        expr: foxmq_node_pool_bytes > 0.8 * 32 * 2^20
+        expr: |
+          foxmq_problems{kind="pool_nearly_full"} > 0
+          or foxmq_node_pool_bytes > 0.8 * 32 * 2^20 unless on (job, instance) foxmq_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -83,10 +99,17 @@ groups:
           increase(foxmq_peer_breaches_total[10m]) > 0
           or increase(foxmq_peer_malformed_total[10m]) > 0
           or increase(foxmq_node_peer_forks_total[10m]) > 0
+          or increase(foxmq_node_peer_bad_signatures_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} saw member {{ $labels.peer }} break the protocol"
           description: Examine that machine.
+      - alert: FoxMQMemberThrottled
+        expr: foxmq_problems{kind="member_throttled"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows or blocks a member that connects or asks too often"
+          description: foxmq status names it. Check whether it keeps crashing.
       - alert: FoxMQKeyUsedTwice
         expr: foxmq_gossip_doubles_total > 0 or foxmq_node_double_event > 0
         labels: {severity: critical}
@@ -111,7 +134,9 @@ groups:
   - name: foxmq-disk
     rules:
       - alert: FoxMQDiskFails
-        expr: foxmq_store_log_failing_since_timestamp_seconds > 0 or foxmq_store_log_unsafe > 0
+        expr: |
+          foxmq_store_log_failing_since_timestamp_seconds > 0 or foxmq_store_log_unsafe > 0
+          or on (job, instance) foxmq_problems{kind="disk_fails"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write or sync its log"
@@ -132,20 +157,68 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} makes no checkpoints although it orders"
           description: Restarts take longer and the log grows. The log says why.
+      - alert: FoxMQHistoryIncomplete
+        expr: foxmq_problems{kind="history_incomplete"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gives up a part of its history"
+          description: Its disk is nearly full, slow or damaged.
       - alert: FoxMQDiskCorrupt
-        expr: foxmq_store_scrub_corrupt_records > 0
+        expr: foxmq_store_scrub_corrupt_records > 0 or on (job, instance) foxmq_problems{kind="disk_corrupt"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found damaged records"
           description: Replace the disk.
+  - name: foxmq-messages
+    rules:
+      - alert: FoxMQMessagesDropped
+        expr: max by (job, kind) (foxmq_problems{kind=~"dropped_.+"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Acknowledged messages were dropped: {{ $labels.kind }}"
+          description: foxmq status and the overview say whose they were, and what prevents it.
+      - alert: FoxMQMessagesDiscarded
+        expr: max by (job, kind) (foxmq_problems{kind=~"discarded_.+"}) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "Acknowledged messages expired or were discarded on request: {{ $labels.kind }}"
+          description: foxmq status and the overview say whose they were.
+      - alert: FoxMQWorkQueueNearlyFull
+        expr: max by (job) (foxmq_problems{kind="queue_nearly_full"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue is full or nearly full"
+          description: foxmq status names it. Add workers, or raise its limits.
+      - alert: FoxMQWorkQueueRefuses
+        expr: max by (job) (foxmq_problems{kind="queue_refuses"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A full queue refuses publishers"
+          description: foxmq status names it. Add workers, or raise its limits.
+      - alert: FoxMQDeadLettersNearlyFull
+        expr: max by (job) (foxmq_problems{kind="dead_letters_nearly_full"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue has little room for further dead letters"
+          description: foxmq status names it. Read or remove them.
   - name: foxmq-clients
     rules:
+      - alert: FoxMQLimitNear
+        expr: foxmq_problems{kind=~"cluster_limit_near|connections_near_limit"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near a limit"
+          description: foxmq status says which.
       - alert: FoxMQLimitReached
-        expr: increase(label_replace({__name__=~"foxmq_.+_refused_total", __name__!="foxmq_source_refused_total"}, "metric", "$1", "__name__", "(.+)")[10m:1m]) > 0
+        expr: |
+          increase(label_replace({__name__=~"foxmq_.+_refused_total", __name__!="foxmq_source_refused_total"}, "metric", "$1", "__name__", "(.+)")[10m:1m]) > 0
+          or on (job, instance) foxmq_problems{kind=~"cluster_limit_reached|node_limit_reached"} > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached a limit"
-          description: The help text of {{ $labels.metric }} says which.
+          description: foxmq status says which{{ with $labels.metric }}, and so does the help text of {{ . }}{{ end }}.
       - alert: FoxMQSlowReaders
         expr: |
           increase(foxmq_broker_slow_readers_total[10m]) > 0
@@ -156,8 +229,9 @@ groups:
           description: Sort /v1/clients by the length of their queues.
       - alert: FoxMQQueuesNearlyFull
         expr: |
-          foxmq_broker_queued_bytes > 0.8 * 2^30
-          or increase(foxmq_broker_queue_total_full_total[10m]) > 0
+          foxmq_problems{kind="client_queues_nearly_full"} > 0
+          or (foxmq_broker_queued_bytes > 0.8 * 2^30 or increase(foxmq_broker_queue_total_full_total[10m]) > 0)
+          unless on (job, instance) foxmq_problems
         for: 2m
         labels: {severity: warning}
         annotations:

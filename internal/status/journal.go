@@ -1,0 +1,79 @@
+package status
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/inspect"
+)
+
+const (
+	// settle is how long a problem of a brief kind must last before it is logged, and how long any problem must be gone before its
+	// end is. So one that keeps coming and going makes two lines.
+	settle = 10 * time.Second
+
+	// Of one kind, logBurst beginnings are logged at once, and then one in logEvery. An end is logged if its beginning was.
+	logBurst = maxSubjects + 1
+	logEvery = 30 * time.Second
+)
+
+// journal logs when problems begin and end. One goroutine uses it.
+type journal struct {
+	log    *zap.Logger
+	open   map[key]*entry       // the problems whose beginning is logged, and whose end is not
+	rested map[string]time.Time // by kind, when it may log a whole burst again
+}
+
+type entry struct {
+	last        inspect.Problem
+	began, seen time.Time
+}
+
+func newJournal(log *zap.Logger) *journal {
+	return &journal{log: log, open: map[key]*entry{}, rested: map[string]time.Time{}}
+}
+
+// note takes all problems that there are now.
+func (j *journal) note(problems []inspect.Problem, now time.Time) {
+	for _, p := range problems {
+		k, id := kindOf(&p), key{p.Kind, p.Subject}
+		if e := j.open[id]; e != nil {
+			e.last, e.seen = p, now
+		} else if (!k.brief || now.Sub(p.Since) >= settle) && j.mayLog(k, now) {
+			j.open[id] = &entry{p, p.Since, now}
+			level := zap.WarnLevel
+			if p.Severity == inspect.Info {
+				level = zap.InfoLevel
+			}
+			j.log.Log(level, "problem: "+k.title, logFields(&p, optional("hint", p.Remedy))...)
+		}
+	}
+	for id, e := range j.open {
+		if now.Sub(e.seen) >= settle {
+			delete(j.open, id)
+			j.log.Info("problem ended: "+kindOf(&e.last).title, logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
+		}
+	}
+}
+
+// mayLog reports whether a problem of the kind may be logged now, and if so, counts that.
+func (j *journal) mayLog(k *kind, now time.Time) bool {
+	wait := max(j.rested[k.name].Sub(now), 0)
+	if wait > (logBurst-1)*logEvery {
+		return false
+	}
+	j.rested[k.name] = now.Add(wait + logEvery)
+	return true
+}
+
+func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
+	return []zap.Field{zap.String("kind", p.Kind), optional("subject", p.Subject), zap.String("detail", p.Text), last}
+}
+
+func optional(name, value string) zap.Field {
+	if value == "" {
+		return zap.Skip()
+	}
+	return zap.String(name, value)
+}
