@@ -72,7 +72,7 @@ func join(list admin.MemberList, answers inspect.Nodes) *cluster {
 		if i := slices.IndexFunc(answers.Data, func(a inspect.Node) bool { return a.Node == m.Node }); i >= 0 {
 			n.Says = &answers.Data[i]
 			n.Meters = meters(n.Says, false)
-			if n.Says.Ready {
+			if n.Says.Ready && !m.Unresponsive {
 				c.Ready++
 			}
 			if m.Self {

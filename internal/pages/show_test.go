@@ -53,21 +53,39 @@ func TestBarsStayOnTheAxis(t *testing.T) {
 }
 
 func TestVerdict(t *testing.T) {
-	for want, last := range map[string]inspect.Node{
-		"good: All nodes are ready":          {Node: 5, Ready: true, Limits: []inspect.Limit{{Name: "none", Used: 9}}},
-		"warn: Node 5 did not answer":        {Node: 4},
-		"warn: Node 5 is not ready: behind.": {Node: 5, Reason: "behind"},
-		"warn: Node 5 drops messages":        {Node: 5, Ready: true, Rates: inspect.Rates{Dropped: 1}},
-		"warn: The limit “x” is 80 % used.":  {Node: 5, Ready: true, Limits: []inspect.Limit{{Name: "x", Used: 8, Max: 10}}},
+	problem := func(kind string, severity inspect.Severity, node int) []inspect.Problem {
+		return []inspect.Problem{{Kind: kind, Severity: severity, Nodes: []int{node}}}
+	}
+	list, answers := admin.MemberList{Quorum: 3}, inspect.Nodes{}
+	for _, n := range []int{0, 1, 3, 5} {
+		list.Members = append(list.Members, admin.Member{Node: n, Self: n == 1, Connected: true})
+		answers.Data = append(answers.Data, inspect.Node{Node: n, Ready: true})
+	}
+	for _, c := range []struct {
+		all  []inspect.Problem
+		want string
+	}{
+		{nil, "good: All is well"},
+		{problem("probed", inspect.Info, 5), "good: All is well"},
+		{problem("of a later release", inspect.Warning, 5), "warn: Needs attention"},
+		{problem("no_quorum", inspect.Critical, 5), "bad: Needs attention"},
+		{problem("no_quorum", inspect.Critical, 1), "bad: No quorum"},
 	} {
-		list, answers := admin.MemberList{Quorum: 3}, inspect.Nodes{}
-		for _, n := range []int{0, 1, 3, 5} {
-			list.Members = append(list.Members, admin.Member{Node: n, Connected: true})
-			answers.Data = append(answers.Data, inspect.Node{Node: n, Ready: true})
+		problems, _ := splitProblems(c.all)
+		if got := join(list, answers).verdict(problems); got.Tone+": "+got.Title != c.want {
+			t.Errorf("%v: got %v, want %s", c.all, got, c.want)
 		}
-		answers.Data[3] = last
-		if got := join(list, answers).Verdict(); !strings.HasPrefix(got.Tone+": "+got.Detail, want) {
-			t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestAnUnresponsiveMemberIsNotCalledWell(t *testing.T) {
+	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"members": [{"node": 3, "connected": true, "unresponsive": true}], "data": [{"node": 3, "ready": true}]}`)
+	}}, &Sessions{})
+	cookie, _ := logIn(h, "token", "/")
+	for _, path := range []string{"/members", "/nodes"} {
+		if page := send(h, cookie, http.MethodGet, path).Body.String(); !strings.Contains(page, "Unresponsive") || strings.Contains(page, "tag dot good") {
+			t.Errorf("%s says:\n%s", path, page)
 		}
 	}
 }

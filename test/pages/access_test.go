@@ -63,14 +63,17 @@ func (b tour) roles() {
 	})
 	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: "archive", Resume: true, SessionExpiry: 600, ManualAck: true})
 
-	paths := []string{"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup", "/console"}
+	paths := []string{
+		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup", "/console",
+		"/queues", "/users", "/history",
+	}
 	var forms []string
 	for _, path := range paths {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 10 { // two bans can be lifted
-		b.t.Errorf("an administrator has the forms %q, want 10", forms)
+	if len(forms) != 15 { // two bans can be lifted, and a queue and a user removed
+		b.t.Errorf("an administrator has the forms %q, want 15", forms)
 	}
 
 	b.logIn(publisher)
@@ -85,7 +88,7 @@ func (b tour) roles() {
 		b.await(`!$("#failure, main form[method=post]") && !/firmware|payload"/.test(document.body.textContent)`)
 	}
 	for _, action := range forms {
-		const fields = "kind=user&type=topic&value=x&seconds=60&topic=x&qos=1"
+		const fields = "kind=user&type=topic&value=x&seconds=60&topic=x&qos=1&name=x&place=1"
 		if got := b.eval(`fetch(%s, {method: "POST", body: new URLSearchParams(%s)}).then(r => r.status)`, action, fields); got != "403" {
 			b.t.Errorf("a viewer's POST %s: status %s, want 403", action, got)
 		}

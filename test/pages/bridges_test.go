@@ -16,6 +16,8 @@ func (b tour) bridges() {
 	})
 	b.open("/bridges", "archive", "Failing", "connection refused")
 	b.inspect("bridges")
+	b.open("/", "Needs attention", `Bridge "archive" fails:`, "connection refused")
+	b.open("/bridges")
 	b.click("Pause")
 	b.sees("Paused archive.")
 	b.click("Skip all")

@@ -29,7 +29,9 @@ type tour struct {
 }
 
 func TestFourNodes(t *testing.T) {
-	b := tour{newBrowser(t), cluster.New(t, cluster.Config{Nodes: 4, Files: users("services", "machines", "user"+markup)})}
+	b := tour{newBrowser(t), cluster.New(t, cluster.Config{
+		Nodes: 4, Flags: []string{"--keep-stream", "1h"}, Files: users("services", "machines", "user"+markup),
+	})}
 	b.base = "http://" + b.c.Nodes[0].Admin
 	t.Run("under load", func(t *testing.T) {
 		b.t = t
@@ -47,6 +49,10 @@ func TestFourNodes(t *testing.T) {
 	})
 	b.t = t
 	b.step("markup", b.markup)
+	b.step("queues", b.queues, "400")
+	b.step("users", b.users, "409")
+	b.step("history", b.history, "400")
+	b.step("colours", b.colours)
 	b.step("odd names", b.oddNames)
 	b.step("other sites", b.otherSites, "401", "403", "404")
 	b.step("roles", b.roles, "403", "MIME type")
@@ -210,7 +216,7 @@ func (b tour) failures() {
 	b.c.Stop(3)
 	b.open("/clients", "Node 3 did not answer")
 	b.open("/nodes", "Node 3 did not answer")
-	b.open("/", "Needs attention", "3 of 4")
+	b.open("/", "Needs attention", "3 of 4", "Member 3 is not connected", "seen by nodes 0, 1, 2")
 	b.c.Stop(2)
 	b.sees("No quorum", "This node is not ready")
 	b.inspect("no-quorum")
@@ -230,7 +236,8 @@ func TestLoneNode(t *testing.T) {
 		b.inspect("alone")
 		for path, text := range map[string]string{
 			"/members": "runs alone", "/nodes": "Ready", "/graph": "No new events", "/clients": "No clients",
-			"/subscriptions": "No subscriptions", "/retained": "Nothing is retained",
+			"/subscriptions": "No subscriptions", "/retained": "Nothing is retained", "/queues": "No queues", "/users": "No users",
+			"/history": "keeps no history",
 		} {
 			b.open(path, text)
 		}
