@@ -15,47 +15,50 @@ import (
 	"testing"
 )
 
-// release is the commit of the release that clusters are upgraded from.
-const release = "2afcfe38d7d61de58c60b0993f02977e7a365dcd"
-
-// Release returns the path of the program of the last release, which it builds from the repository's history. Where that or
-// something else is missing, the test is skipped.
+// Release returns the path of the program of the first release, which supports machine level 1.
 func Release(t testing.TB) string {
 	t.Helper()
-	if kept, err := keptRelease(); err == nil {
-		if _, err := os.Stat(kept); err == nil {
-			return kept
-		}
-	}
-	if _, err := releaseSource(); err != nil {
+	return released(t, "2afcfe38d7d61de58c60b0993f02977e7a365dcd")
+}
+
+// SecondRelease returns the path of the program of the second release, which supports machine level 6.
+func SecondRelease(t testing.TB) string {
+	t.Helper()
+	return released(t, "005877746456cb0f24cc58f3d1601aa692d592fa")
+}
+
+// buildingRelease makes the tests of a process build each release once.
+var buildingRelease sync.Mutex
+
+// released returns the path of a commit's program, which it builds from the repository's history. Where that or something else is
+// missing, the test is skipped.
+func released(t testing.TB, release string) string {
+	t.Helper()
+	buildingRelease.Lock()
+	defer buildingRelease.Unlock()
+	kept, err := keptRelease(release)
+	if err != nil {
 		t.Skipf("cannot build release %.7s: %v", release, err)
 	}
-	bin, err := buildRelease()
+	if _, err := os.Stat(kept); err == nil {
+		return kept
+	}
+	dir, err := releaseSource(release)
+	if err != nil {
+		t.Skipf("cannot build release %.7s: %v", release, err)
+	}
+	bin, err := compile(dir, "foxmq-release", "-trimpath")
+	if err == nil {
+		err = os.Rename(bin, kept)
+	}
 	if err != nil {
 		t.Fatalf("release %.7s: %v", release, err)
 	}
-	return bin
+	return kept
 }
 
-// buildRelease makes the release's program once for all tests of a process.
-var buildRelease = sync.OnceValues(func() (string, error) {
-	dir, err := releaseSource()
-	if err != nil {
-		return "", err
-	}
-	bin, err := compile(dir, "foxmq-release", "-trimpath")
-	if err != nil {
-		return "", err
-	}
-	kept, err := keptRelease()
-	if err != nil {
-		return "", err
-	}
-	return kept, os.Rename(bin, kept)
-})
-
 // keptRelease returns where the release's program is kept. The sources of a commit are always the same.
-func keptRelease() (string, error) {
+func keptRelease(release string) (string, error) {
 	dir, err := binaries()
 	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
 	return filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8])), err
@@ -63,12 +66,12 @@ func keptRelease() (string, error) {
 
 // releaseSource makes a directory with all that the release's program is built from. An error says what is missing and how
 // to get it.
-var releaseSource = sync.OnceValues(func() (string, error) {
+func releaseSource(release string) (string, error) {
 	dir, err := binaries()
 	if err != nil {
 		return "", err
 	}
-	dir = filepath.Join(dir, "release")
+	dir = filepath.Join(dir, release)
 	if err := checkOut(release, dir); err != nil {
 		return "", err
 	}
@@ -78,7 +81,7 @@ var releaseSource = sync.OnceValues(func() (string, error) {
 		return "", fmt.Errorf("modules are missing; run this test once while online: %w", explain(err))
 	}
 	return dir, nil
-})
+}
 
 // checkOut writes what the daemon of a commit is built from to a directory.
 func checkOut(commit, dir string) error {
@@ -90,7 +93,7 @@ func checkOut(commit, dir string) error {
 	if err != nil {
 		return fmt.Errorf("the history is missing; use a clone of the repository: %w", explain(err))
 	}
-	command := exec.Command(git, "archive", commit, "go.mod", "go.sum", "cmd", "internal")
+	command := exec.Command(git, "archive", commit, "--", ".", ":!test", ":!docs")
 	command.Dir = string(bytes.TrimSpace(root))
 	archive, err := command.Output()
 	if err != nil {
