@@ -74,30 +74,38 @@ func (w way) awaitCount(n *node) {
 
 // findReports looks for a line with owner and reason in the overview, the status and the log. Only a fault is a warning.
 func (w way) findReports(n *node) {
-	find := func(where, text string) string {
-		for line := range strings.Lines(text) {
-			if strings.Contains(strings.ToLower(line), w.owner.String()) && strings.Contains(line, w.reason.String()) {
-				return line
+	find := func(where string, read func() string) (text, line string) {
+		found := kit.Comes(kit.Patience, func() bool {
+			text = read()
+			for line = range strings.Lines(text) {
+				if strings.Contains(strings.ToLower(line), w.owner.String()) && strings.Contains(line, w.reason.String()) {
+					return true
+				}
 			}
+			return false
+		})
+		if !found {
+			n.t.Fatalf("%s does not tell that %s has lost messages for %s:\n%s", where, w.owner, w.reason, text)
 		}
-		n.t.Fatalf("%s does not tell that %s has lost messages for %s:\n%s", where, w.owner, w.reason, text)
-		return ""
+		return text, line
 	}
 	fault := w.reason.Describe().Fault
 
-	log, err := os.ReadFile(n.logFile)
-	n.must(err)
-	if line := find("the log", strings.ReplaceAll(string(log), `\"`, `"`)); strings.Contains(line, `"level":"WARN"`) != fault {
+	_, line := find("the log", func() string {
+		log, err := os.ReadFile(n.logFile)
+		n.must(err)
+		return strings.ReplaceAll(string(log), `\"`, `"`)
+	})
+	if strings.Contains(line, `"level":"WARN"`) != fault {
 		n.t.Errorf("the level of this line is wrong: %s", line)
 	}
-
-	out, err := n.run("status", n.adminURL())
-	n.must(err)
-	find("foxmq status", out)
-
-	var page string
-	kit.Comes(kit.Patience, func() bool { page = n.overview(); return strings.Contains(page, w.reason.String()) })
-	if find("the overview", html.UnescapeString(page)); fault && strings.Contains(page, "All is well") {
+	find("foxmq status", func() string {
+		out, err := n.run("status", n.adminURL())
+		n.must(err)
+		return out
+	})
+	page, _ := find("the overview", func() string { return html.UnescapeString(n.overview()) })
+	if fault && strings.Contains(page, "All is well") {
 		n.t.Error("the overview says that all is well")
 	}
 }

@@ -59,12 +59,12 @@ type node struct {
 	browser *http.Client
 }
 
-// login lets everybody in. The user "guest" may only use the topics below open/.
+// login lets everybody in. The user "guest" may use no topic.
 func login(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 	if l.User == "guest" {
-		return &foxmq.Grant{Rules: []foxmq.Rule{{Allow: true, Filter: "open/#"}}}, nil
+		return &foxmq.Grant{Rules: []foxmq.Rule{{Publish: true, Subscribe: true, Filter: "#"}}}, nil
 	}
-	return &foxmq.Grant{Open: true, Rules: []foxmq.Rule{{Allow: true, Filter: "$to/#"}}}, nil
+	return &foxmq.Grant{Open: true, Rules: []foxmq.Rule{{Allow: true, Publish: true, Filter: "$to/#"}}}, nil
 }
 
 func start(t *testing.T, change ...func(*foxmq.Options)) *node {
