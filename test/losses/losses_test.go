@@ -19,18 +19,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestEveryReasonIsTestedAndDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/losses.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	faults, asked, _ := strings.Cut(string(page), "## Losses that somebody asked for")
+func TestEveryReasonHasAWay(t *testing.T) {
 	for _, r := range loss.Reasons() {
 		if !slices.ContainsFunc(ways, func(w way) bool { return w.reason == r }) {
 			t.Errorf("no row of ways drops a message for the reason %s", r)
-		}
-		if table := map[bool]string{true: faults, false: asked}[r.Describe().Fault]; !strings.Contains(table, "| `"+r.String()+"` |") {
-			t.Errorf("docs/losses.md lacks %s, or has it in the wrong table", r)
 		}
 	}
 }

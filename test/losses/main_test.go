@@ -34,18 +34,19 @@ import (
 
 // Limits in messages.
 const (
-	sessionHolds  = 4
-	clusterHolds  = 12
-	retainedHolds = 3
-	clientHolds   = 5
+	sessionHolds = 4
+	clusterHolds = 12
+	clientHolds  = 5
 )
+
+const retainedBytes = 4000
 
 const token = "0123456789abcdef0123"
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "8") // the tests mostly wait
 	limits := &replica.DefaultLimits
-	limits.Queue, limits.Queued, limits.Retained = sessionHolds, clusterHolds, retainedHolds
+	limits.Queue, limits.Queued, limits.RetainedBytes = sessionHolds, clusterHolds, retainedBytes
 	m.Run()
 	cluster.Cleanup()
 }

@@ -5,7 +5,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/foxmq/foxmq"
@@ -102,21 +101,22 @@ var ways = []way{
 	}},
 	{"a retained message for a session in a full cluster", loss.ClusterFull, truck, 1, func(n *node) {
 		n.fillCluster()
-		n.retain("t")
+		n.retain(1)
 		n.must(n.connect(persistent).Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}}))
 	}},
 	{"a will that is not retained", loss.RetainedFull, truck, 1, func(n *node) {
-		n.fillRetained()
 		dying := persistent
-		dying.Will = &mqtt.Will{Topic: "t", Payload: []byte("x"), Retain: true}
+		dying.Will = &mqtt.Will{Topic: "t", Payload: make([]byte, retainedBytes), Retain: true}
 		n.connect(dying).leave()
 	}},
 	{"a bridge's message that is not retained", loss.RetainedFull, link, 1, func(n *node) {
-		n.fillRetained()
+		n.retain(1)
+		n.publish(1, &mqtt.Publish{Topic: "ballast", Payload: make([]byte, retainedBytes/2), QoS: 1, PacketID: 1, Retain: true})
 		other := start(n.t)
 		n.bridge("in = [{from = 't'}]\n[bridge.mqtt]\nurl = 'mqtt://%s'", other.Addr(0))
 		kit.Await(n.t, "the bridge's subscription", func() bool { return other.status().Node.Machine.Subscriptions > 0 })
-		other.retain("t")
+		other.retain(1) // the bridge may take the first one for an old one, and leave it out
+		other.retain(retainedBytes / 2)
 	}},
 	{"a slow client", loss.ClientSlow, truck, 1 + clientHolds + 1, func(n *node) {
 		slow := n.connect(oneAtATime).subscribe("t", 1)
@@ -253,16 +253,8 @@ func (n *node) fillCluster() {
 	n.publish(clusterHolds, message("ballast"))
 }
 
-func (n *node) retain(topic string) {
-	m := message(topic)
-	m.Retain = true
-	n.publish(1, m)
-}
-
-func (n *node) fillRetained() {
-	for i := range retainedHolds {
-		n.retain(strconv.Itoa(i))
-	}
+func (n *node) retain(size int) {
+	n.publish(1, &mqtt.Publish{Topic: "t", Payload: make([]byte, size), QoS: 1, PacketID: 1, Retain: true})
 }
 
 // passSecond advances the machine's time, which takes a transaction, by more than a second.
