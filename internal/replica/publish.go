@@ -16,6 +16,8 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		if !m.sendDirect(s, msg, res) {
 			return Full
 		}
+	case m.work.refusing.Len() > 0 && m.refuses(msg):
+		return Refused
 	case msg.Retain:
 		if msg = msg.Keep(); !m.retain(s, msg) {
 			return Full
@@ -94,11 +96,14 @@ func (g *matching) session(s *session, sub subscription) {
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.published(Deliver, from, msg, res)
-	if m.plain.Len() > 0 || m.shared.Len() > 0 {
-		m.deliverByName(from, msg, res)
+	if m.work.refusing.Len() > 0 { // first, so that nothing else takes the room that publish has found
+		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
-	if m.work.filters.Len() > 0 {
-		m.deliverToQueues(&res.Effects[at])
+	if m.plain.Len() > 0 || m.shared.Len() > 0 {
+		m.deliverByName(from, res.Effects[at].Message, res)
+	}
+	if m.work.dropping.Len() > 0 {
+		m.deliverToQueues(&res.Effects[at], &m.work.dropping)
 	}
 	if m.parking.filters.Len() > 0 {
 		m.park(from, res.Effects[at].Message)
@@ -126,10 +131,11 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 		h := &s.hit
 		slices.Sort(h.ids)
 		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
-		if s.bookmark != nil {
-			m.fallBehind(s, &p)
+		if s.bookmark != nil && m.fallBehind(s, &p) {
+			m.refuse(s, res)
+		} else {
+			m.send(s, p, res)
 		}
-		m.send(s, p, res)
 		h.ids = nil // the delivery owns them now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
@@ -147,6 +153,7 @@ func (m *Machine) send(s *session, p pending, res *Result) {
 	case p.qos == 0:
 		res.send(s, 0, &p)
 	case !m.fits(s, p.body, p.own()):
+		m.loseOverflow(s, p.body, p.own())
 		m.refuse(s, res)
 	default:
 		number := m.reserve(s, 1)

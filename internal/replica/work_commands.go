@@ -3,6 +3,7 @@ package replica
 import (
 	"math"
 
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/topic"
 )
 
@@ -18,6 +19,7 @@ type SetQueue struct {
 	Name     string
 	Filter   string // may be empty
 	Settings QueueSettings
+	AtLimit  QueuePolicy // must be zero below LevelWithRefusingQueues
 }
 
 // RemoveQueue removes a work queue with its messages and memberships. If the name ends with topic.DeadSuffix, it only discards the
@@ -43,6 +45,7 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	}
 	pull(&m.work.idle, q.heapIndex) // before its order changes
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
+	m.setPolicy(q, c.AtLimit)
 	m.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {
@@ -57,16 +60,20 @@ func (c *RemoveQueue) apply(m *Machine) Outcome {
 	case l == nil:
 		return Unknown
 	case l == &l.queue.dead:
-		m.purge(l)
+		m.purge(l, loss.QueueRemoved)
 	default:
-		m.removeQueue(l.queue)
+		m.removeQueue(l.queue, loss.QueueRemoved)
 	}
 	return Applied
 }
 
 // Append implements Command.
 func (c *SetQueue) Append(dst []byte) []byte {
-	return c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+	dst = c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+	if c.AtLimit != 0 {
+		dst = append(dst, byte(c.AtLimit))
+	}
+	return dst
 }
 
 // Append implements Command.
@@ -92,7 +99,9 @@ func (d *decoder) workCommand(kind byte) Command {
 	}
 	switch kind {
 	case kindSetQueue:
-		return d.setQueue()
+		c := d.setQueue()
+		c.AtLimit = d.policy()
+		return c
 	case kindRemoveQueue:
 		return &RemoveQueue{Name: d.laneName()}
 	}
