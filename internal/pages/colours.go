@@ -18,7 +18,7 @@ func colour(member int) string { return fmt.Sprint("c", member) }
 // of the widest gaps, and the lightness changes in turn.
 var furtherColours = sync.OnceValue(func() (css []byte) {
 	for n := chosenColours; n < memberColours; n++ {
-		hue, lightness := math.Mod(137.508*float64(n), 360), 44+12*(n%3)
+		hue, lightness := math.Mod(137.508*float64(n), 360), 44+6*(2*n%5)
 		css = fmt.Appendf(css, ".%s { --tone: light-dark(oklch(%d%% 0.13 %.1f), oklch(%d%% 0.11 %.1[3]f)); }\n", colour(n), lightness, hue, lightness+16)
 	}
 	return css

@@ -25,7 +25,7 @@ type verdict struct{ Tone, Title, Detail string }
 
 // verdict sums up the problems, of which the most severe comes first.
 func (c *cluster) verdict(problems []inspect.Problem) verdict {
-	found := plural(len(problems), "problem") + ", listed below."
+	const found = "The list below says what is wrong, and what to do."
 	switch {
 	case slices.ContainsFunc(problems, func(p inspect.Problem) bool { return p.Kind == "no_quorum" && slices.Contains(p.Nodes, c.Self.Node) }):
 		return verdict{"bad", "No quorum", "This node reaches too few members, so its clients’ publishes wait."}

@@ -26,8 +26,9 @@ type journal struct {
 }
 
 type entry struct {
-	last        inspect.Problem
-	began, seen time.Time
+	last                inspect.Problem
+	began, seen, logged time.Time
+	lost                uint64 // as it was logged last
 }
 
 func newJournal(log *zap.Logger) *journal {
@@ -38,15 +39,16 @@ func newJournal(log *zap.Logger) *journal {
 func (j *journal) note(problems []inspect.Problem, now time.Time) {
 	for _, p := range problems {
 		k, id := kindOf(&p), key{p.Kind, p.Subject}
-		if e := j.open[id]; e != nil {
+		switch e := j.open[id]; {
+		case e != nil:
 			e.last, e.seen = p, now
-		} else if (!k.brief || now.Sub(p.Since) >= settle) && j.mayLog(k, now) {
-			j.open[id] = &entry{p, p.Since, now}
-			level := zap.WarnLevel
-			if p.Severity == inspect.Info {
-				level = zap.InfoLevel
+			// A loss that has grown is logged again, ever more rarely: the end with its total may never be logged.
+			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(settle, e.logged.Sub(e.began)) {
+				j.write(e, now)
 			}
-			j.log.Log(level, "problem: "+k.title, logFields(&p, optional("hint", p.Remedy))...)
+		case (!k.brief || now.Sub(p.Since) >= settle) && j.mayLog(k, now):
+			j.open[id] = &entry{last: p, began: p.Since, seen: now}
+			j.write(j.open[id], now)
 		}
 	}
 	for id, e := range j.open {
@@ -55,6 +57,15 @@ func (j *journal) note(problems []inspect.Problem, now time.Time) {
 			j.log.Info("problem ended: "+kindOf(&e.last).title, logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
 		}
 	}
+}
+
+func (j *journal) write(e *entry, now time.Time) {
+	p, level := &e.last, zap.WarnLevel
+	if p.Severity == inspect.Info {
+		level = zap.InfoLevel
+	}
+	e.logged, e.lost = now, p.Lost
+	j.log.Log(level, "problem: "+kindOf(p).title, logFields(p, optional("hint", p.Remedy))...)
 }
 
 // mayLog reports whether a problem of the kind may be logged now, and if so, counts that.

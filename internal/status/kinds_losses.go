@@ -32,9 +32,9 @@ func lossKinds() (all []kind) {
 	return all
 }
 
-// clause makes a sentence fit into another.
+// clause makes a sentence of the manual fit into a line of plain text.
 func clause(sentence string) string {
-	return strings.ToLower(sentence[:1]) + strings.TrimSuffix(sentence[1:], ".")
+	return strings.ToLower(sentence[:1]) + strings.ReplaceAll(strings.TrimSuffix(sentence[1:], "."), "`", "")
 }
 
 // losses reports each owner that has lately lost messages for a reason.

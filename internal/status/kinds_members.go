@@ -22,7 +22,7 @@ var memberKinds = []kind{{
 	title: "a member is not connected", remedy: "start it, or let UDP pass to its address",
 	find: func(l *look) {
 		for _, p := range l.Peers {
-			l.report(!p.Connected, member(p.Member), "member %d is not connected, so the cluster survives one failure fewer", p.Member)
+			l.report(!p.Connected, member(p.Member), "member %d is not connected", p.Member)
 		}
 	},
 }, {

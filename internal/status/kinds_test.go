@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -243,6 +245,44 @@ func TestTheLogStaysQuiet(t *testing.T) {
 	if w.logs.FilterMessage("problem: the disk fails").Len() != 1 {
 		t.Error("one kind keeps another out of the log")
 	}
+}
+
+func TestAGrowingLossIsLoggedAgain(t *testing.T) {
+	w, counts := watch(), []string{}
+	for second := range uint64(200) {
+		w.after(time.Second, func(s *scene) {
+			s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: min(1+second, 42)}, s.now)
+		})
+	}
+	for _, line := range w.logs.All() {
+		counts = append(counts, strings.Fields(fmt.Sprint(line.ContextMap()["detail"]))[3])
+	}
+	if want := []string{"1", "11", "21", "41", "42"}; !slices.Equal(counts, want) {
+		t.Errorf("the log has the counts %v, want %v", counts, want)
+	}
+}
+
+// TestAStuckApplierHidesNoProblem has the reading of the queues hang.
+func TestAStuckApplierHidesNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		core, logs := observer.New(zap.WarnLevel)
+		var stuck atomic.Bool
+		m := NewMonitor(func() Status {
+			s := healthy(time.Now())
+			if s.Node.Machine.WorkQueues = 1; stuck.Load() {
+				faults()["disk_fails"](s)
+			}
+			return s.Status
+		}, func() ([]replica.QueueView, error) {
+			stuck.Store(true)
+			<-t.Context().Done()
+			return nil, node.ErrStopped
+		}, zap.New(core))
+		go m.Run(t.Context())
+		if time.Sleep(time.Minute); logs.FilterMessage("problem: the disk fails").Len() != 1 {
+			t.Errorf("the log has %+v", logs.All())
+		}
+	})
 }
 
 func TestManySubjectsAreCounted(t *testing.T) {

@@ -41,7 +41,7 @@ func TestProblemsOfTheCluster(t *testing.T) {
 		"node 0: history is given up early because the disk is nearly full",
 		"node 2: history is given up early because the disk is nearly full",
 		"node 3: the node is not ready: it is behind the others",
-		"node 2: member 1 is not connected, so the cluster survives one failure fewer",
+		"node 2: member 1 is not connected",
 		"node 2: member 6 did not answer: no answer within 3s",
 		`nodes 0, 2: queue "jobs" is 80 % full (messages: 80, workers: 0)`,
 		`node 4: bridge "lake" fails: refused`,

@@ -16,6 +16,8 @@ import (
 
 const (
 	lookEvery = time.Second
+	// queuesPerLook spaces out the readings of many queues, since messages wait meanwhile.
+	queuesPerLook = 1000
 	// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
 	maxSubjects = 20
 )
@@ -42,30 +44,36 @@ func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), 
 // Run looks for problems until ctx ends, so that they are logged though nobody asks.
 func (m *Monitor) Run(ctx context.Context) {
 	var (
-		reader  sync.WaitGroup
-		reading atomic.Bool
+		reader sync.WaitGroup
+		queues atomic.Int64 // how many there are
 	)
 	defer reader.Wait()
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
-	for {
+	// The queues are read on the apply goroutine. If that is stuck, all else must still be found.
+	reader.Go(func() {
+		repeat(ctx, func() time.Duration {
+			var views []replica.QueueView
+			if queues.Load() > 0 {
+				views, _ = m.readQueues() // it fails only when the node stops
+			}
+			m.queues.Store(&views)
+			return lookEvery * time.Duration(1+len(views)/queuesPerLook)
+		})
+	})
+	repeat(ctx, func() time.Duration {
 		s := m.Status()
+		queues.Store(int64(s.Node.Machine.WorkQueues))
 		m.journal.note(s.Problems, time.Now())
-		// The queues are read on the apply goroutine. If that is stuck, all else must still be found.
-		if s.Node.Machine.WorkQueues == 0 {
-			m.queues.Store(new([]replica.QueueView))
-		} else if reading.CompareAndSwap(false, true) {
-			reader.Go(func() {
-				defer reading.Store(false)
-				if queues, err := m.readQueues(); err == nil { // else the node has stopped
-					m.queues.Store(&queues)
-				}
-			})
-		}
+		return lookEvery
+	})
+}
+
+// repeat calls f until ctx ends, and pauses between the calls for as long as f says.
+func repeat(ctx context.Context, f func() time.Duration) {
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(f()):
 		}
 	}
 }

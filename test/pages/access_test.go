@@ -64,8 +64,8 @@ func (b tour) roles() {
 	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: "archive", Resume: true, SessionExpiry: 600, ManualAck: true})
 
 	paths := []string{
-		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup", "/console",
-		"/queues", "/users", "/history",
+		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup",
+		"/queues", "/users", "/history", "/console",
 	}
 	var forms []string
 	for _, path := range paths {
