@@ -34,7 +34,9 @@ func (i *instance) numbers() []int { return membership.Numbers(i.node.Node().Lis
 func (i *instance) defineQuestions() {
 	i.monitor = status.NewMonitor(i.readStatus, workQueues{i}.List, i.log.Named("problems"))
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
-	i.offload = offload.Node{Load: i.load, Shed: i.broker.Shed, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload")}
+	i.offload = offload.Node{
+		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload"),
+	}
 }
 
 // pooled is a trace.Pool.
