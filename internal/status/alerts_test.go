@@ -26,8 +26,10 @@ func TestRulesAndKindsMatch(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(projectFile(t, rulesFile), -1) {
 		rules[m[1]] = inspect.Severity(m[2])
 	}
-	// The overview shows the present, and these rules call for somebody: a node has been silent for a minute, or was dead a while ago.
-	higher := map[string]inspect.Severity{"FoxMQDown": inspect.Critical, "FoxMQNodeDeclaredDead": inspect.Warning}
+	// These released rules are more severe than the overview, which says only whether clients are served well now.
+	higher := map[string]inspect.Severity{
+		"FoxMQDown": inspect.Critical, "FoxMQNodeDeclaredDead": inspect.Warning, "FoxMQLoginsThrottled": inspect.Warning,
+	}
 	unused := maps.Clone(rules)
 	for _, k := range kinds {
 		want, ok := higher[k.alert]

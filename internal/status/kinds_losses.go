@@ -58,7 +58,7 @@ func (l *look) losses(d loss.Description) {
 	for _, t := range l.Losses[i].Owners {
 		if others -= t.Count; l.now.Sub(t.Last) < lately {
 			recent++
-			report(t.Owner.String(), t.Count)
+			report(t.String(), t.Count)
 		}
 	}
 	if recent == loss.MaxOwners && others > 0 { // those that the ledger no longer names may be recent, too

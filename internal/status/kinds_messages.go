@@ -167,9 +167,15 @@ var clientKinds = []kind{{
 		l.counted("connections", l.Broker.SlowReaders, 0, "clients were closed because they did not read")
 	},
 }, {
-	name: "logins_throttled", alert: "FoxMQLoginsThrottled", severity: inspect.Warning,
-	title: "logins are slowed or refused", remedy: "the log has the addresses: passwords are guessed, or very many clients log in at once",
-	find: func(l *look) { l.counted("", l.Users.Slowed+l.Users.Refused, 0, "logins were slowed or refused") },
+	name: "logins_refused", alert: "FoxMQLoginsThrottled", severity: inspect.Warning,
+	title: "too many logins wait", remedy: "find out whether passwords are guessed, or very many clients log in at once",
+	find: func(l *look) { l.counted("", l.Users.Refused, 0, "logins were refused unseen because too many waited") },
+}, {
+	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info, // any stranger can cause it, and harms nobody
+	title: "passwords are being guessed", remedy: "the log has the addresses",
+	find: func(l *look) {
+		l.counted("", l.Users.Slowed, 0, "failed logins were answered late because many came from one address")
+	},
 }, {
 	name: "handshakes_fail", alert: "FoxMQHandshakesFail", severity: inspect.Warning,
 	title: "many connections end before MQTT begins", remedy: "check the certificate and --trusted-proxies; probes count too",

@@ -90,7 +90,7 @@ var nodeKinds = []kind{{
 	find: func(l *look) {
 		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || strings.HasPrefix(l.Reason, assembly.AllLost) ||
 			l.Node.Disk != "" || l.Node.Withdrawn != ""
-		l.report(!l.Ready && !told, "", "the node is not ready: %s", l.Reason)
+		l.report(l.Reason != "" && !told, "", "the node is not ready: %s", l.Reason)
 	},
 }, {
 	name: "behind", alert: "FoxMQNodeLags", severity: inspect.Warning, brief: true,

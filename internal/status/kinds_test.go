@@ -96,7 +96,8 @@ func faults() map[string]func(*scene) {
 		"node_limit_reached":        func(s *scene) { s.Broker.RefusedConnections = s.count },
 		"client_queues_nearly_full": func(s *scene) { s.Broker.QueuedBytes = 80 },
 		"slow_readers":              func(s *scene) { s.Broker.QueueDropped = s.count },
-		"logins_throttled":          func(s *scene) { s.Users.Slowed = s.count },
+		"logins_refused":            func(s *scene) { s.Users.Refused = s.count },
+		"logins_slowed":             func(s *scene) { s.Users.Slowed = s.count },
 		"handshakes_fail":           func(s *scene) { s.Doors.TLS.Failed = s.count },
 		"probed":                    func(s *scene) { s.Broker.BadLogins = s.count },
 	}
