@@ -62,7 +62,8 @@ type Grant struct {
 	PublishBytes   int // bytes a second of these
 }
 
-// Rule allows or denies something. A zero field narrows nothing.
+// Rule allows or denies something. A zero field narrows nothing, but a rule that allows needs Publish or Subscribe. Placeholders of other
+// brokers, such as ${username}, are not filled in; in a rule that denies, a level that has one matches every level.
 type Rule struct {
 	Allow      bool
 	Publish    bool    // it is about publishing

@@ -38,7 +38,8 @@ func QoSList(list []int) (set [3]bool, err error) {
 // Rules are what a client may do: for each action, the first rule that matches decides. They are immutable.
 type Rules struct {
 	publish, subscribe []check
-	otherwise          check // decides about what none matches
+	otherwise          check    // decides about what none matches
+	suspect            []string // filters that seem to have unknown placeholders, as they were written
 }
 
 // check is what a Rule says about one action.
@@ -85,10 +86,17 @@ func (r *Rules) add(one *Rule, origin int) error {
 	}
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
 	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards there is no difference
-	if one.Publish && !c.exact {
+	if !one.Exact && seemsPlaceholder(one.Filter) {
+		r.suspect = append(r.suspect, one.Filter)
+	}
+	if !one.Allow && !one.Exact {
+		c.filter = widenUnknown(c.filter)
+	}
+	both := !one.Allow && !one.Publish && !one.Subscribe // a rule that denies and names no action must not be without effect
+	if (one.Publish || both) && !c.exact {
 		r.publish = append(r.publish, c)
 	}
-	if one.Subscribe {
+	if one.Subscribe || both {
 		c.cases |= c.cases >> 3 // subscriptions have no RETAIN
 		r.subscribe = append(r.subscribe, c)
 	}
@@ -117,19 +125,29 @@ func (r *Rule) cases() cases {
 // verbatim are the names with which placeholders stand for themselves.
 var verbatim = names{user: "%u", client: "%c"}
 
+// resolve returns the filter and the names with which the check applies to a client, and whether it applies. With names that do not
+// fit, a check that allows does not apply, and one that denies takes them as they are: no choice of a name gets around it.
+func (c *check) resolve(who names) (string, names, bool) {
+	switch {
+	case c.plain:
+		return c.filter, verbatim, true
+	case who.fit(c.filter):
+		return c.filter, who, true
+	case c.allow:
+		return "", who, false
+	}
+	return who.fill(c.filter), verbatim, true
+}
+
 // covers reports whether the filter matches all topics that another one matches, for a client with these names.
 func (c *check) covers(who names, filter string) bool {
-	if c.plain {
-		who = verbatim
-	}
-	return who.fit(c.filter) && who.covers(c.filter, filter)
+	own, who, applies := c.resolve(who)
+	return applies && who.covers(own, filter)
 }
 
 func (c *check) overlaps(who names, filter string) bool {
-	if c.plain {
-		who = verbatim
-	}
-	return who.fit(c.filter) && who.overlaps(c.filter, filter)
+	own, who, applies := c.resolve(who)
+	return applies && who.overlaps(own, filter)
 }
 
 // MayPublish reports whether the client may publish to the topic. An anonymous client's user is "".

@@ -95,3 +95,34 @@ func TestRulesForSomeCases(t *testing.T) {
 		}
 	}
 }
+
+// TestARuleThatDeniesHolds has rules that could be passed over, each before a default that allows everything.
+func TestARuleThatDeniesHolds(t *testing.T) {
+	deny := func(filter string) users.Rule { return users.Rule{Publish: true, Subscribe: true, Filter: filter} }
+	for _, test := range []struct {
+		rule                        users.Rule
+		user, client, denied, other string
+	}{
+		{deny("d/%c/valve"), "ann", "a/b", "d/a/b/valve", "d/a/valve"},
+		{deny("d/%c/valve"), "ann", "+", "d/a/valve", "d/a/lamp"},
+		{deny("d/%c/valve"), "ann", "#", "d/a/b/valve", "e/a/valve"},
+		{deny("%c/valve"), "ann", "$x", "$x/valve", "x/valve"},
+		{deny("d/%u/valve"), "", "c", "d//valve", "d/ann/valve"},
+		{deny("%u/%c"), "a/%c", "%u", "a/%c/%u", "a/%u/%u"},
+		{deny("d/x-${site}/valve"), "ann", "c", "d/x-north/valve", "d/x-north/lamp"},
+		{users.Rule{Filter: "secret/#"}, "ann", "c", "secret/a", "public/a"},
+	} {
+		rules, err := users.NewRules([]users.Rule{test.rule}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for topic, want := range map[string]bool{test.denied: false, test.other: true} {
+			some, _ := rules.MayRead(test.user, test.client, topic, 0)
+			_, all := rules.MayRead(test.user, test.client, topic+"/#", 0)
+			got := [4]bool{rules.MayPublish(test.user, test.client, topic, 0, false), rules.MayReceive(test.user, test.client, topic), some, all}
+			if got != [4]bool{want, want, want, want} {
+				t.Errorf("%+v: publish, receive, read some and read all of %s: %v, want %v", test, topic, got, want)
+			}
+		}
+	}
+}

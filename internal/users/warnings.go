@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 )
@@ -66,14 +67,15 @@ func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
 // strange matches a % before a letter that is not a placeholder.
 var strange = regexp.MustCompile(`%[abd-tv-zA-Z]`)
 
+// seemsPlaceholder reports whether a filter has something that looks like a placeholder and is none.
+func seemsPlaceholder(filter string) bool {
+	return strings.Contains(filter, foreignPlaceholder) || strange.MatchString(filter)
+}
+
 // unknownPlaceholders returns the filters with such placeholders, sorted.
 func (p *permissions) unknownPlaceholders() (filters []string) {
 	for _, rules := range p.users {
-		for _, c := range slices.Concat(rules.publish, rules.subscribe) {
-			if strange.MatchString(c.filter) && !c.plain {
-				filters = append(filters, c.filter)
-			}
-		}
+		filters = append(filters, rules.suspect...)
 	}
 	slices.Sort(filters)
 	return slices.Compact(filters)

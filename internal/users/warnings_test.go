@@ -19,7 +19,7 @@ func TestPermissionsWithoutEffectAreWarnedOf(t *testing.T) {
 [permissions.alice]
 topic = [{ filter = "%u/%c/100%" }]
 [permissions.Alice]
-topic = [{ filter = "users/%U" }]
+topic = [{ filter = "users/%U" }, { filter = "homes/${username}" }]
 [permissions.'*']
 `
 	for path, text := range map[string]string{c.UsersFile: Record("alice", cheap("a")), c.PermissionsFile: permissions} {
@@ -39,7 +39,7 @@ topic = [{ filter = "users/%U" }]
 		}
 		want := []map[string]any{
 			{"file": c.PermissionsFile, "count": int64(1), "users": []any{"Alice"}},
-			{"file": c.PermissionsFile, "count": int64(1), "filters": []any{"users/%U"}},
+			{"file": c.PermissionsFile, "count": int64(2), "filters": []any{"homes/${username}", "users/%U"}},
 		}
 		if certified { // then there may be others than in the file
 			want = want[1:]
