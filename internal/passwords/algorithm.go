@@ -6,14 +6,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
 // Algorithm says how hashes were made that do not say so themselves, because they are a bare digest and its salt, in two columns
 // of a table.
 type Algorithm struct {
-	// Name is a digest (md5, sha1, sha256 or sha512), pbkdf2- or hmac- with a digest behind it, or plain. With "" and bcrypt, it is
-	// what Parse knows.
+	// Name is a digest (md5, sha1, sha224, sha256, sha384 or sha512), pbkdf2- or hmac- with a digest behind it, or plain. With "" and
+	// bcrypt, it is what Parse knows.
 	Name       string
 	SaltFirst  bool   // the salt comes before the password, not behind it; not for PBKDF2
 	Unsalted   bool   // the salt is not used
@@ -44,10 +45,13 @@ func (a Algorithm) parts() (kind, digest string) {
 }
 
 // Hash returns the hash that has the given digest, in hex or base64, and the given salt, which may be empty. Errors do not contain
-// them.
+// them. A hash that says how it was made is taken at its word, since a table may have several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
+	}
+	if h, err := Parse(digest); !errors.Is(err, errForm) {
+		return h, err
 	}
 	if a.Unsalted {
 		salt = ""
@@ -55,10 +59,12 @@ func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	text := fmt.Sprintf("%+v %q %q", a, digest, salt)
 	kind, name := a.parts()
 	switch {
-	case name == "" || name == "bcrypt":
-		return Parse(digest)
+	case name == "" || name == "bcrypt" || otherForms.MatchString(digest):
+		return nil, errForm
+	case name == "plain" && a.SaltFirst: // EMQX stores the salt with the password
+		return newPlain(text, strings.TrimPrefix(digest, salt))
 	case name == "plain":
-		return newPlain(text, digest)
+		return newPlain(text, strings.TrimSuffix(digest, salt))
 	case kind == "pbkdf2":
 		key, err := decodeKey(digest, 0)
 		if err != nil {
@@ -77,6 +83,9 @@ func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	}
 	return newDigest(text, name, nil, []byte(salt), key), nil
 }
+
+// otherForms matches hashes that show a kind which Parse does not know. They must not be taken for plain passwords.
+var otherForms = regexp.MustCompile(`^\$(1|2x?|5|apr1|argon2[id]|scrypt|y)\$.*\$`)
 
 var errDigest = errors.New("the password hash is not a digest of that algorithm in hex or base64")
 

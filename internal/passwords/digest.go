@@ -20,7 +20,9 @@ var digests = map[string]struct {
 }{
 	"md5":    {md5.New, md5.Size, "MD5"},
 	"sha1":   {sha1.New, sha1.Size, "SHA-1"},
+	"sha224": {sha256.New224, sha256.Size224, ""},
 	"sha256": {sha256.New, sha256.Size, ""},
+	"sha384": {sha512.New384, sha512.Size384, ""},
 	"sha512": {sha512.New, sha512.Size, ""},
 }
 

@@ -70,9 +70,9 @@ var forms = []struct {
 	{"$pbkdf2-sha512$", pbkdf2Form("sha512", decodeAdapted)},
 	{"pbkdf2_sha1$", pbkdf2Form("sha1", decodeText)}, // Django
 	{"pbkdf2_sha256$", pbkdf2Form("sha256", decodeText)},
-	{"PBKDF2$sha1$", pbkdf2Form("sha1", base64.StdEncoding.DecodeString)}, // mosquitto-go-auth
-	{"PBKDF2$sha256$", pbkdf2Form("sha256", base64.StdEncoding.DecodeString)},
-	{"PBKDF2$sha512$", pbkdf2Form("sha512", base64.StdEncoding.DecodeString)},
+	{"PBKDF2$sha1$", pluginForm("sha1")}, // mosquitto-go-auth and mosquitto-auth-plug
+	{"PBKDF2$sha256$", pluginForm("sha256")},
+	{"PBKDF2$sha512$", pluginForm("sha512")},
 	{"{MD5}", ldapForm("md5", false)}, // LDAP
 	{"{SMD5}", ldapForm("md5", true)},
 	{"{SHA}", ldapForm("sha1", false)},

@@ -16,6 +16,8 @@ var foreign = []struct{ what, text, weak string }{
 	{"Passlib, SHA-512", "$pbkdf2-sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg$vgFvU7zWIDgDAUi7d8ayt.cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A", ""},
 	{"Django", "pbkdf2_sha256$1000$seasalt$+hs9qSCcGyNSGDNojIEbomuX9WI/mzTF5yfwAXqyKOo=", ""},
 	{"mosquitto-go-auth", "PBKDF2$sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg==$vgFvU7zWIDgDAUi7d8ayt+cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A==", ""},
+	{"mosquitto-auth-plug", "PBKDF2$sha256$901$dHdlbHZlIGJ5dGVz$fHxcwg0qTJHkU+ZwhIBoXM1uQaTOAA3r", ""},
+	{"mosquitto-go-auth, salt as text", "PBKDF2$sha256$901$sea salt!$rVfPQD6AqSAqd7tf1s1WjLwG6JSR9YL9", ""},
 	{"LDAP, MD5", "{MD5}Xr4ilOzQ4PCOq3aQ0qbuaQ==", "MD5"},
 	{"LDAP, salted MD5", "{SMD5}w9WzKTvzrAFoj0LCe2mS0TAxMjM0NTY3ODlhYmNkZWY=", "MD5"},
 	{"LDAP, SHA-1", "{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=", "SHA-1"},
@@ -58,6 +60,11 @@ func TestColumns(t *testing.T) {
 	}{
 		{Algorithm{}, foreign[0].text, "ignored", ""},
 		{Algorithm{Name: "plain"}, "secret", "", "plain"},
+		{Algorithm{Name: "plain"}, "secretsalt", "salt", "plain"},
+		{Algorithm{Name: "plain", SaltFirst: true}, "saltsecret", "salt", "plain"},
+		{Algorithm{Name: "plain", SaltFirst: true}, "secret", "salt", "plain"},
+		{Algorithm{Name: "plain", Unsalted: true}, "secret", "ret", "plain"},
+		{Algorithm{Name: "pbkdf2-sha384", Iterations: 9}, "428d398c1bda77c6cf5aa663c428d3d8f487eefadff37a88c1cd6112eae950f0fbdcdd02384d7ecfd8b6bde5adfc676e", "salt", ""},
 		{Algorithm{Name: "md5"}, "5EBE2294ECD0E0F08EAB7690D2A6EE69", "", "MD5"},
 		{Algorithm{Name: "md5", SaltFirst: true}, "d42a0f742ffc1be4e1cc0845c2429c97", "salt", "MD5"},
 		{Algorithm{Name: "sha1"}, "8152bc582f58c854f580cb101d3182813dec4afe", "salt", "SHA-1"},
@@ -79,6 +86,17 @@ func TestColumns(t *testing.T) {
 	}
 }
 
+func TestAHashThatShowsItsKindIsKnownByIt(t *testing.T) {
+	for _, name := range []string{"plain", "sha256"} {
+		for _, test := range foreign {
+			h, err := Algorithm{Name: name}.Hash(test.text, "salt")
+			if err != nil || !h.Matches([]byte("secret")) || h.Matches([]byte(test.text)) {
+				t.Errorf("%s with %s: the password does not match, or the hash itself does: %v", test.what, name, err)
+			}
+		}
+	}
+}
+
 func TestColumnsAreChecked(t *testing.T) {
 	digest := strings.Repeat("ab", 32)
 	for _, test := range []struct {
@@ -90,6 +108,9 @@ func TestColumnsAreChecked(t *testing.T) {
 		{Algorithm{Name: "rot-sha256"}, digest, `unknown password algorithm "rot-sha256"`},
 		{Algorithm{Name: "hmac-sha256"}, digest, "HMAC needs its key"},
 		{Algorithm{Name: "plain"}, "", "the stored password is empty"},
+		{Algorithm{Name: "plain"}, "salt", "the stored password is empty"},
+		{Algorithm{Name: "plain"}, "$2b$31$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", "the bcrypt hash's cost 31"},
+		{Algorithm{Name: "plain"}, "$5$salt$" + digest, "not a password hash of a known form"},
 		{Algorithm{Name: "sha512"}, digest, "the password hash is not a digest of that algorithm"},
 		{Algorithm{Name: "sha256"}, "", "the password hash is not a digest of that algorithm"},
 		{Algorithm{Name: "pbkdf2-sha256", Iterations: 1}, "", "the hash's key has 0 bytes"},

@@ -34,6 +34,23 @@ func pbkdf2Form(digest string, decodeSalt func(string) ([]byte, error)) func(tex
 	}
 }
 
+// pluginForm returns a parser of the hashes of Mosquitto's plugins. They do not say whether their salt counts as it is written or
+// decoded, so both are tried.
+func pluginForm(digest string) func(text, rest string) (*Hash, error) {
+	parseDecoded, parseWritten := pbkdf2Form(digest, base64.StdEncoding.DecodeString), pbkdf2Form(digest, decodeText)
+	return func(text, rest string) (*Hash, error) {
+		written, errWritten := parseWritten(text, rest)
+		decoded, err := parseDecoded(text, rest)
+		switch {
+		case err != nil:
+			return written, errWritten
+		case errWritten != nil:
+			return decoded, err
+		}
+		return &Hash{text: text, check: func(password []byte) bool { return decoded.check(password) || written.check(password) }}, nil
+	}
+}
+
 func newPBKDF2(text, digest string, iterations int, salt, key []byte) (*Hash, error) {
 	if err := checkSizes(salt, key, 1); err != nil {
 		return nil, err
