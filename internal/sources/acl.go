@@ -10,7 +10,7 @@ import (
 // ReadACL returns the rules of an access list, which has the form that it has in answers of sources.
 func ReadACL(acl json.RawMessage) ([]users.Rule, error) {
 	var g Grant
-	if err := g.readRights(acl); err != nil {
+	if err := g.readRights(acl, nil); err != nil {
 		return nil, err
 	}
 	if g.Closed {
@@ -45,9 +45,11 @@ func entryOf(r *users.Rule) entry {
 	if r.Exact {
 		e.Topic = "eq " + r.Filter
 	}
+	var list []int
 	for qos, only := range r.QoS {
 		if only {
-			e.QoS = append(e.QoS, qos)
+			list = append(list, qos)
+			e.QoS = list
 		}
 	}
 	if r.Retained != r.Unretained {

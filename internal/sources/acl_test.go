@@ -28,3 +28,11 @@ func TestAnAccessListIsReadAsWritten(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoredListCannotDependOnALogin(t *testing.T) {
+	for _, entry := range []string{`"topic": "${client_attrs.site}"`, `"topic": "a", "ipaddr": "10.0.0.0/8"`, `"topic": "a", "clientid": "c"`} {
+		if rules, err := ReadACL([]byte(`[{"permission": "allow", ` + entry + `}]`)); err == nil {
+			t.Errorf("%s becomes %+v", entry, rules)
+		}
+	}
+}

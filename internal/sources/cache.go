@@ -29,10 +29,11 @@ type digest [sha256.Size]byte
 
 // answer is what a source has said about a login.
 type answer struct {
-	grant *Grant // nil: it does not know the user
-	until time.Time
-	cache *cache // nil: it comes from there
-	key   digest
+	grant   *Grant // nil: it does not know the user
+	unknown error  // then: why not; nil if the answer comes from the cache
+	until   time.Time
+	cache   *cache // nil: it comes from there
+	key     digest
 }
 
 func newCache(keep time.Duration) *cache {
@@ -80,7 +81,7 @@ func (a answer) remember() {
 	if c == nil || c.keep == 0 {
 		return
 	}
-	a.cache = nil
+	a.cache, a.unknown = nil, nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, probed := time.Now(), 0

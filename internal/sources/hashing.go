@@ -10,7 +10,7 @@ import (
 type HashAlgorithm struct {
 	Name         string  `toml:"name"`          // plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1, hmac-sha256, hmac-sha512
 	SaltPosition string  `toml:"salt-position"` // prefix, the default, suffix or disable
-	MacFun       string  `toml:"mac-fun"`       // of pbkdf2: sha, sha256 or sha512
+	MacFun       string  `toml:"mac-fun"`       // of pbkdf2: md5, sha, sha224, sha256, sha384 or sha512
 	Iterations   int     `toml:"iterations"`    // of pbkdf2
 	Key          *Secret `toml:"key"`           // of hmac-sha1 and so on
 }

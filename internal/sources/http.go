@@ -2,17 +2,16 @@ package sources
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"mime"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"go.uber.org/zap"
@@ -24,7 +23,7 @@ type httpTable struct {
 	Common
 	Remote
 	Method        string              `toml:"method"`  // "post", the default, or "get"
-	Body          map[string]template `toml:"body"`    // a JSON object, or the query of "get"
+	Body          map[string]template `toml:"body"`    // a JSON object or a form, or the query of "get"
 	Headers       map[string]string   `toml:"headers"` // as they are
 	SecretHeaders map[string]Secret   `toml:"secret-headers"`
 }
@@ -36,6 +35,7 @@ type httpSource struct {
 	method    string
 	body      map[string]template
 	header    http.Header
+	form      bool // the body is a form, not JSON
 	certified bool // it is asked about clients with a certificate
 	log       *zap.Logger
 }
@@ -48,7 +48,7 @@ func newHTTP(t *table) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &httpSource{log: t.log, body: c.Body, header: http.Header{"Accept": {"application/json"}}}
+	h := &httpSource{log: t.log, body: c.Body, header: http.Header{"Accept": {jsonType}}}
 	if h.client, h.at, err = t.newClient(&c.Remote); err != nil {
 		return nil, err
 	}
@@ -68,7 +68,17 @@ func newHTTP(t *table) (Source, error) {
 		}
 		h.certified = h.certified || strings.Contains(string(h.body[name]), certificateName)
 	}
-	return h, t.readHeaders(h.header, c)
+	if err := t.readHeaders(h.header, c); err != nil {
+		return nil, err
+	}
+	if h.method == http.MethodPost {
+		h.header.Set("Content-Type", cmp.Or(h.header.Get("Content-Type"), jsonType))
+		kind := mediaType(h.header.Get("Content-Type"))
+		if h.form = kind == formType; !h.form && !strings.HasSuffix(kind, "json") {
+			t.log.Warn("Content-Type of a user source is neither JSON nor a form; the body is JSON", zap.String("host", h.at.Host))
+		}
+	}
+	return h, nil
 }
 
 func (t *table) readHeaders(to http.Header, c *httpTable) error {
@@ -115,10 +125,11 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	}
 	switch status := response.StatusCode; {
 	case status == http.StatusOK:
-		if kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")); kind != "application/json" {
-			return nil, errors.New("the answer is not application/json")
+		r, err := readReply(response.Header.Get("Content-Type"), body)
+		if err != nil {
+			return nil, fmt.Errorf("the answer is not understood: %w", err)
 		}
-		return readAnswer(body)
+		return r.grant(l)
 	case status == http.StatusNoContent:
 		return &Grant{}, nil
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status/100 != 4:
@@ -129,54 +140,25 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 }
 
 func (h *httpSource) request(ctx context.Context, l *Login) (*http.Request, error) {
-	at, query, object := *h.at, h.at.Query(), map[string]string{}
+	at, query, form, object := *h.at, h.at.Query(), url.Values{}, map[string]string{}
 	for name, t := range h.body {
 		object[name] = t.fill(l)
-		query.Set(name, object[name])
+		form.Set(name, object[name])
 	}
 	var body []byte
-	if h.method == http.MethodGet {
+	switch {
+	case h.method == http.MethodGet:
+		maps.Copy(query, form)
 		at.RawQuery = query.Encode()
-	} else {
-		var err error
-		if body, err = json.Marshal(object); err != nil {
-			return nil, err
-		}
+	case h.form:
+		body = []byte(form.Encode())
+	default:
+		body, _ = json.Marshal(object) // texts never fail
 	}
 	r, err := http.NewRequestWithContext(ctx, h.method, at.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, errors.New("the request cannot be made") // the error may have the password
 	}
 	r.Header = h.header.Clone()
-	if body != nil && r.Header.Get("Content-Type") == "" {
-		r.Header.Set("Content-Type", "application/json")
-	}
 	return r, nil
-}
-
-// readAnswer reads the answer about a login. Attributes of the client, which FoxMQ does not have, are left out.
-func readAnswer(body []byte) (*Grant, error) {
-	var a struct {
-		Result      string          `json:"result"`
-		IsSuperuser bool            `json:"is_superuser"`
-		ExpireAt    *int64          `json:"expire_at"`
-		ACL         json.RawMessage `json:"acl"`
-	}
-	if err := json.Unmarshal(body, &a); err != nil {
-		return nil, fmt.Errorf("the answer is not understood: %w", err)
-	}
-	switch a.Result {
-	case "allow":
-	case "deny":
-		return nil, ErrWrong
-	case "ignore":
-		return nil, ErrUnknown
-	default:
-		return nil, errors.New("the answer's result is neither allow, deny nor ignore")
-	}
-	g := &Grant{Superuser: a.IsSuperuser}
-	if a.ExpireAt != nil {
-		g.Expires = time.Unix(*a.ExpireAt, 0)
-	}
-	return g, g.readRights(a.ACL)
 }

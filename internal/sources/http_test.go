@@ -39,7 +39,10 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 		"huge":              {200, `{"result": "allow", "x": "` + strings.Repeat("x", mostAnswer) + `"}`, "no answer"},
 		"bad list":          {200, `{"result": "allow", "acl": [{"permission": "maybe", "topic": "a"}]}`, "no answer"},
 		"bad filter":        {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a/#/b"}]}`, "no answer"},
-		"unknown condition": {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "ipaddr": "10.0.0.1"}]}`, "no answer"},
+		"unknown condition": {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "country": "fr"}]}`, "no answer"},
+		"milliseconds":      {200, `{"result": "allow", "expire_at": 1900000000000}`, "no answer"},
+		"two values":        {200, `{"result": "allow"} {}`, "no answer"},
+		"no attributes":     {200, `{"result": "allow", "client_attrs": []}`, "in"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\n", serve(t, answering(test.status, test.body)).URL))
@@ -47,6 +50,39 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 				t.Errorf("got %v, want %s", err, test.want)
 			}
 		})
+	}
+}
+
+func TestSpellingsOfSuperuser(t *testing.T) {
+	for value, want := range map[string]bool{
+		`true`: true, `"true"`: true, `1`: true, `"1"`: true, `2`: true,
+		`false`: false, `"false"`: false, `0`: false, `"0"`: false, `-1`: false, `""`: false, `null`: false, `"yes"`: false, `[1]`: false,
+	} {
+		r, err := readReply(jsonType, []byte(`{"result": "allow", "is_superuser": `+value+`}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g, err := r.grant(alice("")); err != nil || g.Superuser != want {
+			t.Errorf("%s: %+v, %v", value, g, err)
+		}
+	}
+}
+
+func TestAServiceThatSpeaksInForms(t *testing.T) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", formType)
+		if r.PostFormValue("password") == "a&b c" && len(r.PostForm) == 3 && r.FormValue("tenant") == "7" {
+			_, _ = io.WriteString(w, "result=allow&is_superuser=true")
+		} else {
+			_, _ = io.WriteString(w, "result=deny")
+		}
+	})
+	s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+"?tenant=7'\nheaders = { content-type = '"+formType+"; charset=utf-8' }\n")
+	if g, err := s.Authenticate(t.Context(), alice("a&b c"), nobody); err != nil || !g.Superuser {
+		t.Errorf("with the right password: %+v, %v", g, err)
+	}
+	if _, err := s.Authenticate(t.Context(), alice("a"), nobody); outcome(err) != "wrong" {
+		t.Errorf("with a wrong password: %v", err)
 	}
 }
 

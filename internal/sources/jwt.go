@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -19,30 +19,29 @@ import (
 // jwtTable are the keys of a source of type jwt. One of Secret, PublicKeyFile and URL is set.
 type jwtTable struct {
 	Common
-	Remote                              // of a JSON Web Key Set
-	RefreshInterval Time                `toml:"refresh-interval"`
-	Secret          *Secret             `toml:"secret"`        // for HMAC
-	SecretBase64    bool                `toml:"secret-base64"` // the secret is written in Base64
-	PublicKeyFile   string              `toml:"public-key-file"`
-	UserClaim       string              `toml:"user-claim"` // default: sub
-	Claims          map[string]template `toml:"claims"`     // what claims have to be
+	Remote                         // of a JSON Web Key Set
+	RefreshInterval Time           `toml:"refresh-interval"`
+	Secret          *Secret        `toml:"secret"`        // for HMAC
+	SecretBase64    bool           `toml:"secret-base64"` // the secret is written in Base64
+	PublicKeyFile   string         `toml:"public-key-file"`
+	UserClaim       string         `toml:"user-claim"` // default: sub
+	Claims          map[string]any `toml:"claims"`     // what claims have to be
 }
 
 // jwtSource lets clients in whose password is a signed JSON Web Token [RFC 7519].
 type jwtSource struct {
-	keys   keyring
-	parser *jwt.Parser
-	user   string
-	claims map[string]template
+	keys    keyring
+	parser  *jwt.Parser
+	user    string
+	demands []demand
+	log     *zap.Logger
+	warn    sync.Once // about an audience that is not checked
 }
 
 // keyring finds the keys that may have signed a token. An error means that it cannot tell.
 type keyring interface {
 	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
 }
-
-// clockSkew is how far the clock of who issues tokens may be ahead.
-const clockSkew = 10 * time.Second
 
 // shortSecret in bytes can be guessed by who has a token [RFC 7518, section 3.2].
 const shortSecret = 32
@@ -52,17 +51,15 @@ func newJWT(t *table) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &jwtSource{user: "sub", claims: c.Claims, parser: jwt.NewParser(
+	j := &jwtSource{user: "sub", log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
-		jwt.WithIssuedAt(), jwt.WithLeeway(clockSkew),
+		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // see validity; the library overflows on large times
 	)}
 	if c.UserClaim != "" {
 		j.user = c.UserClaim
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Claims)) {
-		if err := c.Claims[name].check(); err != nil {
-			return nil, t.fail("claims."+name, "%w", err)
-		}
+	if j.demands, err = t.readDemands(nil, c.Claims); err != nil {
+		return nil, err
 	}
 	j.keys, err = t.keyring(c)
 	return j, err
@@ -120,68 +117,66 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Certified {
 		return nil, ErrUnknown
 	}
-	var away error
-	claims := jwt.MapClaims{}
-	_, err := j.parser.ParseWithClaims(string(l.Password), claims, func(token *jwt.Token) (any, error) {
-		if token.Header["crit"] != nil {
-			return nil, errors.New("the token has extensions")
-		}
-		id, _ := token.Header["kid"].(string)
-		keys, err := j.keys.find(ctx, token.Method.Alg(), id)
-		if away = err; err == nil && len(keys) == 0 {
-			err = errors.New("no such key")
-		}
-		return jwt.VerificationKeySet{Keys: keys}, err
-	})
-	switch {
-	case away != nil:
-		return nil, away
-	case errors.Is(err, jwt.ErrTokenMalformed), errors.Is(err, jwt.ErrTokenUnverifiable), errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return nil, ErrUnknown
-	case err != nil || !j.meets(claims, l):
-		return nil, ErrWrong
-	}
-	return j.grant(claims)
-}
-
-// meets reports whether the claims are what the configuration demands.
-func (j *jwtSource) meets(claims jwt.MapClaims, l *Login) bool {
-	for name, want := range j.claims {
-		value := want.fill(l)
-		list, several := claims[name].([]any)
-		if !several {
-			list = []any{claims[name]}
-		}
-		if !slices.Contains(list, any(value)) {
-			return false
-		}
-	}
-	return true
-}
-
-// grant reads what the token says about the client.
-func (j *jwtSource) grant(claims jwt.MapClaims) (*Grant, error) {
-	g := &Grant{}
-	g.User, _ = claims[j.user].(string)
-	if users.CheckName(g.User) != nil {
-		return nil, ErrWrong
-	}
-	expires, err := claims.GetExpirationTime()
+	claims, err := j.verify(ctx, string(l.Password))
 	if err != nil {
-		return nil, ErrWrong
+		return nil, err
 	}
-	if expires != nil {
-		g.Expires = expires.Time
+	g := &Grant{}
+	if g.Expires, err = validity(claims, time.Now()); err != nil {
+		return nil, err
 	}
-	var acl json.RawMessage
-	if list, ok := claims["acl"]; ok {
-		if acl, err = json.Marshal(list); err != nil {
+	for _, d := range j.demands {
+		if err := d.check(claims, l); err != nil {
 			return nil, err
 		}
 	}
-	g.Superuser, _ = claims["is_superuser"].(bool)
-	if err := g.readRights(acl); err != nil {
+	if g.User, _ = claimIn(claims, j.user).(string); users.CheckName(g.User) != nil {
+		return nil, because(ErrWrong, "claim %s is missing or is not a user name; see user-claim", j.user)
+	}
+	j.warnOfAudience(claims["aud"])
+	p := profile{Superuser: claims["is_superuser"], Attributes: claims["client_attrs"], ClientID: claims["clientid_override"]}
+	p.ACL, _ = json.Marshal(claims["acl"]) // it was JSON before
+	if err := p.addTo(g, l); err != nil {
 		return nil, fmt.Errorf("token of %q: %w", g.User, err)
 	}
 	return g, nil
+}
+
+// verify returns the claims of a token that one of the keys has signed. The errors are those of Ask.
+func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, error) {
+	var noKey error
+	var id string
+	claims := jwt.MapClaims{}
+	token, err := j.parser.ParseWithClaims(text, claims, func(token *jwt.Token) (any, error) {
+		id, _ = token.Header["kid"].(string)
+		if token.Header["crit"] != nil {
+			noKey = because(ErrUnknown, "the token has critical extensions")
+			return nil, noKey
+		}
+		var keys []jwt.VerificationKey
+		if keys, noKey = j.keys.find(ctx, token.Method.Alg(), id); noKey == nil && len(keys) == 0 {
+			noKey = because(ErrUnknown, "there is no key %.64q for algorithm %s", id, token.Method.Alg())
+		}
+		return jwt.VerificationKeySet{Keys: keys}, noKey
+	})
+	switch {
+	case err == nil:
+		return claims, nil
+	case noKey != nil:
+		return nil, noKey
+	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
+		return nil, because(ErrUnknown, "the signature is not that of key %.64q with algorithm %s", id, token.Method.Alg())
+	case errors.Is(err, jwt.ErrTokenUnverifiable):
+		return nil, because(ErrUnknown, "the token's algorithm is unknown")
+	}
+	return nil, ErrUnknown // most likely a password
+}
+
+// warnOfAudience logs once that tokens are accepted whichever service they were issued for [RFC 7519, section 4.1.3].
+func (j *jwtSource) warnOfAudience(audience any) {
+	if audience != nil && !slices.ContainsFunc(j.demands, func(d demand) bool { return d.name() == "aud" }) {
+		j.warn.Do(func() {
+			j.log.Warn("tokens for any audience are accepted; require yours with claims.aud", zap.String("aud", asField(audience)))
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -14,6 +15,7 @@ import (
 	"fmt"
 	"math/big"
 	"slices"
+	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 )
@@ -92,34 +94,50 @@ func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.Veri
 	return all, nil
 }
 
-// parseKeySet reads a JSON Web Key Set [RFC 7517]. Keys that are not for verifying signatures are left out, and so are secrets.
-func parseKeySet(data []byte) (fixedKeys, error) {
+// parseKeySet reads a JSON Web Key Set [RFC 7517]. Keys that cannot verify signatures are left out, and so are secrets; the second result
+// names each with the reason.
+func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(data, &set); err != nil {
-		return nil, fmt.Errorf("the key set is not understood: %w", err)
+		return nil, nil, fmt.Errorf("the key set is not understood: %w", err)
 	}
 	if set.Keys == nil {
-		return nil, errors.New("the answer is not a key set")
+		return nil, nil, errors.New("the answer is not a key set")
 	}
-	var all fixedKeys
-	for _, one := range set.Keys {
-		if k, err := parseKey(one); err == nil {
+	for i, one := range set.Keys {
+		k, err := parseKey(one)
+		if err == nil {
 			all = append(all, k)
+			continue
 		}
+		var named struct{ Kid string }
+		_ = json.Unmarshal(one, &named) // without an id, its number names it
+		leftOut = append(leftOut, fmt.Errorf("key %d, %.64q: %w", i+1, named.Kid, err))
 	}
-	return all, nil
+	return all, leftOut, nil
 }
 
 // number is an integer or a string of bytes in a key.
 type number []byte
 
+// toURLAlphabet rewrites ordinary Base64, which some providers publish in spite of RFC 7518.
+var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "")
+
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (n *number) UnmarshalText(text []byte) (err error) {
-	*n, err = base64.RawURLEncoding.DecodeString(string(text))
+	*n, err = base64.RawURLEncoding.DecodeString(toURLAlphabet.Replace(string(text)))
 	return err
 }
+
+// coordinate returns the number with the length that it has on a curve. Some providers drop leading zeros, and some add one.
+func (n number) coordinate(curve elliptic.Curve) []byte {
+	digits := bytes.TrimLeft(n, "\x00")
+	return append(make([]byte, max(0, (curve.Params().BitSize+7)/8-len(digits))), digits...)
+}
+
+var errOtherUse = errors.New("not for signatures")
 
 func parseKey(data []byte) (key, error) {
 	var j struct {
@@ -135,7 +153,7 @@ func parseKey(data []byte) (key, error) {
 		return key{}, err
 	}
 	if j.Use != "" && j.Use != "sig" {
-		return key{}, errors.New("not for signatures")
+		return key{}, errOtherUse
 	}
 	var public any
 	curves := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
@@ -143,7 +161,8 @@ func parseKey(data []byte) (key, error) {
 	case j.Type == "RSA" && len(j.E) > 0 && len(j.E) <= 4:
 		public = &rsa.PublicKey{N: new(big.Int).SetBytes(j.N), E: int(new(big.Int).SetBytes(j.E).Int64())}
 	case j.Type == "EC" && curves[j.Curve] != nil:
-		k, err := ecdsa.ParseUncompressedPublicKey(curves[j.Curve], slices.Concat([]byte{4}, j.X, j.Y))
+		curve := curves[j.Curve]
+		k, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, j.X.coordinate(curve), j.Y.coordinate(curve)))
 		if err != nil {
 			return key{}, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	retryAfter = 10 * time.Second
 	// keepKeys is how long keys are used while their server is away.
 	keepKeys = 24 * time.Hour
+	// mostLeftOut is how many unusable keys the log names.
+	mostLeftOut = 100
 )
 
 // keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified, and the last one is too old.
@@ -31,6 +34,7 @@ type keySet struct {
 	refresh time.Duration
 	log     *zap.Logger
 	fetches singleflight.Group
+	leftOut []string // as the log has them; only fetch uses it
 
 	mu      sync.Mutex
 	keys    fixedKeys // guarded by mu, as are all below
@@ -109,5 +113,23 @@ func (s *keySet) request(ctx context.Context) (fixedKeys, error) {
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the answer has status %d", response.StatusCode)
 	}
-	return parseKeySet(body)
+	keys, leftOut, err := parseKeySet(body)
+	if err == nil {
+		s.logLeftOut(leftOut[:min(len(leftOut), mostLeftOut)])
+	}
+	return keys, err
+}
+
+// logLeftOut names the keys that are left out, unless they are the same as the last time.
+func (s *keySet) logLeftOut(keys []error) {
+	all, level := make([]string, len(keys)), zap.InfoLevel
+	for i, err := range keys {
+		if all[i] = err.Error(); !errors.Is(err, errOtherUse) { // many providers also publish keys for encryption
+			level = zap.WarnLevel
+		}
+	}
+	if len(all) > 0 && !slices.Equal(all, s.leftOut) {
+		s.log.Log(level, "keys of a key set are left out", zap.String("host", s.at.Host), zap.Strings("keys", all))
+	}
+	s.leftOut = all
 }

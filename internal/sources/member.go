@@ -100,14 +100,16 @@ func (m *member) ask(ctx context.Context, l *Login) (answer, error) {
 	if err == nil {
 		g, err = m.complete(g)
 	}
+	var unknown error
 	switch {
 	case err == nil:
 		m.granted.Add(1)
 	case errors.Is(err, ErrUnknown):
 		m.unknown.Add(1)
-		g, err = nil, nil
+		g, unknown, err = nil, err, nil
 	case errors.Is(err, ErrWrong):
 		m.refused.Add(1)
+		m.logRefusal(l, err)
 	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled): // that is not the source's fault; or the client has gone
 		return answer{}, err
 	default:
@@ -119,7 +121,16 @@ func (m *member) ask(ctx context.Context, l *Login) (answer, error) {
 	if m.problem.Swap(nil) != nil {
 		m.log.Info("user source answers again", zap.String("source", m.name))
 	}
-	return m.cache.answer(key, g), err
+	a := m.cache.answer(key, g)
+	a.unknown = unknown
+	return a, err
+}
+
+// logRefusal logs why the source has not let a client in, if the error says more than that.
+func (m *member) logRefusal(l *Login, err error) {
+	if e, ok := errors.AsType[*explained](err); ok {
+		m.log.Info("user source refused a login", zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", e.reason))
+	}
 }
 
 // request asks the source when it is the client's turn, which ends when the password is checked: that may take long, and is bounded
@@ -149,7 +160,7 @@ func (m *member) request(ctx context.Context, l *Login, ask func(context.Context
 // complete checks a grant, and applies the source's default.
 func (m *member) complete(g *Grant) (*Grant, error) {
 	if !g.Expires.IsZero() && !time.Now().Before(g.Expires) {
-		return nil, ErrWrong
+		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))
 	}
 	whole := *g
 	whole.Rules = append([]users.Rule{}, g.Rules...) // not nil, which would leave the rights to permissions.toml

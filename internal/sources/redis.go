@@ -168,12 +168,10 @@ func emqxRight(value string) (fields, error) {
 	}
 	var r struct {
 		Action      string
-		QoS, Retain json.RawMessage
+		QoS, Retain any
 	}
 	err := decodeStrictly([]byte(value), &r)
-	return fields{
-		"permission": "allow", "action": r.Action, "qos": strings.Trim(string(r.QoS), "[]"), "retain": strings.Trim(string(r.Retain), `"`),
-	}, err
+	return fields{"permission": "allow", "action": r.Action, "qos": asField(r.QoS), "retain": asField(r.Retain)}, err
 }
 
 // comqttUser reads an object that is the user's field of a hash.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/users"
@@ -12,11 +13,24 @@ import (
 
 // entry is one element of an access list as EMQX has it.
 type entry struct {
-	Permission string `json:"permission"`
-	Action     string `json:"action"` // "" is all
-	Topic      string `json:"topic"`
-	QoS        []int  `json:"qos,omitempty"`    // nil: all
-	Retain     any    `json:"retain,omitempty"` // a bool, or for both nil or "all"
+	Permission string   `json:"permission"`
+	Action     string   `json:"action"` // "" is all
+	Topic      string   `json:"topic"`
+	Topics     []string `json:"topics,omitempty"` // instead of Topic
+	QoS        any      `json:"qos,omitempty"`    // a number, a list, or a text such as "0,1"; nil: all
+	Retain     any      `json:"retain,omitempty"` // true or false in any spelling, or for both nil or "all"
+	conditions
+	remarks
+}
+
+// remarks are keys that services copy from their tables into an entry, and that mean nothing to EMQX. Any other key is an error, since
+// it may be a condition.
+type remarks struct {
+	ID          any `json:"id,omitempty"`
+	Username    any `json:"username,omitempty"`
+	ClientID    any `json:"clientid,omitempty"`
+	Comment     any `json:"comment,omitempty"`
+	Description any `json:"description,omitempty"`
 }
 
 // lists is the older form, which allows what it has and denies all else.
@@ -27,28 +41,28 @@ type lists struct {
 }
 
 // readRights adds an access list to a grant. A list that is not understood is an error, since part of it could allow too much.
-func (g *Grant) readRights(acl json.RawMessage) error {
+func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
 	acl = bytes.TrimSpace(acl)
 	if len(acl) == 0 || string(acl) == "null" {
 		return nil
 	}
+	var list []entry
 	if acl[0] == '{' {
 		var l lists
 		if err := decodeStrictly(acl, &l); err != nil {
 			return err
 		}
 		g.Closed = true
-		g.allow(l.Publish, true, false)
-		g.allow(l.Subscribe, false, true)
-		g.allow(l.All, true, true)
-		return nil
-	}
-	var list []entry
-	if err := decodeStrictly(acl, &list); err != nil {
+		for _, e := range []entry{{Action: "pub", Topics: l.Publish}, {Action: "sub", Topics: l.Subscribe}, {Action: "all", Topics: l.All}} {
+			if e.Permission = "allow"; e.Topics != nil {
+				list = append(list, e)
+			}
+		}
+	} else if err := decodeStrictly(acl, &list); err != nil {
 		return err
 	}
 	for i := range list {
-		if err := g.add(&list[i]); err != nil {
+		if err := g.addEntry(&list[i], who); err != nil {
 			return fmt.Errorf("acl: entry %d: %w", i+1, err)
 		}
 	}
@@ -64,44 +78,113 @@ func decodeStrictly(acl []byte, into any) error {
 	return nil
 }
 
-func (g *Grant) allow(topics []string, publish, subscribe bool) {
-	for _, t := range topics {
-		g.Rules = append(g.Rules, users.Rule{Allow: true, Publish: publish, Subscribe: subscribe, Filter: placeholders.Replace(t)})
+// addEntry appends a rule for each topic of an entry, if the client meets its conditions.
+func (g *Grant) addEntry(e *entry, who *subject) error {
+	r, err := ruleOf(fields{"permission": e.Permission, "action": e.Action, "qos": asField(e.QoS), "retain": asField(e.Retain)})
+	if err != nil {
+		return err
 	}
+	topics := e.Topics
+	switch {
+	case e.Topic != "" && len(topics) > 0:
+		return errors.New("it has both topic and topics")
+	case e.Topic != "" || topics == nil:
+		topics = []string{e.Topic}
+	}
+	if who == nil && (e.conditions != conditions{} || e.Username != nil || e.ClientID != nil) {
+		return errors.New("a rule of a user of the cluster cannot be for some clients only")
+	}
+	if met, err := e.metBy(who); err != nil || !met {
+		return err
+	}
+	for _, topic := range topics {
+		r.Filter, r.Exact = strings.CutPrefix(topic, "eq ")
+		if err := g.add(r, who); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// placeholders are those of EMQX in the form of users.Rule.
-var placeholders = strings.NewReplacer("${username}", "%u", "${clientid}", "%c")
-
-// add appends a rule.
-func (g *Grant) add(e *entry) (err error) {
-	r := users.Rule{Allow: e.Permission == "allow"}
-	if !r.Allow && e.Permission != "deny" {
-		return errors.New("permission is neither allow nor deny")
+// asField writes a JSON value as a database would have it: null is "", and a list has commas. Nothing else becomes "", which means
+// that there is no condition.
+func asField(value any) string {
+	if list, _ := value.([]any); len(list) > 0 {
+		all := make([]string, len(list))
+		for i, one := range list {
+			all[i] = fmt.Sprint(one)
+		}
+		value = strings.Join(all, ",")
 	}
-	switch e.Action {
-	case "publish":
+	switch value {
+	case nil:
+		return ""
+	case "":
+		return `""`
+	}
+	return fmt.Sprint(value)
+}
+
+// ruleOf reads permission, action, qos and retain. The rule has no filter yet.
+func ruleOf(f fields) (r users.Rule, err error) {
+	if r.Allow = f["permission"] == "allow"; !r.Allow && f["permission"] != "deny" {
+		return r, errors.New("permission is neither allow nor deny")
+	}
+	switch f["action"] {
+	case "publish", "pub":
 		r.Publish = true
-	case "subscribe":
+	case "subscribe", "sub":
 		r.Subscribe = true
 	case "all", "":
 		r.Publish, r.Subscribe = true, true
 	default:
-		return errors.New("action is neither publish, subscribe nor all")
+		return r, errors.New("action is neither publish, subscribe nor all")
 	}
-	if r.Filter, r.Exact = strings.CutPrefix(e.Topic, "eq "); !r.Exact {
-		r.Filter = placeholders.Replace(r.Filter)
-	}
-	if e.QoS != nil {
-		if r.QoS, err = users.QoSList(e.QoS); err != nil {
-			return err
+	if f["qos"] != "" {
+		if r.QoS, err = readQoS(f["qos"]); err != nil {
+			return r, err
 		}
 	}
-	if retain, set := e.Retain.(bool); set {
-		r.Retained, r.Unretained = retain, !retain
-	} else if e.Retain != nil && e.Retain != "all" {
-		return errors.New("retain is neither true, false nor all")
+	if f["retain"] != "" && f["retain"] != "all" {
+		r.Retained, err = f.truth("retain")
+		r.Unretained = !r.Retained
 	}
-	g.Rules = append(g.Rules, r)
-	return nil
+	return r, err
+}
+
+func readQoS(text string) ([3]bool, error) {
+	var list []int
+	for one := range strings.SplitSeq(text, ",") {
+		qos, err := strconv.Atoi(strings.TrimSpace(one))
+		if err != nil {
+			return [3]bool{}, errors.New("qos is not a list such as 0,1")
+		}
+		list = append(list, qos)
+	}
+	return users.QoSList(list)
+}
+
+// add appends a rule whose filter is as a source has it. Where the filter cannot be applied as it is meant, a rule that allows is left
+// out, and one that denies is widened or is an error.
+func (g *Grant) add(r users.Rule, who *subject) (err error) {
+	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
+		// A shared subscription is checked by its filter alone, as in EMQX, so only that can be denied.
+		if r.Allow || !r.Subscribe {
+			return nil
+		}
+		if _, r.Filter, ok = strings.Cut(shared, "/"); !ok {
+			r.Filter = shared
+		}
+		r.Publish = false
+	}
+	if !r.Exact {
+		r.Filter, err = who.fill(r.Filter)
+	}
+	if r.Allow && errors.Is(err, errNoValue) {
+		return nil
+	}
+	if err == nil {
+		g.Rules = append(g.Rules, r)
+	}
+	return err
 }

@@ -2,7 +2,7 @@
 //
 // Sources are tables in foxmq.toml (file.go), and are asked in the order of the file. What all types share is in member.go: bounds, the
 // cache and counters. To add a type, implement Source in a file of its own and add it to types. Databases implement the smaller
-// interface of stored.go instead, and rights come in the forms of acl.go and rights.go.
+// interface of stored.go instead, and rights come in the forms of acl.go and rights.go, with the placeholders of subject.go.
 //
 // # Concurrency
 //
@@ -12,6 +12,7 @@ package sources
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -37,6 +38,19 @@ var (
 	ErrUnknown = errors.New("the source does not know the user")
 	ErrWrong   = errors.New("the source refuses the login")
 )
+
+// explained is ErrUnknown or ErrWrong with a reason for the log. The reason has no credential in it.
+type explained struct {
+	verdict error
+	reason  string
+}
+
+func because(verdict error, format string, args ...any) error {
+	return &explained{verdict, fmt.Sprintf(format, args...)}
+}
+
+func (e *explained) Error() string { return e.verdict.Error() + ": " + e.reason }
+func (e *explained) Unwrap() error { return e.verdict }
 
 // Login is what a client has said. It is read-only.
 type Login struct {
@@ -112,6 +126,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 	}
 	var answers []answer
+	var passes []func() // log why sources passed, which is of interest only if all do
 	members := s.all()
 	for i, m := range members {
 		if m.ignores(l) {
@@ -125,15 +140,20 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 		answers = append(answers, a)
 		if asked = asked || m.kind == ofCluster; a.grant == nil {
+			passes = append(passes, func() { m.logRefusal(l, a.unknown) })
 			continue
 		}
 		if name := a.grant.User; name != "" && (local(name) || asked && l.Cluster.Knows(name)) {
+			m.logRefusal(l, because(ErrWrong, "user %q is in users.toml or in the cluster", name))
 			return nil, ErrWrong // a token may name anybody
 		}
 		for _, a := range answers {
 			a.remember()
 		}
 		return s.follow(m, l, a.grant), nil
+	}
+	for _, logPass := range passes {
+		logPass()
 	}
 	return nil, ErrUnknown
 }

@@ -69,14 +69,17 @@ func (s *stored) ask(ctx context.Context, l *Login, proven bool) (*Grant, error)
 
 func (s *stored) grant(ctx context.Context, l *Login, u fields) (g *Grant, err error) {
 	g = &Grant{User: u["username"]}
-	if g.Superuser, err = u.truth("is_superuser"); err != nil || g.Superuser {
+	if g.Superuser = isPositive(u["is_superuser"]); !g.Superuser {
+		g.Superuser, err = u.truth("is_superuser")
+	}
+	if err != nil || g.Superuser {
 		return g, err
 	}
 	rights, err := s.rights(ctx, l)
 	if err != nil {
 		return nil, err
 	}
-	return g, g.addStored(rights)
+	return g, g.addStored(rights, &subject{Login: l, user: g.User})
 }
 
 // check returns nil if the password is right.
@@ -112,8 +115,8 @@ func (f fields) truth(name string) (bool, error) {
 
 // addStored adds the rights that a database has. One that is not understood is an error, since without it the others could allow too
 // much.
-func (g *Grant) addStored(rights []fields) error {
-	add := g.addEntry
+func (g *Grant) addStored(rights []fields, who *subject) error {
+	add := g.addRow
 	if len(rights) > 0 && rights[0]["access"] != "" {
 		add = g.addAccess
 		slices.SortFunc(rights, func(a, b fields) int { // the longest that matches decides, and of equal ones a wildcard last
@@ -121,7 +124,7 @@ func (g *Grant) addStored(rights []fields) error {
 		})
 	}
 	for _, r := range rights {
-		if err := add(r); err != nil {
+		if err := add(r, who); err != nil {
 			return fmt.Errorf("right to %q: %w", r["topic"], err)
 		}
 	}
@@ -129,37 +132,28 @@ func (g *Grant) addStored(rights []fields) error {
 }
 
 // addAccess adds a right of Comqtt: 0 is none, 1 to subscribe, 2 to publish, and 3 both.
-func (g *Grant) addAccess(r fields) error {
+func (g *Grant) addAccess(r fields, who *subject) error {
 	access, err := strconv.ParseUint(r["access"], 10, 2)
 	if err != nil {
 		return errors.New("access is not a number from 0 to 3")
 	}
-	g.Rules = append(g.Rules,
-		users.Rule{Allow: access&1 != 0, Subscribe: true, Filter: r["topic"]}, users.Rule{Allow: access&2 != 0, Publish: true, Filter: r["topic"]})
-	return nil
+	if r["permission"] != "" && r["permission"] != "allow" || r["action"]+r["qos"]+r["retain"] != "" {
+		return errors.New("access does not go with permission, action, qos or retain")
+	}
+	return cmp.Or(
+		g.add(users.Rule{Allow: access&1 != 0, Subscribe: true, Filter: r["topic"]}, who),
+		g.add(users.Rule{Allow: access&2 != 0, Publish: true, Filter: r["topic"]}, who))
 }
 
-// addEntry adds a right of EMQX.
-func (g *Grant) addEntry(r fields) error {
-	e := entry{Permission: r["permission"], Action: r["action"], Topic: r["topic"]}
-	if e.Action == "" {
+// addRow adds a right of EMQX.
+func (g *Grant) addRow(row fields, who *subject) error {
+	if row["action"] == "" {
 		return errors.New("it has no action")
 	}
-	if r["qos"] != "" {
-		for one := range strings.SplitSeq(r["qos"], ",") {
-			qos, err := strconv.Atoi(strings.TrimSpace(one))
-			if err != nil {
-				return errors.New("qos is not a list such as 0,1")
-			}
-			e.QoS = append(e.QoS, qos)
-		}
+	r, err := ruleOf(row)
+	if err != nil {
+		return err
 	}
-	if r["retain"] != "" && r["retain"] != "all" {
-		retain, err := r.truth("retain")
-		if err != nil {
-			return err
-		}
-		e.Retain = retain
-	}
-	return g.add(&e)
+	r.Filter, r.Exact = strings.CutPrefix(row["topic"], "eq ")
+	return g.add(r, who)
 }

@@ -38,17 +38,18 @@ func TestWhatDatabasesHave(t *testing.T) {
 		alice fields
 		want  string
 	}{
-		"enough":              {fields{"password_hash": hash}, "in"},
-		"everything":          {fields{"password_hash": hash, "salt": "", "is_superuser": "0", "allow": "1"}, "in"},
-		"superuser":           {fields{"password_hash": hash, "is_superuser": "true"}, "in"},
-		"superuser as a bit":  {fields{"password_hash": hash, "is_superuser": "\x01"}, "in"},
-		"superuser or not":    {fields{"password_hash": hash, "is_superuser": "maybe"}, "is_superuser is neither 0 nor 1"},
-		"not allowed":         {fields{"password_hash": hash, "allow": "0"}, "wrong"},
-		"allowed is null":     {fields{"password_hash": hash, "allow": ""}, "wrong"},
-		"no hash":             {fields{"password_hash": ""}, "wrong"},
-		"a bare digest":       {fields{"password_hash": "2bb80d53"}, `password hash of "alice": not a password hash of a known form; see password-hash-algorithm`},
-		"another's password":  {fields{"password_hash": "{SHA256}" + strings.Repeat("A", 43) + "="}, "wrong"},
-		"a name in lowercase": {fields{"password_hash": hash, "username": "Alice"}, "in"},
+		"enough":                {fields{"password_hash": hash}, "in"},
+		"everything":            {fields{"password_hash": hash, "salt": "", "is_superuser": "0", "allow": "1"}, "in"},
+		"superuser":             {fields{"password_hash": hash, "is_superuser": "true"}, "in"},
+		"superuser as a bit":    {fields{"password_hash": hash, "is_superuser": "\x01"}, "in"},
+		"superuser as a number": {fields{"password_hash": hash, "is_superuser": "2"}, "in"},
+		"superuser or not":      {fields{"password_hash": hash, "is_superuser": "maybe"}, "is_superuser is neither 0 nor 1"},
+		"not allowed":           {fields{"password_hash": hash, "allow": "0"}, "wrong"},
+		"allowed is null":       {fields{"password_hash": hash, "allow": ""}, "wrong"},
+		"no hash":               {fields{"password_hash": ""}, "wrong"},
+		"a bare digest":         {fields{"password_hash": "2bb80d53"}, `password hash of "alice": not a password hash of a known form; see password-hash-algorithm`},
+		"another's password":    {fields{"password_hash": "{SHA256}" + strings.Repeat("A", 43) + "="}, "wrong"},
+		"a name in lowercase":   {fields{"password_hash": hash, "username": "Alice"}, "in"},
 	} {
 		s := &stored{database: &shelf{alice: test.alice}, log: zap.NewNop()}
 		l := alice("secret")
@@ -87,6 +88,10 @@ func TestRightsInDatabases(t *testing.T) {
 			},
 			"",
 		},
+		{[]fields{{"topic": "$share/g/a", "permission": "allow", "action": "sub"}}, nil, ""},
+		{[]fields{{"topic": "a/${site}", "permission": "deny", "action": "pub"}}, nil, `right to "a/${site}": unknown placeholder ${site}`},
+		{[]fields{{"topic": "a/${site}", "access": "0"}}, nil, `right to "a/${site}": unknown placeholder ${site}`},
+		{[]fields{{"topic": "a", "access": "3", "permission": "deny"}}, nil, `right to "a": access does not go with permission, action, qos or retain`},
 		{[]fields{{"topic": "a", "access": "4"}}, nil, `right to "a": access is not a number from 0 to 3`},
 		{[]fields{{"topic": "a", "permission": "allow"}}, nil, `right to "a": it has no action`},
 		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "qos": "x"}}, nil, `right to "a": qos is not a list such as 0,1`},
@@ -94,9 +99,27 @@ func TestRightsInDatabases(t *testing.T) {
 		{[]fields{{"topic": "a"}}, nil, `right to "a": it has no action`},
 	} {
 		var g Grant
-		err := g.addStored(test.rights)
+		err := g.addStored(test.rights, &subject{Login: alice("")})
 		if err != nil && err.Error() != test.err || err == nil && (test.err != "" || !reflect.DeepEqual(g.Rules, test.want)) {
 			t.Errorf("%v gives %+v, %v", test.rights, g.Rules, err)
+		}
+	}
+}
+
+func TestConditionsOfARightInRedis(t *testing.T) {
+	for value, want := range map[string]string{
+		`{"action": "pub", "qos": "0,1", "retain": 1}`:   "allow p a at [true true false] retained",
+		`{"action": "sub", "qos": null, "retain": null}`: "allow s a",
+		`{"action": "all", "qos": []}`:                   "error",
+		`{"action": "all", "permission": "deny"}`:        "error",
+	} {
+		var g Grant
+		row, err := emqxRight(value)
+		if row["topic"] = "a"; err == nil {
+			err = g.addRow(row, &subject{Login: alice("")})
+		}
+		if got := shown(&g, err); got != want {
+			t.Errorf("%s is %q, want %q", value, got, want)
 		}
 	}
 }

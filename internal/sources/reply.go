@@ -1,0 +1,80 @@
+package sources
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"mime"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// The media types of requests and answers.
+const (
+	jsonType = "application/json"
+	formType = "application/x-www-form-urlencoded"
+)
+
+// lastSecond is the end of the year 9999 as a Unix time.
+const lastSecond = 253_402_300_799
+
+// reply is a service's answer about a login.
+type reply struct {
+	Result   string       `json:"result"`
+	ExpireAt *json.Number `json:"expire_at"`
+	profile
+}
+
+// readReply reads a body that is JSON or a form.
+func readReply(contentType string, body []byte) (r reply, err error) {
+	switch mediaType(contentType) {
+	case jsonType:
+		if !json.Valid(body) { // a Decoder would overlook what follows the first value
+			return r, errors.New("it is not valid JSON")
+		}
+		d := json.NewDecoder(bytes.NewReader(body))
+		d.UseNumber()
+		err = d.Decode(&r)
+	case formType:
+		var form url.Values
+		form, err = url.ParseQuery(strings.TrimSpace(string(body)))
+		r.Result, r.Superuser = form.Get("result"), form.Get("is_superuser")
+		if form.Has("expire_at") {
+			r.ExpireAt = new(json.Number(form.Get("expire_at")))
+		}
+		if form.Has("acl") {
+			err = errors.New("a form cannot have acl; answer with JSON")
+		}
+	default:
+		err = errors.New("it is neither application/json nor a form")
+	}
+	return r, err
+}
+
+func mediaType(contentType string) string {
+	kind, _, _ := mime.ParseMediaType(contentType) // "" if it is invalid
+	return kind
+}
+
+// grant returns what the reply means, as Source.Ask does.
+func (r *reply) grant(l *Login) (*Grant, error) {
+	switch r.Result {
+	case "allow":
+	case "deny":
+		return nil, ErrWrong
+	case "ignore":
+		return nil, ErrUnknown
+	default:
+		return nil, errors.New("the answer's result is neither allow, deny nor ignore")
+	}
+	g := &Grant{}
+	if r.ExpireAt != nil {
+		at, err := r.ExpireAt.Int64()
+		if err != nil || at > lastSecond { // milliseconds would never come
+			return nil, errors.New("the answer's expire_at is not a Unix time in whole seconds")
+		}
+		g.Expires = time.Unix(max(at, 0), 0)
+	}
+	return g, r.addTo(g, l)
+}
