@@ -15,10 +15,17 @@ import (
 // force.
 type Content struct {
 	*File
+	// AllowEmpty puts a file that has become empty in force all the same, once it has stayed empty or when a reload is forced.
+	AllowEmpty bool
+
 	limit textfile.Limit
 	apply func(data []byte) error // parses the content and puts it in force
 	full  bool                    // it was not empty when it was last read
+	doubt int                     // how many more looks must find it unchanged until its emptiness counts; 0: it is not waiting for that
 }
+
+// emptyLooks is how many looks a file must stay empty for AllowEmpty. A tool that rewrites a file empties it for a moment.
+const emptyLooks = 3
 
 // errEmptied reports a file that became empty, because of a full disk or an editor that has not finished. That must
 // neither close all connections nor allow everything.
@@ -47,7 +54,7 @@ func (c *Content) Read() (exists bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return true, c.load(err)
+	return true, c.load(err, true)
 }
 
 // Refresh reads the file if it has changed, or if force is set, and reports whether its content was put in force. Problems are logged:
@@ -55,6 +62,10 @@ func (c *Content) Read() (exists bool, err error) {
 func (c *Content) Refresh(force bool) bool {
 	changed, err := c.Look()
 	gone := errors.Is(err, fs.ErrNotExist)
+	if c.doubt > 0 && !changed {
+		c.doubt--
+		force = force || c.doubt == 0
+	}
 	if !changed && (!force || gone) {
 		return false
 	}
@@ -62,7 +73,11 @@ func (c *Content) Refresh(force bool) bool {
 		err = errPipe
 	}
 	log := c.Log.With(zap.String("file", c.Path()))
-	switch err = c.load(err); {
+	c.doubt = 0
+	switch err = c.load(err, force && c.AllowEmpty); {
+	case errors.Is(err, errEmptied) && c.AllowEmpty:
+		c.doubt = emptyLooks
+		log.Warn("configuration file has become empty; that counts if it stays so")
 	case gone:
 		log.Warn("configuration file is gone; its last contents stay in force")
 	case err != nil:
@@ -74,7 +89,7 @@ func (c *Content) Refresh(force bool) bool {
 }
 
 // load reads the file after a Look, which has returned the error.
-func (c *Content) load(err error) error {
+func (c *Content) load(err error, mayBeEmpty bool) error {
 	var data []byte
 	if err == nil {
 		data, err = c.limit.Read(c.Path())
@@ -83,7 +98,7 @@ func (c *Content) load(err error) error {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	full := len(bytes.TrimSpace(data)) > 0
-	if c.full && !full {
+	if c.full && !full && !mayBeEmpty {
 		return errEmptied
 	}
 	if c.full = full; !full {

@@ -93,7 +93,7 @@ func parseRule(s string) (users.Rule, error) {
 
 // rules returns a client's rules, of which the first that matches decides; what none matches is denied. An anonymous client's user
 // is "". As in Mosquitto, the patterns come after the user's topics, so a pattern cannot deny what a topic allows.
-func (a *acl) rules(user, client string) []users.Rule {
+func (a *acl) rules(v Version, user, client string) []users.Rule {
 	own := &a.anonymous
 	if user != "" {
 		if own = a.users[user]; own == nil {
@@ -110,18 +110,23 @@ func (a *acl) rules(user, client string) []users.Rule {
 			}
 			if literal(&filled) {
 				list = append(list, filled)
+			} else if !r.Allow && !topic.ValidFilter(filled.Filter) { // a name has made it too long, or too deep
+				list = append(list, denyAll)
 			}
 		}
 	}
 	asIs := func(filter string) string { return filter }
 	add(own.denied, asIs)
 	add(own.allowed, asIs)
-	if strings.ContainsAny(user+client, "+#") { // such names could widen a pattern
-		return list
+	if strings.ContainsAny(user+client, "+#") && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
+		return append(list, denyAll) // such names could widen a pattern
 	}
 	names := strings.NewReplacer("%c", client, "%u", user)
 	for _, rules := range [][]users.Rule{a.patterns.denied, a.patterns.allowed} {
 		for _, r := range rules {
+			if r.Allow && v == Version21 && !fillsWholeLevels(r.Filter, user, client) {
+				continue
+			}
 			if user != "" || !strings.Contains(r.Filter, "%u") {
 				add([]users.Rule{r}, names.Replace)
 			}
@@ -130,16 +135,42 @@ func (a *acl) rules(user, client string) []users.Rule {
 	return list
 }
 
+// denyAll ends a list of rules that cannot be applied further, whatever the source's default is.
+var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
+
+// fillsWholeLevels reports whether each placeholder of a pattern is a whole level, and its name is one level.
+func fillsWholeLevels(pattern, user, client string) bool {
+	for level := range strings.SplitSeq(pattern, "/") {
+		name, whole := map[string]string{"%u": user, "%c": client}[level]
+		if whole && (name == "" || strings.Contains(name, "/")) || !whole && hasPlaceholder(level) {
+			return false
+		}
+	}
+	return true
+}
+
+func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings.Contains(s, "%c") }
+
+// partial returns the first pattern that allows and has a placeholder within a level, or "".
+func (a *acl) partial() string {
+	for _, r := range a.patterns.allowed {
+		if !fillsWholeLevels(r.Filter, "user", "client") {
+			return r.Filter
+		}
+	}
+	return ""
+}
+
 // literal prepares a rule whose filter has no placeholders, and reports whether it can have an effect. %u and %c, which a filter or a
 // name may have, would be placeholders in users.Rule: then a rule that allows is left out, and one that denies is widened.
 func literal(r *users.Rule) bool {
-	if strings.Contains(r.Filter, "%u") || strings.Contains(r.Filter, "%c") {
+	if hasPlaceholder(r.Filter) {
 		if r.Allow {
 			return false
 		}
 		levels := strings.Split(r.Filter, "/")
 		for i, level := range levels {
-			if strings.Contains(level, "%u") || strings.Contains(level, "%c") {
+			if hasPlaceholder(level) {
 				levels[i] = "+"
 			}
 		}

@@ -19,17 +19,27 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Files are a password file and an ACL file. Each is read again when it has changed. If it cannot be read then, is invalid or
-// empty, its last content stays in force.
+// Version is a release of Mosquitto whose patterns differ from those of others. "" is Version20, with a warning where that matters.
+type Version string
+
+// The versions.
+const (
+	Version20 Version = "2.0" // replaces %u and %c anywhere
+	Version21 Version = "2.1" // replaces only whole levels, by names without a slash
+)
+
+// Files are a password file and an ACL file. Each is read again when it has changed. If it cannot be read then, or is invalid,
+// its last content stays in force.
 type Files struct {
-	files  []*filewatch.Content
-	logins atomic.Pointer[logins]
-	rights atomic.Pointer[acl] // nil: there is no ACL file, and everybody may do everything
+	version Version
+	files   []*filewatch.Content
+	logins  atomic.Pointer[logins]
+	rights  atomic.Pointer[acl] // nil: there is no ACL file, and everybody may do everything
 }
 
 // Open reads the files. The ACL file may be "".
-func Open(passwordFile, aclFile string, log *zap.Logger) (*Files, error) {
-	f := &Files{}
+func Open(passwordFile, aclFile string, v Version, log *zap.Logger) (*Files, error) {
+	f := &Files{version: v}
 	f.files = append(f.files, filewatch.NewUsers(passwordFile, log, func(data []byte) error {
 		l, problems := parsePasswords(passwordFile, data)
 		for _, p := range problems {
@@ -41,13 +51,19 @@ func Open(passwordFile, aclFile string, log *zap.Logger) (*Files, error) {
 	if aclFile != "" {
 		f.files = append(f.files, filewatch.NewUsers(aclFile, log, func(data []byte) error {
 			a, err := parseACL(aclFile, data)
-			if err == nil {
-				f.rights.Store(a)
+			if err != nil {
+				return err
 			}
-			return err
+			if pattern := a.partial(); pattern != "" && v == "" {
+				log.Warn("ACL pattern allows in Mosquitto 2.0 but not in 2.1; set the source's version",
+					zap.String("file", aclFile), zap.String("pattern", pattern))
+			}
+			f.rights.Store(a)
+			return nil
 		}))
 	}
 	for _, one := range f.files {
+		one.AllowEmpty = true // mosquitto_passwd leaves nothing of a file when it deletes the last user
 		exists, err := one.Read()
 		if err == nil && !exists {
 			err = fmt.Errorf("%s: no such file", one.Path())
@@ -82,5 +98,5 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 	if a == nil {
 		return nil, true
 	}
-	return a.rules(user, client), false
+	return a.rules(f.version, user, client), false
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/mosquitto"
+	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -38,7 +39,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	write(t, passwords, "\uFEFFalice"+hashed)
 	write(t, acl, "\uFEFFuser alice\r\ntopic a\r\n")
 	core, logs := observer.New(zap.WarnLevel)
-	f, err := mosquitto.Open(passwords, acl, zap.New(core))
+	f, err := mosquitto.Open(passwords, acl, "", zap.New(core))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,6 +75,83 @@ func TestFilesAreReadAgain(t *testing.T) {
 	}
 }
 
+func TestEmptiedFilesCount(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		dir := t.TempDir()
+		passwords, acl := filepath.Join(dir, "passwords"), filepath.Join(dir, "acl")
+		write(t, passwords, "alice"+hashed)
+		write(t, acl, "user alice\ntopic a\n")
+		f, err := mosquitto.Open(passwords, acl, "", zap.NewNop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect := func(when string, want bool) {
+			t.Helper()
+			if _, listed, _ := f.User("alice"); listed != want || mayPublish(t, f, "alice", "c", "a") != want {
+				t.Errorf("force %v, %s: alice's login or right is not %v", force, when, want)
+			}
+		}
+		write(t, passwords, "")
+		write(t, acl, "\n")
+		for i := 0; i < 3 && !force; i++ {
+			f.Refresh(false)
+			expect("empty for a moment", true)
+		}
+		if !f.Refresh(force) {
+			t.Errorf("force %v: no change is reported", force)
+		}
+		expect("emptied", false)
+		if f.Refresh(false) {
+			t.Errorf("force %v: the change is reported again", force)
+		}
+	}
+}
+
+func TestPatternsOfBothVersions(t *testing.T) {
+	dir := t.TempDir()
+	passwords, acl := filepath.Join(dir, "passwords"), filepath.Join(dir, "acl")
+	write(t, passwords, "")
+	write(t, acl, "pattern a/%c/#\npattern b/id-%c\npattern deny a/+/no-%u\n")
+	for _, v := range []mosquitto.Version{"", mosquitto.Version20, mosquitto.Version21} {
+		core, logs := observer.New(zap.WarnLevel)
+		f, err := mosquitto.Open(passwords, acl, v, zap.New(core))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if warned := logs.FilterField(zap.String("pattern", "b/id-%c")).Len() == 1; warned != (v == "") {
+			t.Errorf("version %q: the log has %v", v, logs.All())
+		}
+		old := v != mosquitto.Version21
+		for _, test := range []struct {
+			client, topic string
+			want          bool
+		}{{"c", "a/c/x", true}, {"c", "b/id-c", old}, {"c/d", "a/c/d", old}, {"c", "a/c/no-ann", false}} {
+			if got := mayPublish(t, f, "ann", test.client, test.topic); got != test.want {
+				t.Errorf("version %q: %+v: %v", v, test, got)
+			}
+		}
+	}
+}
+
+// A pattern that denies holds for every client id, also if the source allows what no rule matches.
+func TestNoNameGetsAroundAPattern(t *testing.T) {
+	dir := t.TempDir()
+	passwords, acl := filepath.Join(dir, "passwords"), filepath.Join(dir, "acl")
+	write(t, passwords, "")
+	write(t, acl, "pattern deny a/%c/#\npattern deny b\n")
+	f, err := mosquitto.Open(passwords, acl, "", zap.NewNop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	deep := strings.Repeat("c/", topic.MaxLevels-2) + "c"
+	for client, name := range map[string]string{"c+": "b", deep: "a/" + deep} {
+		list, _ := f.Rules("ann", client)
+		if rules, err := users.NewRules(list, true); err != nil || rules.MayPublish("ann", client, name, 0, false) {
+			t.Errorf("client %.10q may publish to %.10q: %v", client, name, err)
+		}
+	}
+}
+
 func TestMistakesInTheACLFileAreNamed(t *testing.T) {
 	passwords := filepath.Join(t.TempDir(), "passwords")
 	write(t, passwords, "")
@@ -86,11 +164,11 @@ func TestMistakesInTheACLFileAreNamed(t *testing.T) {
 	} {
 		acl := filepath.Join(t.TempDir(), "acl")
 		write(t, acl, text)
-		if _, err := mosquitto.Open(passwords, acl, zap.NewNop()); err == nil || err.Error() != acl+want {
+		if _, err := mosquitto.Open(passwords, acl, "", zap.NewNop()); err == nil || err.Error() != acl+want {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
-	if _, err := mosquitto.Open(filepath.Join(t.TempDir(), "none"), "", zap.NewNop()); err == nil {
+	if _, err := mosquitto.Open(filepath.Join(t.TempDir(), "none"), "", "", zap.NewNop()); err == nil {
 		t.Error("a password file that does not exist is no mistake")
 	}
 }
@@ -100,7 +178,7 @@ func TestInvalidPasswordLinesAreLogged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "passwords")
 	write(t, path, "alice"+hashed+"plain:secret\nslow:$7$2000000000"+strings.TrimPrefix(hashed, ":$7$101"))
 	core, logs := observer.New(zap.WarnLevel)
-	f, err := mosquitto.Open(path, "", zap.New(core))
+	f, err := mosquitto.Open(path, "", "", zap.New(core))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +207,7 @@ func TestNamesOpenNothingElse(t *testing.T) {
 	passwords, acl := filepath.Join(dir, "passwords"), filepath.Join(dir, "acl")
 	write(t, passwords, "")
 	write(t, acl, "user alice\ntopic a/%u\ntopic #\ntopic deny b/%u/c\nuser %c\npattern %u/x\npattern %c/#\n")
-	f, err := mosquitto.Open(passwords, acl, zap.NewNop())
+	f, err := mosquitto.Open(passwords, acl, "", zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +227,7 @@ func TestNamesOpenNothingElse(t *testing.T) {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}
-	free, err := mosquitto.Open(passwords, "", zap.NewNop())
+	free, err := mosquitto.Open(passwords, "", "", zap.NewNop())
 	if err != nil || !mayPublish(t, free, "bob", "c", "any/topic") {
 		t.Errorf("without an ACL file not everything is allowed: %v", err)
 	}
@@ -161,7 +239,7 @@ func FuzzACL(f *testing.F) {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, "passwords"), text)
 		write(t, filepath.Join(dir, "acl"), text)
-		files, err := mosquitto.Open(filepath.Join(dir, "passwords"), filepath.Join(dir, "acl"), zap.NewNop())
+		files, err := mosquitto.Open(filepath.Join(dir, "passwords"), filepath.Join(dir, "acl"), "", zap.NewNop())
 		if err == nil {
 			mayPublish(t, files, user, client, "a")
 		}

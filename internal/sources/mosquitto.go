@@ -10,9 +10,10 @@ import (
 // mosquittoTable are the keys of a source of type mosquitto.
 type mosquittoTable struct {
 	Common
-	PasswordFile   string `toml:"password-file"`
-	ACLFile        string `toml:"acl-file"`        // default: everything is allowed
-	AllowAnonymous bool   `toml:"allow-anonymous"` // clients without a user name may log in, with the first rules of the ACL file
+	PasswordFile   string            `toml:"password-file"`
+	ACLFile        string            `toml:"acl-file"`        // default: everything is allowed
+	Version        mosquitto.Version `toml:"version"`         // of Mosquitto, for patterns; default: 2.0
+	AllowAnonymous bool              `toml:"allow-anonymous"` // clients without a user name may log in, with the first rules of the ACL file
 }
 
 // mosquittoSource decides by Mosquitto's files.
@@ -29,7 +30,10 @@ func newMosquitto(t *table) (Source, error) {
 	if c.PasswordFile == "" {
 		return nil, t.fail("password-file", "want the path of Mosquitto's password_file")
 	}
-	files, err := mosquitto.Open(c.PasswordFile, c.ACLFile, t.log)
+	if c.Version != "" && c.Version != mosquitto.Version20 && c.Version != mosquitto.Version21 {
+		return nil, t.fail("version", "want %q or %q", mosquitto.Version20, mosquitto.Version21)
+	}
+	files, err := mosquitto.Open(c.PasswordFile, c.ACLFile, c.Version, t.log)
 	if err != nil {
 		return nil, t.fail("type", "%w", err)
 	}
@@ -63,7 +67,7 @@ func (m *mosquittoSource) today(l *Login, proven *passwords.Hash) (*Grant, error
 	switch {
 	case l.User == "" && !m.anonymous, l.User != "" && !listed:
 		return nil, ErrUnknown
-	case l.User != "" && !l.Certified && (!known || !h.Equal(proven)):
+	case l.User != "" && !l.Certified && (!known || proven == nil || !h.Equal(proven)):
 		return nil, ErrWrong
 	}
 	rules, open := m.files.Rules(l.User, l.ClientID)

@@ -49,6 +49,7 @@ func TestMistakesInMosquittosFiles(t *testing.T) {
 	passwords, acl := write(t, "passwords", ""), write(t, "acl", "topic a\ntopics b\n")
 	for text, want := range map[string]string{
 		"": ":1: source: password-file: want the path",
+		"password-file = '" + passwords + "'\nversion = '3'\n":            `:4: source: version: want "2.0" or "2.1"`,
 		"password-file = '" + passwords + "'\nacl-file = '" + acl + "'\n": acl + `:2: "topics" is none of`,
 		"password-file = '" + passwords + ".none'\n":                      "passwords.none: no such file",
 	} {
