@@ -10,8 +10,8 @@ import (
 // From begins the subscription in the past: it gets every matching message from this index on, in order, and then the new ones.
 // Index 0 is the oldest that is kept. The node must keep its stream (Options.KeepStream). Retained messages are not sent beforehand.
 //
-// After a lost connection the subscription goes on behind its last message. If messages are no longer kept, it fails or ends with a
-// *GapError. A Durable subscription that exists goes on where it was.
+// After a lost connection the subscription goes on where it had read to, however old its last message is. If the stream is no longer
+// kept from there on, it fails or ends with a *GapError. A Durable subscription that exists goes on where it was.
 func From(index uint64) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = client.Place{Index: index}.String() }
 }

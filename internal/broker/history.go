@@ -29,13 +29,14 @@ var (
 	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
 	errNoHistory = errors.New("foxmq-from is not for shared subscriptions, queues and $SYS topics")
 	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
+	errLagging   = errors.New("this node has not reached that place yet; try again, or try another node")
 	errReaders   = errors.New("too many clients read the history of this node")
 )
 
 // parseStart reads the value of fromProperty.
 func parseStart(text string) (*replica.Start, error) {
 	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
-		return &replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))}, nil // Sub saturates
+		return new(startAt(at)), nil
 	}
 	p, ok := history.ParsePlace(text)
 	if !ok {
@@ -44,12 +45,19 @@ func parseStart(text string) (*replica.Start, error) {
 	return &replica.Start{Index: p.Index, Number: p.Number}, nil
 }
 
+func startAt(at time.Time) replica.Start {
+	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub saturates
+}
+
 // wantHistory handles the fromProperty of a SUBSCRIBE, if it has one. It may refuse subscriptions that were granted so far.
 func (q *request) wantHistory(p *mqtt.Subscribe) {
-	text, found := "", false
+	text, seen, found := "", "", false
 	for name, value := range p.UserProperties.All() {
-		if name == fromProperty {
+		switch name {
+		case fromProperty:
 			text, found = value, true
+		case timeProperty:
+			seen = value
 		}
 	}
 	if !found {
@@ -61,10 +69,11 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	known := make([]bool, len(p.Subscriptions))
 	if failure == nil {
 		if failure = c.findKnown(p.Subscriptions, known); failure == nil && slices.Contains(known, false) {
-			failure = c.lookFor(from)
+			failure = c.lookFor(from, seen)
 		}
 	}
 	q.from, q.told.properties = from, q.told.properties.Add(fromProperty, text)
+	q.progress = wantsProgress(p) && c.broker.config.History != nil
 	for i := range p.Subscriptions {
 		s, err := &p.Subscriptions[i], failure
 		if s.RetainHandling = 2; isShared(s.Filter) || isSystem(s.Filter) {
@@ -105,14 +114,18 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	return failure
 }
 
-// lookFor returns why the client cannot begin to read at a place, if that is known soon.
-func (c *client) lookFor(from *replica.Start) error {
+// lookFor returns why the client cannot begin to read at a place, if that is known soon. Seen is the timeProperty that came with the
+// place, or "".
+func (c *client) lookFor(from *replica.Start, seen string) error {
 	store := c.broker.config.History
 	switch {
 	case store == nil || !store.Keeps():
 		return errNotKept
 	case c.broker.readers.count.Load() >= maxReaders:
 		return errReaders
+	}
+	if err := followRestore(store, from, seen); err != nil {
+		return err
 	}
 	index := max(from.Index, store.Before(from.Time))
 	if from.Index == 0 || index > store.Last() {
@@ -122,6 +135,23 @@ func (c *client) lookFor(from *replica.Start) error {
 	defer cancel()
 	if gap := (*history.GapError)(nil); errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
 		return gap
+	}
+	return nil
+}
+
+// followRestore turns a place into a time if the cluster has given its index anew since the client learned it, as after a restore.
+// Otherwise the client would miss the new messages below that index.
+func followRestore(store *history.Store, from *replica.Start, seen string) error {
+	at, err := time.Parse(time.RFC3339Nano, seen)
+	if err != nil || from.Index < 2 {
+		return nil
+	}
+	last := store.Last()
+	switch before, err := store.Entry(min(from.Index-1, last)); {
+	case err == nil && orderTime(before.Time).After(at):
+		*from = startAt(at.Add(time.Nanosecond))
+	case from.Index-1 > last: // the node has no quorum, and cannot tell whether it lags or was restored
+		return errLagging
 	}
 	return nil
 }

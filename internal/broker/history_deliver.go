@@ -21,11 +21,21 @@ func (h *historian) queue() {
 		if r := &h.client.routes; slices.Equal(r.reading, h.reading) {
 			h.push(messages, entries)
 			h.reading = h.reading.Moved(to)
+			h.dropPassedTimes()
 			r.reading = h.reading
 		} else {
 			h.forget()
 		}
 	})
+}
+
+// dropPassedTimes removes the times at which subscriptions start once all is delivered up to there. Their indexes then say it all.
+func (h *historian) dropPassedTimes() {
+	for i := range h.reading {
+		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
+			from.Time = 0
+		}
+	}
 }
 
 // entries makes the queue entries of messages, as far as that can be done outside the apply goroutine.

@@ -39,6 +39,7 @@ type readers struct {
 	count     atomic.Int64
 	bytes     atomic.Int64 // of the messages that they hold or have queued
 	published atomic.Int64 // dispatcher.published as of the last batch
+	progress  progress
 
 	mu    sync.Mutex // held during a scan and the rest before it; guards the following
 	usual budget

@@ -35,6 +35,7 @@ type historian struct {
 	now     int64           // on the clock of the messages
 
 	reader *history.Reader // nil: it begins anew
+	passed int64           // consensus time of the last index that it has scanned
 	oldest uint64          // the index at which subscriptions to the oldest message begin
 	batch  []replica.Past  // read and not delivered
 	bytes  int             // of batch
@@ -104,7 +105,7 @@ func (h *historian) awaitRoom() bool {
 }
 
 // forget drops what was read ahead.
-func (h *historian) forget() { h.reader, h.batch, h.bytes, h.failed = nil, nil, 0, nil }
+func (h *historian) forget() { h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil }
 
 // look takes the present subscriptions, and reports whether some are still behind.
 func (h *historian) look() bool {
@@ -122,7 +123,9 @@ func (h *historian) look() bool {
 		if !c.lasting && h.begun && len(reading) > 0 {
 			h.join()
 		}
-		c.routes.historian = len(h.reading) > 0
+		if c.routes.historian = len(h.reading) > 0; !c.routes.historian {
+			c.broker.readers.progress.tell(c, m)
+		}
 	})
 	return err == nil && len(h.reading) > 0
 }
@@ -200,6 +203,7 @@ func (h *historian) scan() {
 	c := h.client
 	var envelope replica.Message
 	err := h.reader.Scan(func(index uint64, e *ledger.Entry) {
+		h.passed = e.Time
 		for i := range e.Items {
 			item := &e.Items[i]
 			if item.Kind != ledger.Message || h.failed != nil {

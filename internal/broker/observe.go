@@ -77,7 +77,7 @@ func (o *observer) delivered(ctx context.Context, out *output) {
 	}
 	var sent []event
 	for i := range out.batch {
-		if s := &out.batch[i]; !s.Expired && !s.Withheld && !s.Received {
+		if s := &out.batch[i]; !s.Expired && !s.Withheld && !s.Received && s.Message.message.Topic != progressTopic {
 			m := Delivered{s.Message.message, s.QoS, s.Retain}
 			sent = append(sent, func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Delivered(ctx, c, m) })
 		}

@@ -19,6 +19,7 @@ type request struct {
 	order     bool              // foxmq-order: messages come with their place
 	shared    []string          // its shared filters, of a SUBSCRIBE
 	from      *replica.Start    // foxmq-from; nil: there is none
+	progress  bool              // foxmq-progress, beside foxmq-from
 	told      explanation
 	system    []systemRequest
 	replays   []*replay // of the chunks so far
@@ -59,6 +60,7 @@ func (q *request) answer() {
 		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
 	} else {
 		q.client.outbox.sendControl(q.suback())
+		q.startProgress()
 	}
 }
 

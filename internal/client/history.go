@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -40,22 +39,3 @@ func property(all mqtt.UserProperties, name string) string {
 	return ""
 }
 
-// passed notes a message that was handed over; mu is held.
-func (s *Subscriber) passed(r *Received) {
-	if s.feed.From != "" && bytes.Contains(r.Forward, []byte("foxmq-index")) {
-		s.last = append(s.last[:0], r.Forward...)
-	}
-}
-
-// from returns where a new session begins: behind the last message that was handed over.
-func (s *Subscriber) from() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f, _ := mqtt.ParseForward(s.last) // the client has checked them
-	at := TakePlace(&f)
-	if at.Index == 0 {
-		return s.feed.From
-	}
-	at.Number++
-	return at.String()
-}

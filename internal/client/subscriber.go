@@ -58,7 +58,7 @@ type Subscriber struct {
 	gap     bool        // something may be missing before the next message; guarded by mu
 	granted bool        // a SUBSCRIBE was; guarded by mu
 	err     error       // why it has ended; guarded by mu
-	last    []byte      // with Feed.From, the properties of the last message that was handed over; guarded by mu
+	next    bookmark    // with Feed.From, what follows the queue; guarded by mu
 	current *Client     // the latest connection; guarded by mu
 
 	// Of a session that lasts, what the server may send again after a reconnect though it has come; both guarded by mu.
@@ -84,7 +84,7 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	s := &Subscriber{
 		link: link, feed: feed, lasting: link.Options.SessionExpiry > 0, cancel: cancel,
 		ready: make(chan struct{}), over: make(chan struct{}), arrived: make(chan struct{}, 1), room: make(chan struct{}, 1),
-		open: map[uint16]*Received{},
+		open: map[uint16]*Received{}, next: bookmark{from: feed.From},
 	}
 	o := link.Options
 	o.Ping, o.ManualAck, o.ReceiveMaximum, o.Resume = true, true, window, s.lasting && !feed.Fresh
@@ -228,7 +228,6 @@ func (s *Subscriber) pop() *Received {
 	s.queue = s.queue[1:]
 	s.bytes -= len(r.Payload)
 	r.taken = true
-	s.passed(r)
 	signal(s.room)
 	return r
 }
@@ -242,6 +241,10 @@ func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 		return // it was read before its connection ended, and another one has begun since or will get it again
 	}
 	s.adopt(c)
+	if s.feed.From != "" && p.Topic == progressTopic {
+		s.next.setProgress(p)
+		return
+	}
 	if s.lasting && s.settles(c, p) {
 		return
 	}
@@ -261,6 +264,9 @@ func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 	if s.lasting && p.QoS > 0 {
 		s.open[p.PacketID] = r
 	}
+	if s.feed.From != "" {
+		s.next.setAfter(p)
+	}
 	s.push(r)
 }
 
@@ -273,16 +279,16 @@ func (s *Subscriber) push(r *Received) {
 }
 
 // adopt is called with all that comes on a connection, the first time before anything else happens to it; mu is held. In a session
-// that lasts, the server sends again what was not acknowledged: what nobody has taken yet is left to that.
+// that lasts, the server sends again what was not acknowledged, so the queued messages are dropped here.
 func (s *Subscriber) adopt(c *Client) {
 	if s.current == c {
 		return
 	}
 	s.current = c
-	if !s.lasting && s.feed.From == "" {
+	if !s.lasting {
 		return
 	}
-	s.queue, s.bytes = nil, 0
+	s.dropQueue()
 	for id, r := range s.open {
 		if !r.taken {
 			delete(s.open, id)
@@ -317,6 +323,12 @@ func (s *Subscriber) forget() {
 	defer s.mu.Unlock()
 	clear(s.open)
 	clear(s.acked[:])
+	s.dropQueue()
+}
+
+// dropQueue drops the messages that were not handed over; mu is held.
+func (s *Subscriber) dropQueue() {
+	s.next.setBefore(s.queue)
 	s.queue, s.bytes = nil, 0
 }
 

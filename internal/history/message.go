@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,14 @@ import (
 type Place struct {
 	Index  uint64
 	Number uint32 // within the index
+}
+
+// String returns the form that ParsePlace reads.
+func (p Place) String() string {
+	if p.Number == 0 {
+		return strconv.FormatUint(p.Index, 10)
+	}
+	return fmt.Sprintf("%d.%d", p.Index, p.Number)
 }
 
 // ParsePlace reads an index, which a dot and a number may follow.

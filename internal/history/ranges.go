@@ -57,6 +57,9 @@ func (s *Store) Bytes(from uint64) (bytes int64) {
 	return bytes
 }
 
+// Outgrows reports whether the segments from that of the index on have taken a quarter of the limit on size.
+func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
+
 // Within returns the lowest index for which Bytes is at most as given.
 func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()

@@ -1,0 +1,127 @@
+package broker
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// A reader of a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages, whose payload
+// is the value of fromProperty with which it can resume (docs/history.md).
+const (
+	progressTopic = "$SYS/progress"
+	// progressEvery is how often they are sent while the stream grows, unless the history is replaced faster.
+	progressEvery = time.Second
+	// lookGrowth is how often that is checked meanwhile.
+	lookGrowth = 10 * time.Millisecond
+)
+
+// progressWanted is the user property that asks for them, in wire form like orderWanted.
+var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
+
+func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
+
+// progress has the clients that get progress messages, each with the last place that it was told. Only the apply goroutine uses it.
+// While it is not empty, Broker.sendProgress runs.
+type progress map[*client]history.Place
+
+// startProgress lets the client get progress messages if it has asked for them. The subscriptions of the request must be in force.
+func (q *request) startProgress() {
+	if !q.progress || !slices.ContainsFunc(q.codes, func(code mqtt.ReasonCode) bool { return !code.Failed() }) {
+		return
+	}
+	b := q.client.broker
+	if len(b.readers.progress) == 0 {
+		b.readers.progress = progress{}
+		go b.sendProgress(b.config.History.Last())
+	}
+	b.readers.progress[q.client] = history.Place{}
+}
+
+// sendProgress sends progress messages until no client wants them, or the broker stops.
+func (b *Broker) sendProgress(last uint64) {
+	for more := true; more; {
+		b.awaitProgress(last + 1)
+		err := b.config.State.Do(func(m *replica.Machine) {
+			for c := range b.readers.progress {
+				b.readers.progress.tell(c, m)
+			}
+			last, more = m.Index(), b.readers.progress.prune()
+		})
+		if err != nil || b.quit.Err() != nil {
+			return
+		}
+	}
+}
+
+// awaitProgress waits for progressEvery, or until so much has followed an index that the history may soon drop it.
+func (b *Broker) awaitProgress(index uint64) {
+	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
+	defer cancel()
+	_ = b.config.History.Read(index).Wait(ctx) // only spares an idle node the polling
+	for sleep(ctx, lookGrowth); ctx.Err() == nil && !b.config.History.Outgrows(index); {
+		sleep(ctx, lookGrowth)
+	}
+}
+
+// prune removes the clients that have left, and reports whether any remain.
+func (p progress) prune() bool {
+	maps.DeleteFunc(p, func(c *client, _ history.Place) bool { return !c.outbox.isConnected() })
+	return len(p) > 0
+}
+
+// tell sends a client its place, if it wants that and the place is new. A client that has messages queued is told later, so that
+// progress messages never pile up.
+func (p progress) tell(c *client, m *replica.Machine) {
+	told, wanted := p[c]
+	if !wanted {
+		return
+	}
+	at, known := c.nextPlace(m)
+	if !known || at == told || !c.outbox.isEmpty() {
+		return
+	}
+	p[c] = at
+	message := &replica.Message{
+		Topic: progressTopic, Payload: []byte(at.String()),
+		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.Time()).Format(placeTime)),
+	}
+	if c.outbox.fits((&mqtt.Publish{Topic: message.Topic, Payload: message.Payload, Forward: message.Properties}).Size(c.version)) {
+		e := entry(outgoing{message: message}, 0, 0)
+		e.Free = true
+		c.outbox.push(&e)
+		c.outbox.wake()
+	}
+}
+
+// nextPlace returns the place before which the client's subscriptions have queued all their messages. There is none until each has
+// reached its start: a client that resumed earlier would get messages that it has not asked for.
+func (c *client) nextPlace(m *replica.Machine) (at history.Place, known bool) {
+	reading := c.routes.reading
+	if c.lasting {
+		reading, _ = m.Reading(c.id)
+	}
+	if !reading.Begun(m) || slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {
+		return at, false
+	}
+	if len(reading) == 0 {
+		return history.Place{Index: m.Index() + 1}, true
+	}
+	from := slices.MinFunc(reading, func(a, b replica.Behind) int {
+		return cmp.Or(cmp.Compare(a.From.Index, b.From.Index), cmp.Compare(a.From.Number, b.From.Number))
+	}).From
+	return history.Place{Index: from.Index, Number: from.Number}, true
+}
+
+// isEmpty reports whether the client is connected and the writer has taken all of the queue.
+func (o *outbox) isEmpty() (empty bool) {
+	o.whileConnected(func() { empty = o.session.Empty() })
+	return empty
+}

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// progressTopic is where the server tells a reader of the history how far it has read. Nobody can publish there.
+const progressTopic = "$SYS/progress"
+
+// bookmark is where a Subscriber with Feed.From resumes in a new session.
+type bookmark struct {
+	from string // the value of foxmq-from; "": the place of the message
+	// The properties of the message that it was taken from. They are decoded only when needed.
+	properties []byte
+	again      bool // the message itself is wanted, and not what follows it
+}
+
+// hasPlace reports whether a message tells how far the subscriber has read. Direct messages overtake the history.
+func hasPlace(p *mqtt.Publish) bool {
+	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
+}
+
+// setProgress moves the bookmark to where a progress message says.
+func (b *bookmark) setProgress(p *mqtt.Publish) {
+	*b = bookmark{from: string(p.Payload), properties: p.Forward}
+}
+
+// setAfter moves the bookmark behind a message.
+func (b *bookmark) setAfter(p *mqtt.Publish) {
+	if hasPlace(p) {
+		*b = bookmark{properties: append(b.properties[:0], p.Forward...)}
+	}
+}
+
+// setBefore moves the bookmark back to the first of the messages.
+func (b *bookmark) setBefore(messages []*Received) {
+	for _, r := range messages {
+		if hasPlace(&r.Publish) {
+			*b = bookmark{properties: r.Forward, again: true}
+			return
+		}
+	}
+}
+
+// addTo adds the user properties with which a SUBSCRIBE begins at the bookmark.
+func (b *bookmark) addTo(all mqtt.UserProperties) mqtt.UserProperties {
+	f, _ := mqtt.ParseForward(b.properties) // the client has checked them
+	at := TakePlace(&f)
+	if !b.again {
+		at.Number++
+	}
+	all = all.Add("foxmq-from", cmp.Or(b.from, at.String())).Add("foxmq-progress", "1")
+	if !at.Time.IsZero() { // lets the server notice that indexes were given anew
+		all = all.Add("foxmq-time", at.Time.Format(time.RFC3339Nano))
+	}
+	return all
+}
