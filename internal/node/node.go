@@ -180,6 +180,8 @@ type Node struct {
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
 	checkpointTook atomic.Int64 // how long the last one took to write, in ns
+
+	purged atomic.Uint64 // the round up to which the driver is to drop events; set by the purger, reset by the loop
 }
 
 // New makes a node. It does nothing before Run.
