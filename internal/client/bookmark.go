@@ -47,8 +47,14 @@ func (b *bookmark) setBefore(messages []*Received) {
 	}
 }
 
-// addTo adds the user properties with which a SUBSCRIBE begins at the bookmark.
-func (b *bookmark) addTo(all mqtt.UserProperties) mqtt.UserProperties {
+// addStart adds the user properties that say where a SUBSCRIBE begins.
+func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.next
+	if s.lasting && !s.granted { // what has come so far is of the filters that the session had before
+		b = bookmark{from: s.feed.From}
+	}
 	f, _ := mqtt.ParseForward(b.properties) // the client has checked them
 	at := TakePlace(&f)
 	if !b.again {

@@ -38,4 +38,3 @@ func property(all mqtt.UserProperties, name string) string {
 	}
 	return ""
 }
-

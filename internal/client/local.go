@@ -171,9 +171,7 @@ func (l *locals) end(reason error) {
 func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: s.feed.Properties}
 	if s.feed.From != "" {
-		s.mu.Lock()
-		p.UserProperties = s.next.addTo(slices.Clip(p.UserProperties))
-		s.mu.Unlock()
+		p.UserProperties = s.addStart(slices.Clip(p.UserProperties))
 	}
 	if s.feed.Places || s.feed.From != "" {
 		p.UserProperties = slices.Clip(p.UserProperties).Add("foxmq-order", "1")
