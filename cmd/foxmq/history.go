@@ -45,10 +45,13 @@ func newHistoryErase() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "erase PLACE",
 		Short: "Erase a message's payload from the history of all nodes",
-		Long: `Erase a message's payload and properties from the history of all nodes, also of those that are down. This cannot be undone.
+		Long: `Erase a message's payload and properties from the disks of all nodes, also of those that are down. This cannot be undone.
 PLACE is what foxmq sub --order prints, such as 1234 or 1234.1.
 
-Receipts of other messages stay valid. A copy that is retained, or queued for a session, is not erased.`,
+Within a minute the payload is in no file of a running node's data directory, if the cluster has a quorum. Each node logs when it is done.
+
+A copy that is retained or queued is not erased: clear or consume it, then erase again. Backups and directories that were set aside
+keep their copies. Receipts of other messages stay valid.`,
 		Args: arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil)

@@ -34,8 +34,16 @@ func (s *Store) noteErasure(e *replica.Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.erased[p], s.erasing = true, append(s.erasing, p.Index)
+	s.counts.LastErasure = max(s.counts.LastErasure, e.Index)
 	s.erasures.Store(true)
 	s.wake()
+}
+
+// LastErasure returns the index of the latest transaction that erased a message, or 0.
+func (s *Store) LastErasure() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.counts.LastErasure
 }
 
 // Erased reports whether an operator has erased a message.

@@ -95,6 +95,8 @@ type Stats struct {
 	Fetched uint64 `json:"fetched"` // indexes taken from other members
 	Refused uint64 `json:"refused"` // answers of members that failed the check
 	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
+
+	LastErasure uint64 `json:"-"` // see Store.LastErasure
 }
 
 // Stats returns the figures.

@@ -39,6 +39,7 @@ func (c *checkpointer) run(ctx context.Context) {
 	if c.node.heritage != nil {
 		c.node.cfg.Disk.Trim()
 	}
+	purger := &purger{node: c.node}
 	look := time.NewTimer(lookEvery)
 	defer look.Stop()
 	for {
@@ -46,14 +47,16 @@ func (c *checkpointer) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-look.C:
-			look.Reset(c.look())
+			look.Reset(min(c.look(), purger.step(ctx)))
 		case j := <-c.jobs:
 			if c.write(ctx, &j) {
 				c.node.unkept.Store(nil)
 				c.node.kept.Store(&j.kept)
 				c.node.checkpointing.Store(false)
+				purger.committed(j.base)
 			} else {
 				c.left = j.changes
+				return // the node stops, and nothing may be purged after a commit that may have failed
 			}
 		}
 	}
@@ -71,7 +74,7 @@ func (c *checkpointer) giveBack(later map[string][]byte) {
 	}
 }
 
-// lookEvery is how often the checkpointer checks the state on the disk for damage.
+// lookEvery is how often the checkpointer checks for damage of the state on the disk, and for erasures.
 const lookEvery = time.Second
 
 // look causes a checkpoint if the state on the disk is damaged: an idle cluster makes none. It returns when to check again.

@@ -14,6 +14,8 @@ type History interface {
 	apply.History
 	// Sync is called before a checkpoint is written, since what precedes it is never replayed.
 	Sync(ctx context.Context)
+	// LastErasure returns the index of the latest transaction that erased a message, or 0.
+	LastErasure() uint64
 }
 
 type noHistory struct{}
@@ -21,3 +23,4 @@ type noHistory struct{}
 func (noHistory) Resume(*replica.Machine)                  {}
 func (noHistory) Append(*replica.Machine, *replica.Result) {}
 func (noHistory) Sync(context.Context)                     {}
+func (noHistory) LastErasure() uint64                      { return 0 }

@@ -57,6 +57,15 @@ func (f *feed) trim(bytes int) {
 	}
 }
 
+// forget drops the oldest events up to the first one that was born after the round.
+func (f *feed) forget(round uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for f.events.Len() > 0 && (*f.events.First()).BirthRound <= round {
+		f.trim(f.bytes - 1)
+	}
+}
+
 // trimFeed limits the feed to what the driver holds anyway, unless there are learners.
 func (n *Node) trimFeed() {
 	if p := n.picture.Load(); len(n.roster.Load().admitted) == 0 {

@@ -37,6 +37,11 @@ type Disk interface {
 	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
+	// Purge removes all that is older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
+	// that it leaves.
+	Purge(ctx context.Context, mark uint64) error
+	Purged() uint64
+	Aside() []string
 	// A Disk is also what the node starts from, and what its peers are served from.
 	Archive
 }

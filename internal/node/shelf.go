@@ -90,6 +90,18 @@ func (s *shelf[T]) expire(now time.Time) {
 	}
 }
 
+// holds reports whether an item has more than so many users, of whom the shelf is one.
+func (s *shelf[T]) holds(users int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.last {
+		if l.users > users {
+			return true
+		}
+	}
+	return false
+}
+
 // close keeps nothing any more.
 func (s *shelf[T]) close() {
 	s.mu.Lock()

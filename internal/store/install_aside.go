@@ -101,14 +101,24 @@ func wasUsed(aside string) bool {
 
 // usedAside returns the last such directory of a data directory, or "".
 func usedAside(dir string) (last string) {
+	for _, aside := range listAside(dir) {
+		if wasUsed(aside) {
+			last = aside
+		}
+	}
+	return last
+}
+
+// listAside returns the directories that were set aside beside a data directory, and then those within it.
+func listAside(dir string) (all []string) {
 	for _, path := range []string{dir + "." + asideMark, filepath.Join(dir, asideMark)} {
 		parent, prefix := filepath.Split(path)
 		entries, _ := os.ReadDir(parent) // none if it is unreadable
 		for _, e := range entries {
-			if aside := filepath.Join(parent, e.Name()); strings.HasPrefix(e.Name(), prefix) && wasUsed(aside) {
-				last = aside
+			if strings.HasPrefix(e.Name(), prefix) {
+				all = append(all, filepath.Join(parent, e.Name()))
 			}
 		}
 	}
-	return last
+	return all
 }

@@ -22,6 +22,7 @@ type Import struct {
 	records  uint64   // in the file
 	batch    []change // not committed yet
 	size     int      // bytes of batch
+	done     func()   // from Store.use
 }
 
 // NewImport starts to collect the checkpoint with the given identity, or resumes an earlier attempt; parts of other
@@ -30,7 +31,7 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 	if s.installed.Load() {
 		return nil, ErrInstalled
 	}
-	i := &Import{store: s, dir: filepath.Join(s.cfg.Dir, nameFetch), identity: bytes.Clone(identity)}
+	i := &Import{store: s, dir: filepath.Join(s.cfg.Dir, nameFetch), identity: bytes.Clone(identity), done: s.use()}
 	err := i.resume()
 	var corrupt *CorruptError
 	if errors.Is(err, errOther) || errors.As(err, &corrupt) {
@@ -194,16 +195,24 @@ func (i *Import) newLog(base []byte, records [][]byte) error {
 }
 
 // Discard removes the collected records and ends the Import.
-func (i *Import) Discard() error { return i.remove() }
+func (i *Import) Discard() error {
+	defer i.done()
+	return i.remove()
+}
 
 func (i *Import) remove() error {
-	err := i.Close()
+	err := i.closeState()
 	i.state = nil
 	return errors.Join(err, os.RemoveAll(i.dir))
 }
 
 // Close ends the Import. Committed records are kept for the next one, or installed by the next Open.
 func (i *Import) Close() error {
+	defer i.done()
+	return i.closeState()
+}
+
+func (i *Import) closeState() error {
 	if i.state == nil {
 		return nil
 	}

@@ -32,7 +32,7 @@ type ScrubReport struct {
 // checksums; 0 means without a limit. It returns early with the context's error. Cached data is not read from the disk
 // again.
 func (s *Store) Scrub(ctx context.Context, rate int64) (ScrubReport, error) {
-	r := &scrub{ctx: ctx, rate: rate, report: ScrubReport{Started: time.Now()}}
+	r := &scrub{ctx: ctx, rate: rate, store: s, report: ScrubReport{Started: time.Now()}}
 	err := errors.Join(r.state(s.state), r.log(s.log, s.segment.Load()))
 	r.report.Took = time.Since(r.report.Started)
 	if r.report.state(s.state.path) != nil {
@@ -54,6 +54,7 @@ func (s *Store) Damaged() bool { return s.damaged.Load() }
 type scrub struct {
 	ctx    context.Context
 	rate   int64
+	store  *Store // nil: the directory is not open
 	report ScrubReport
 }
 
@@ -73,6 +74,9 @@ func (r *scrub) state(s *state) error {
 
 // chunk reads the chunk after a stored key, advances that, and returns the chunk's size. Damage is added to the report.
 func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
+	if r.store != nil {
+		defer r.store.use()()
+	}
 	tx, _, err := s.begin()
 	if err != nil {
 		return 0, r.damage(err)

@@ -20,16 +20,19 @@ type View struct {
 	tx      *bbolt.Tx
 	log     *Log
 	segment uint64 // from which the log continues
+	done    func() // from Store.use
 }
 
 // View returns the last checkpoint. The caller must close it before the Store. It may be called from any goroutine.
 func (s *Store) View() (*View, error) {
 	for {
+		done := s.use()
 		tx, h, err := s.state.begin()
 		if err != nil {
+			done()
 			return nil, err
 		}
-		v := &View{Meta: h.Meta, Proof: s.proofs.find(h.Meta), Count: h.Records, state: s.state, tx: tx, log: s.log, segment: h.Segment}
+		v := &View{Meta: h.Meta, Proof: s.proofs.find(h.Meta), Count: h.Records, state: s.state, tx: tx, log: s.log, segment: h.Segment, done: done}
 		if h.Segment == 0 {
 			v.Close()
 			return nil, ErrNoCheckpoint
@@ -60,4 +63,5 @@ func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 // Close releases the checkpoint.
 func (v *View) Close() {
 	_ = v.tx.Rollback() // ends the read transaction; cannot fail
+	v.done()
 }

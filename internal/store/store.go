@@ -102,9 +102,11 @@ type Store struct {
 	damaged   atomic.Bool // according to a scrub
 	held      []Record    // waiting for urgent ones; used by the appender
 	heldBytes int
-	marked    bool // markUnsynced has succeeded; used by the appender
-	used      bool // markUsed has succeeded; used by the appender
-	placed    bool // markPlace has succeeded; used by the appender
+	marked    bool         // markUnsynced has succeeded; used by the appender
+	used      bool         // markUsed has succeeded; used by the appender
+	placed    bool         // markPlace has succeeded; used by the appender
+	logPurged uint64       // mark of the last Purge that has removed the log; used by its caller
+	inUse     sync.RWMutex // see use; nobody ever waits for the write lock
 	versionMu sync.Mutex
 	version   version      // guarded by versionMu
 	stepped   func(string) // called between the steps of atomic changes, for tests

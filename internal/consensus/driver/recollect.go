@@ -36,3 +36,15 @@ func (w *window) recollect(e *event.Event) {
 	w.older.push(v)
 	w.trim()
 }
+
+// Forget drops the ancient events that were born in the round or earlier, and all recollected ones, so that no peer gets them any more.
+// Each creator's last event stays. Forget produces no output in Ready.
+func (d *Driver) Forget(round uint64) {
+	w := d.window
+	for len(w.older.list) > 0 {
+		w.retire(w.older.pop())
+	}
+	for len(w.old.list) > 0 && w.old.list[0].event.BirthRound <= round {
+		w.retire(w.old.pop())
+	}
+}

@@ -72,3 +72,24 @@ func TestRecollectKeepsToItsLimits(t *testing.T) {
 		t.Error("the oldest event is held")
 	}
 }
+
+func TestForgottenEventsAreNotHandedOut(t *testing.T) {
+	n, older := recollected(t, Limits{})
+	before := n.Snapshot()
+	n.Forget(n.Status().Pending)
+	n.Connected(1, 1e12)
+	n.settle()
+	n.Receive(1, &event.Message{Want: []event.ID{older[200].ID(), before.Events[0].ID()}}, 1e12)
+	n.settle()
+	handed := map[event.ID]bool{}
+	for _, s := range n.said {
+		for _, e := range s.Message.Events {
+			if handed[e.ID()] = true; e.BirthRound < n.Status().Ancient {
+				t.Errorf("event %d of %d is ancient, and was handed out", e.Seq, e.Creator)
+			}
+		}
+	}
+	if after := n.Snapshot(); after.Anchor() != before.Anchor() || !handed[before.Events[0].ID()] {
+		t.Error("events that are not ancient are gone")
+	}
+}

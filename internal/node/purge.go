@@ -1,0 +1,130 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/event"
+)
+
+const (
+	// purgeWithin is the time that docs/history.md promises. A purge that takes longer is logged.
+	purgeWithin = time.Minute
+	// purgeMargin is how many rounds after an erasure are purged too. A lasting session that reads the history may just have submitted
+	// a copy of the message.
+	purgeMargin = 8
+	// purgeGrace is how long slow peers can still ask for the events, so that they need no checkpoint.
+	purgeGrace = 5 * time.Second
+	// purgePatience is how long the log is kept for peers that are fetching it. Frequent erasures would otherwise keep them out.
+	purgePatience = 10 * time.Minute
+)
+
+// What a purge waits for.
+var (
+	errNoRounds = errors.New("the cluster has no quorum, or orders slowly")
+	errGrace    = errors.New("slow members may still need the events")
+	errLending  = errors.New("a member is fetching a checkpoint or the log")
+)
+
+// purger removes erased payloads from all but the history, which does that itself. Events are signed and cannot be changed, so it
+// removes all events up to the erasure: it has the cluster decide rounds until a checkpoint no longer needs them, and then drops
+// them from memory and disk. Each node does this by itself. Only the checkpointer uses it.
+type purger struct {
+	node *Node
+	done uint64 // the last erasure that was purged
+
+	// The purge under way.
+	erasure uint64 // its index; 0: there is none
+	round   uint64 // events that were born in it or earlier must go
+	began   time.Time
+	clean   time.Time // since when the last checkpoint has none of them; zero: it still has
+	late    bool      // that it takes too long has been logged
+}
+
+// step does what is due, and returns when to call it again.
+func (p *purger) step(ctx context.Context) time.Duration {
+	if p.erasure == 0 && !p.begin() {
+		return lookEvery
+	}
+	n := p.node
+	err := p.purge(ctx)
+	switch {
+	case err == nil:
+		p.finish()
+	case !p.late && time.Since(p.began) > purgeWithin && ctx.Err() == nil:
+		p.late = true
+		n.cfg.Logger.Warn("erased payloads are still on the disk; retrying", zap.Error(err))
+	}
+	if errors.Is(err, errNoRounds) && n.member() && n.active() {
+		n.nudge()
+		return nudgeEvery
+	}
+	return lookEvery
+}
+
+// begin starts a purge if there is a new erasure, and reports whether it does.
+func (p *purger) begin() bool {
+	n := p.node
+	last, picture := n.cfg.History.LastErasure(), n.picture.Load()
+	if last == 0 || last == p.done || picture == nil || n.cfg.Disk == nil {
+		return false
+	}
+	if p.done = n.cfg.Disk.Purged(); last == p.done {
+		return false
+	}
+	p.erasure, p.round, p.began = last, picture.Pending+purgeMargin, time.Now()
+	return true
+}
+
+// committed takes the base of a checkpoint that was written.
+func (p *purger) committed(base *driver.Snapshot) {
+	old := func(e *event.Event) bool { return e.BirthRound <= p.round }
+	if p.erasure == 0 || !p.clean.IsZero() || base.Round <= p.round || slices.ContainsFunc(base.Events, old) {
+		return
+	}
+	p.clean = time.Now()
+	for _, e := range base.Last { // kept for its creator, who would fork without it if it had lost its disk
+		if old(e) && e.Transactions() > 0 {
+			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.named(e.Creator))
+		}
+	}
+}
+
+// purge drops the events, or returns why it cannot yet.
+func (p *purger) purge(ctx context.Context) error {
+	n := p.node
+	switch {
+	case p.clean.IsZero():
+		return errNoRounds
+	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
+		return errGrace
+	case (n.served.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
+		return errLending
+	}
+	n.purged.Store(p.round)
+	n.wake()
+	n.feed.forget(p.round)
+	n.remains.Store(nil)
+	return n.cfg.Disk.Purge(ctx, p.erasure)
+}
+
+func (p *purger) finish() {
+	n := p.node
+	n.cfg.Logger.Info("erased payloads are purged from log and state", zap.Uint64("index", p.erasure), zap.Duration("took", time.Since(p.began)))
+	if aside := n.cfg.Disk.Aside(); len(aside) > 0 {
+		n.cfg.Logger.Warn("data that were set aside may have erased payloads; remove them", zap.Strings("directories", aside))
+	}
+	*p = purger{node: n, done: p.erasure}
+}
+
+// dropPurged drops the events that the driver keeps for peers, if the purger has asked for that.
+func (l *loop) dropPurged() {
+	if l.node.purged.Load() != 0 {
+		l.driver.Forget(l.node.purged.Swap(0))
+	}
+}

@@ -1,0 +1,123 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"go.etcd.io/bbolt"
+)
+
+// namePurged has the mark of the last Purge. It is in the log's directory, so that it goes when the data are replaced.
+const namePurged = "PURGED"
+
+// ErrBusy means that a Purge has to wait for a View, an Import or a scrub.
+var ErrBusy = errors.New("a checkpoint is being read or fetched")
+
+// use keeps Purge away from the state file and a fetched checkpoint until done is called, which may happen more than once.
+func (s *Store) use() (done func()) {
+	s.inUse.RLock()
+	return sync.OnceFunc(s.inUse.RUnlock)
+}
+
+// Purged returns the mark of the last complete Purge, or 0.
+func (s *Store) Purged() uint64 {
+	b, err := readSummed(s.cfg.FS, s.purgedPath())
+	if err != nil || len(b) != 8 {
+		return 0 // purging again does no harm
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
+
+// Purge removes the data from before the last checkpoint: older segments and bases, even those of a Tail, deleted records in the free
+// pages of the state file, and an abandoned Import. Then it stores the mark, which is not 0. It must not run during a Commit, nor after
+// one that failed. After an error it may be called again.
+func (s *Store) Purge(ctx context.Context, mark uint64) error {
+	if s.installed.Load() {
+		return ErrInstalled
+	}
+	if s.logPurged != mark { // a second attempt spares the tails that peers have got since
+		if err := s.log.purge(s.segment.Load()); err != nil {
+			return err
+		}
+		s.logPurged = mark
+	}
+	if err := s.dropImport(); err != nil {
+		return err
+	}
+	if err := s.state.zeroFreePages(ctx); err != nil {
+		return err
+	}
+	return writeSummed(s.cfg.FS, s.purgedPath(), binary.BigEndian.AppendUint64(nil, mark))
+}
+
+// purge is Trim that keeps nothing from before the segment.
+func (l *Log) purge(segment uint64) error {
+	l.first = true
+	return errors.Join(l.Trim(segment), l.cfg.FS.SyncDir(l.cfg.Dir))
+}
+
+// dropImport removes what an Import has left. Success also means that nobody reads an older checkpoint than the last.
+func (s *Store) dropImport() error {
+	if !s.inUse.TryLock() {
+		return ErrBusy
+	}
+	defer s.inUse.Unlock()
+	if s.installed.Load() {
+		return ErrInstalled
+	}
+	return errors.Join(os.RemoveAll(filepath.Join(s.cfg.Dir, nameFetch)), syncDirs(s.cfg.Dir))
+}
+
+// zeroFreePages overwrites the pages that the last transaction does not use. bbolt leaves their content until it needs them again.
+// No older transaction may be open, and none may write.
+func (s *state) zeroFreePages(ctx context.Context) error {
+	tx, _, err := s.begin()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	size := s.db.Info().PageSize
+	page, zeros := make([]byte, size), make([]byte, size)
+	for id := range int(s.size() / int64(size)) {
+		free, err := s.isFree(tx, id)
+		at := int64(id) * int64(size)
+		if free {
+			_, err = s.file.ReadAt(page, at)
+		}
+		if free && err == nil && !bytes.Equal(page, zeros) {
+			_, err = s.file.WriteAt(zeros, at)
+		}
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return fmt.Errorf("overwrite free pages: %w", err)
+		}
+	}
+	return s.file.Sync()
+}
+
+// isFree reports whether a page is in the list of free ones, or beyond the last one in use, where a failed transaction may have written.
+func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
+	err = s.guard("read", func() error {
+		info, err := tx.Page(id)
+		free = err == nil && (info == nil || info.Type == "free")
+		return err
+	})
+	return free, err
+}
+
+// Aside returns the directories with data that were set aside for an operator. Purge leaves them, since they may have the only copy
+// of acknowledged messages.
+func (s *Store) Aside() []string {
+	found := listAside(s.cfg.Dir)
+	if corrupt := filepath.Join(s.cfg.Dir, nameLog, asideDir); exists(corrupt) {
+		found = append(found, corrupt)
+	}
+	return found
+}
