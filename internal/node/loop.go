@@ -119,6 +119,7 @@ func (l *loop) hear() {
 	l.speak(now)
 	l.makeUp(now)
 	l.askDouble()
+	l.dropPurged()
 	l.hold()
 	l.watchCrowding(now)
 	if l.node.assembly.Founded() {
