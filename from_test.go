@@ -3,9 +3,12 @@ package foxmq_test
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
@@ -65,4 +68,50 @@ func TestSubscribeFromThePast(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "--keep-stream") {
 		t.Errorf("without a history: %v", err)
 	}
+}
+
+// TestQuietSubscriptionSurvivesARestart: a program cannot see when its subscription has been told its progress, so it may take
+// several attempts on a busy machine.
+func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.KeepStream = "1MiB" })
+	var restarting sync.Mutex
+	c, err := foxmq.NewClient("reader", func(ctx context.Context) (net.Conn, error) {
+		restarting.Lock()
+		defer restarting.Unlock()
+		return foxmq.DialAs(cluster.Server(0), ctx, "reader")
+	}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	publish := func(topic string, size int) {
+		if _, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: topic, QoS: 1, Payload: make([]byte, size)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kit.Await(t, "a subscription that goes on", func() bool {
+		got := make(chan string, 100)
+		s, err := c.Subscribe(kit.Context(t), "alarm", func(_ context.Context, m *foxmq.Delivery) error {
+			got <- m.Topic
+			return nil
+		}, foxmq.FromTime(time.Now()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		for range 30 {
+			publish("camera", 100<<10)
+		}
+		time.Sleep(200 * time.Millisecond)
+		restarting.Lock()
+		cluster.Restart(0)
+		restarting.Unlock()
+		publish("alarm", 0)
+		select {
+		case topic := <-got:
+			return topic == "alarm"
+		case <-s.Done():
+			return false
+		}
+	})
 }

@@ -87,9 +87,10 @@ func TestLoneNodePurges(t *testing.T) {
 	must(t, os.Mkdir(aside, 0o700))
 	erase(t, n, place)
 	c.Kill(0)
+	said := n.Said() // on a busy machine it may have finished
 	c.Restart(0)
 	awaitGone(t, c, secret, 0)
-	n.Await("the warning", func() bool { return strings.Contains(n.Said(), aside) })
+	n.Await("the warning", func() bool { return strings.Contains(said+n.Said(), aside) })
 
 	index := lastIndex(t, c)
 	c.Kill(0)

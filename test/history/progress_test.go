@@ -141,11 +141,10 @@ func TestQuietReadersResume(t *testing.T) {
 	c := start(t, cluster.Config{Nodes: 2}, "--keep-stream", "1MiB")
 	n := c.Nodes[0]
 	publish(t, n, "alarm/old", "")
-	hour, now := time.Now().Add(-time.Hour).Format(time.RFC3339Nano), fmt.Sprint(lastIndex(t, c)+1)
 	all := []*line{
 		readAlarms(t, n, client.Options{}, "0"),
-		readAlarms(t, n, client.Options{}, hour),
-		readAlarms(t, n, client.Options{}, now),
+		readAlarms(t, n, client.Options{}, time.Now().Add(-time.Hour).Format(time.RFC3339Nano)),
+		readAlarms(t, n, client.Options{}, fmt.Sprint(lastIndex(t, c)+1)),
 		readAlarms(t, n, client.Options{}, time.Now().Format(time.RFC3339Nano)),
 	}
 	all[0].expect("alarm/old")
