@@ -57,6 +57,9 @@ func (s *Store) Bytes(from uint64) (bytes int64) {
 	return bytes
 }
 
+// Outgrows reports whether the segments from that of the index on have taken a quarter of the limit on size.
+func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
+
 // Within returns the lowest index for which Bytes is at most as given.
 func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()
@@ -92,6 +95,8 @@ type Stats struct {
 	Fetched uint64 `json:"fetched"` // indexes taken from other members
 	Refused uint64 `json:"refused"` // answers of members that failed the check
 	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
+
+	LastErasure uint64 `json:"-"` // see Store.LastErasure
 }
 
 // Stats returns the figures.
