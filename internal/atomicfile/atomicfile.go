@@ -110,7 +110,7 @@ func (p *pending) finish(ok bool) error {
 	var err error
 	switch {
 	case ok:
-		syncDir(filepath.Dir(p.path))
+		SyncDir(filepath.Dir(p.path))
 	case p.committed && p.old != "":
 		err = os.Rename(p.old, p.path)
 		p.old = ""
@@ -125,8 +125,8 @@ func (p *pending) finish(ok bool) error {
 	return err
 }
 
-// syncDir makes a rename durable, on systems that can sync a directory.
-func syncDir(dir string) {
+// SyncDir makes a rename durable, on systems that can sync a directory.
+func SyncDir(dir string) {
 	if d, err := os.Open(dir); err == nil {
 		_ = d.Sync()
 		_ = d.Close()

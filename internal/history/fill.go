@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -180,9 +179,7 @@ func (s *Store) adopt(g *segment) error {
 	if err != nil {
 		return err
 	}
-	var first ledger.Entry
-	g.seek(g.first).next(&first)
-	g.after = first.Time - 1
+	g.dateByFirst()
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	s.join(g.first, edge)

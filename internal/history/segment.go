@@ -164,6 +164,13 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *ledger.Entry)) (*s
 	return made, c.err
 }
 
+// dateByFirst sets after for a segment whose predecessor is not known.
+func (g *segment) dateByFirst() {
+	var first ledger.Entry
+	g.seek(g.first).next(&first)
+	g.after = first.Time - 1
+}
+
 func unchanged(uint64, *ledger.Entry) {}
 
 // leadsTo reports whether the tree has the given edge after the segment's last entry.

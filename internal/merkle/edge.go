@@ -121,3 +121,13 @@ func (e *Edge) Decode(b []byte) ([]byte, error) {
 	}
 	return b, nil
 }
+
+// Within returns the edge of the largest earlier tree of at most size leaves whose peaks are all on this edge.
+func (e *Edge) Within(size uint64) Edge {
+	earlier := *e
+	for earlier.Size > size {
+		earlier.peaks[bits.TrailingZeros64(earlier.Size)] = Hash{}
+		earlier.Size &= earlier.Size - 1
+	}
+	return earlier
+}

@@ -1,0 +1,89 @@
+package history
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// exportPatience is how long an export waits in all for indexes that are being fetched from other members.
+const exportPatience = 10 * time.Second
+
+// Export is the part of a history that goes into a backup (docs/disk.md).
+type Export struct {
+	store *Store
+	all   *Settings // nil: only the bridges' backlog
+}
+
+// Export begins an export of the bridges' backlog, and with settings of the whole history. The present backlog stays on the disk
+// until Close, even if the bridges send it meanwhile. A store has one export at a time.
+func (s *Store) Export(all *Settings) *Export {
+	s.exported.Store(s.held.Load())
+	return &Export{s, all}
+}
+
+// Close ends the export.
+func (x *Export) Close() { x.store.exported.Store(0) }
+
+// Empty reports whether there is nothing to export.
+func (x *Export) Empty() bool {
+	return x.all == nil && x.store.exported.Load() == 0 && !x.store.Holds()
+}
+
+// Holds reports whether the store keeps a backlog for bridges.
+func (s *Store) Holds() bool { return s.held.Load() > 0 }
+
+// Write writes the settings, and then the segments up to the machine's index from the newest to the oldest. It leaves out what
+// this node lacks or cannot prove.
+func (x *Export) Write(ctx context.Context, w *blocks.Writer, m *replica.Machine) error {
+	from := m.Bridges().Held
+	if x.all != nil {
+		from = 1
+	}
+	settings, _ := json.Marshal(x.all) // it has only strings
+	_ = w.Block(settings)              // later calls return the error
+	ctx, cancel := context.WithTimeout(ctx, exportPatience)
+	defer cancel()
+	s, t := x.store, newTrail(m)
+	for index := t.next - 1; from > 0 && index >= from && w.Err() == nil; {
+		_ = s.Read(index).Wait(ctx) // load tells whether it has come
+		g, err := s.load(index)
+		if _, gap := errors.AsType[*GapError](err); gap {
+			index = s.lastBefore(index)
+			continue
+		} else if err != nil {
+			return err
+		}
+		index = g.first - 1
+		// The files may still have payloads that were erased a moment ago, or that are left out by now.
+		g = t.prove(g, from, func(p Place, item *ledger.Item) {
+			if !item.Erased && (s.Erased(p) || !s.serves(m, p, item.Topic)) {
+				item.Erase()
+			}
+		})
+		if g != nil {
+			_ = errors.Join(w.Number(g.first), w.Number(g.last), w.Block(g.data)) // End returns the error
+		}
+	}
+	return w.End()
+}
+
+// serves reports whether subscribers or the machine's bridges can still get a message.
+func (s *Store) serves(m *replica.Machine, p Place, name string) bool {
+	return !s.LeavesOut(name) || p.Index >= m.Bridges().Held && m.Bridged(name)
+}
+
+// lastBefore returns the last index of the last segment that ends below an index, or 0.
+func (s *Store) lastBefore(index uint64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := s.search(index); i > 0 {
+		return s.segments[i-1].last
+	}
+	return 0
+}

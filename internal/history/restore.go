@@ -1,0 +1,242 @@
+package history
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Bounds on the parts of an export, in bytes. A segment exceeds maxSegment by its last entry.
+const maxSettings, maxExported = 1 << 20, 1 << 30
+
+// Restore makes the history for a restored state, from an export and from the history that was on the disk. It takes only what
+// is proven to be part of the state's stream.
+type Restore struct {
+	machine  *replica.Machine
+	trail    trail
+	old, new *Store // a store without a directory has nothing, and takes nothing
+	settings Settings
+	contents Contents
+}
+
+// Contents describes the history that goes with a state.
+type Contents struct {
+	Index   uint64           // the state's
+	Bridges *replica.Bridges // the state's
+	Whole   bool             // the export was of the whole history, not only of the backlog
+	Ranges  []Range          // ascending
+	Dropped []Range          // were on the disk, and are later than the state or not proven
+	Erased  []uint64         // ascending indexes with a payload that was erased on the disk, but not in the state
+}
+
+// NewRestore begins to make a history in dir for a machine. Old is the directory of the history so far, whose segments stay as
+// they are. Without directories the Restore only verifies an export.
+func NewRestore(m *replica.Machine, old, dir string) *Restore {
+	r := &Restore{machine: m, trail: newTrail(m), new: Open(Config{Dir: dir})}
+	if old != "" {
+		r.settings, _ = LoadSettings(old) // a node goes on without unreadable settings, too
+	}
+	r.old = r.settings.open(old)
+	m.Entries(r.old.noteErasure)
+	r.contents = Contents{Index: m.Index(), Bridges: m.Bridges()}
+	return r
+}
+
+// open opens a store that leaves out the same topics as a node with the settings, and has no limits.
+func (s Settings) open(dir string) *Store {
+	cfg := Config{Dir: dir, Except: s.Except, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged}
+	if s.Keep != "" {
+		cfg.Age = math.MaxInt64
+	}
+	return Open(cfg)
+}
+
+// Read takes what Export.Write wrote. It fails if a segment is not part of the machine's stream.
+func (r *Restore) Read(in *bufio.Reader) error {
+	text, err := blocks.Read(in, maxSettings)
+	if err != nil {
+		return err
+	}
+	var settings *Settings
+	if err := json.Unmarshal(text, &settings); err != nil {
+		return fmt.Errorf("settings of the history: %w", err)
+	}
+	if r.contents.Whole = settings != nil; r.contents.Whole && r.settings.Keep == "" {
+		r.settings = *settings // otherwise a start without keep-stream would remove the history
+	}
+	for {
+		g, err := readSegment(in)
+		if g == nil {
+			return err
+		}
+		if err := r.keep(r.old, g.last+1); err != nil {
+			return err
+		}
+		switch made, err := r.take(g, g.first); {
+		case err != nil:
+			return err
+		case made == nil || made.last != g.last:
+			return fmt.Errorf("indexes %d to %d of the history do not match the signed checkpoint", g.first, g.last)
+		}
+	}
+}
+
+// readSegment returns the next segment of an export, or nil at its end.
+func readSegment(in *bufio.Reader) (g *segment, err error) {
+	g = &segment{}
+	if g.first, err = binary.ReadUvarint(in); err != nil || g.first == 0 {
+		return nil, err
+	}
+	if g.last, err = binary.ReadUvarint(in); err != nil {
+		return nil, err
+	}
+	if g.data, err = blocks.Read(in, maxExported); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// keep takes what can be proven of a store's segments, from an index on.
+func (r *Restore) keep(s *Store, from uint64) error {
+	for i := min(s.search(r.trail.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
+		g := *s.segments[i]
+		if last, _ := r.trail.reach(g.last); last < max(from, g.first) || s.read(&g) != nil {
+			continue
+		}
+		if _, err := r.take(&g, from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take adds what can be proven of a segment from an index on, and returns that, or nil. A payload that was erased on the disk
+// stays erased, even if the backup is older than the erasure.
+func (r *Restore) take(g *segment, from uint64) (*segment, error) {
+	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
+	made := r.trail.prove(g, from, func(p Place, item *ledger.Item) {
+		content, found := gone[p]
+		if !found || item.Erased && r.old.LeavesOut(item.Topic) {
+			return
+		}
+		stub := *item
+		if stub.Erase(); stub.Content == content {
+			*item = stub
+			if !r.old.Erased(p) {
+				erased[p.Index] = true
+			}
+		}
+	})
+	if made == nil {
+		return nil, nil
+	}
+	r.contents.Erased = slices.AppendSeq(r.contents.Erased, maps.Keys(erased))
+	r.contents.Ranges = prepend(r.contents.Ranges, Range{made.first, made.last})
+	if r.new.cfg.Dir == "" || r.link(g, made) {
+		return made, nil
+	}
+	return made, r.new.write(made)
+}
+
+// erasedOnDisk returns the hashes of the payloads that the old history lacks in a segment's range, though it would keep them.
+func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
+	gone := map[Place]merkle.Hash{}
+	var e ledger.Entry
+	for _, stored := range r.old.segments[r.old.search(g.first):] {
+		old := *stored
+		if old.first > g.last {
+			break
+		}
+		if r.old.read(&old) != nil {
+			continue
+		}
+		for c := old.seek(old.first); c.next(&e); {
+			for i := range e.Items {
+				item := &e.Items[i]
+				if p := (Place{c.index - 1, item.Number}); item.Erased && r.old.serves(r.machine, p, item.Topic) {
+					gone[p] = item.Content
+				}
+			}
+		}
+	}
+	return gone
+}
+
+// link gives the new history the old one's file of a segment, if that has not changed, so that a restore needs no room for a
+// second history. It reports whether that worked. Files of segments are never written in place.
+func (r *Restore) link(g, made *segment) bool {
+	return g.file == made.name() && bytes.Equal(g.data, made.data) && os.MkdirAll(r.new.cfg.Dir, 0o700) == nil &&
+		os.Link(filepath.Join(r.old.cfg.Dir, g.file), filepath.Join(r.new.cfg.Dir, g.file)) == nil
+}
+
+// Keep takes the segments that Record has written to a directory.
+func (r *Restore) Keep(dir string) error { return r.keep(Open(Config{Dir: dir}), 1) }
+
+// Finish takes the rest of the old history, and describes the new one.
+func (r *Restore) Finish() (*Contents, error) {
+	err := r.keep(r.old, 1)
+	if dir := r.new.cfg.Dir; err == nil && dir != "" {
+		err = r.settings.Save(dir)
+		atomicfile.SyncDir(dir) // for the links
+	}
+	c := &r.contents
+	slices.Sort(c.Erased)
+	for _, old := range r.old.Ranges() {
+		c.Dropped = append(c.Dropped, c.Missing(old)...)
+	}
+	return c, err
+}
+
+// Missing returns the parts of a range that the history lacks.
+func (c *Contents) Missing(want Range) (missing []Range) {
+	for _, have := range c.Ranges {
+		if have.Last < want.First || have.First > want.Last {
+			continue
+		}
+		if have.First > want.First {
+			missing = append(missing, Range{want.First, have.First - 1})
+		}
+		want.First = have.Last + 1
+	}
+	if want.First <= want.Last {
+		missing = append(missing, want)
+	}
+	return missing
+}
+
+// prepend adds a range that lies below all others.
+func prepend(ranges []Range, r Range) []Range {
+	if len(ranges) > 0 && ranges[0].First == r.Last+1 {
+		ranges[0].First = r.First
+		return ranges
+	}
+	return slices.Insert(ranges, 0, r)
+}
+
+// Record writes to dir what replay appends to a store with the settings of the history in old. The end of a node's history is
+// not in its files if it was killed, but a replay of its log yields it.
+func Record(old, dir string, replay func(*Store) error) error {
+	settings, _ := LoadSettings(old) // as in NewRestore
+	s := settings.open(dir)
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	running.Go(func() { s.Run(ctx) })
+	return replay(s)
+}

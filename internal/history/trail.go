@@ -1,0 +1,84 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// trail proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
+// proven if its entries lead to the tree's edge after it, and that also proves the edge before it.
+type trail struct {
+	next uint64      // the lowest index that is proven, at first the one after the state's
+	edge merkle.Edge // before next
+}
+
+func newTrail(m *replica.Machine) trail {
+	if edge := m.Tree(); edge.Size > 0 {
+		return trail{m.Index() + 1, edge}
+	}
+	return trail{next: 1} // without a tree nothing can be proven
+}
+
+// reach returns the highest index up to limit after which the edge is known, and that edge; or 0. Below a gap, edges are known only
+// where a full subtree of the trail's edge ends.
+func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
+	if limit+1 >= t.next {
+		return t.next - 1, t.edge
+	}
+	edge := t.edge.Within(t.edge.Size - min(t.edge.Size, t.next-1-limit))
+	if edge.Size == 0 {
+		return 0, edge
+	}
+	return t.next - 1 - (t.edge.Size - edge.Size), edge
+}
+
+// prove returns a copy of the part of a segment that can be proven, from an index on, or nil. Edit may erase messages in the copy.
+func (t *trail) prove(g *segment, from uint64, edit func(Place, *ledger.Item)) *segment {
+	last, edge := t.reach(g.last)
+	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
+		return nil
+	}
+	unproven := false
+	made, err := g.rebuild(Range{from, last}, func(index uint64, e *ledger.Entry) {
+		for i := range e.Items {
+			if item := &e.Items[i]; item.Kind == ledger.Message {
+				// Every cluster orders a few indexes before it has a tree. They pass if they hold no message.
+				unproven = unproven || !g.inTree()
+				edit(Place{index, item.Number}, item)
+			}
+		}
+	})
+	if err != nil || unproven || !made.leadsTo(edge) {
+		return nil
+	}
+	if from > g.first || g.after == 0 && from > 1 {
+		made.dateByFirst()
+	}
+	t.next = from
+	t.edge, _ = made.tree(from, nil) // rebuild has written it
+	return made
+}
+
+// Outline collects those records of a state that tell what its history must hold. The zero value is ready for use.
+type Outline struct{ records [][2][]byte }
+
+// Add takes the next record of the state.
+func (o *Outline) Add(key, value []byte) {
+	if replica.InOutline(key, erasureSpace) {
+		o.records = append(o.records, [2][]byte{slices.Clone(key), slices.Clone(value)})
+	}
+}
+
+// Machine returns the machine for Export.Write and NewRestore, given the number of the cluster's founders.
+func (o *Outline) Machine(members int) (*replica.Machine, error) {
+	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
+		for _, r := range o.records {
+			if !yield(r[0], r[1]) {
+				return
+			}
+		}
+	})
+}
