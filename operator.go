@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 
@@ -25,7 +24,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Bans: bans{i.broker}, Clients: clients{i.broker}, Users: clusterUsers{i.clusterUsers}, Files: i.users.Files, May: i.may,
 		Settings: &i.server.limits, Offloader: &i.server.offloader, Level: levels{i.node}, Found: i.node.Found, Changes: changes{i},
 		Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges, History: keptStream{i},
-		Backup: func(ctx context.Context, to io.Writer) error { return i.node.Backup(ctx, i.id.Founding, to) },
+		Backup: i.backup,
 		Queues: workQueues{i},
 		Dial:   func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
 		Pages:  func(api *admin.Server) http.Handler { return pages.New(api, &i.server.sessions) },

@@ -85,7 +85,7 @@ type Config struct {
 }
 
 // Backup writes a backup of the cluster. An error before anything is written is reported to the client.
-type Backup func(ctx context.Context, to io.Writer) error
+type Backup func(ctx context.Context, with BackupParts, to io.Writer) error
 
 // Server is an HTTP server for operators. Listen opens it, Run serves it.
 type Server struct {

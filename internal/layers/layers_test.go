@@ -82,7 +82,9 @@ var packages = []struct {
 		"internal/guard", "internal/inuse", "internal/listener", "internal/logging", "internal/quiclistener", "internal/tlsutil",
 		"internal/websocket",
 	}},
-	{"internal/history", []string{"internal/ask", "internal/atomicfile", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic"}},
+	{"internal/history", []string{
+		"internal/ask", "internal/atomicfile", "internal/blocks", "internal/ledger", "internal/merkle", "internal/replica", "internal/topic",
+	}},
 	{"internal/clusterusers", []string{"internal/passwords", "internal/replica", "internal/users"}},
 	{"internal/sources", []string{
 		"internal/clusterusers", "internal/config", "internal/fair", "internal/filewatch", "internal/logging", "internal/mosquitto", "internal/passwords",
@@ -108,7 +110,7 @@ var packages = []struct {
 	{"internal/receipt", []string{"internal/addressbook", "internal/event", "internal/hint", "internal/ledger", "internal/membership", "internal/merkle"}},
 	{"internal/backup", []string{
 		"internal/addressbook", "internal/blocks", "internal/checkpoint", "internal/chunked", "internal/consensus/driver", "internal/epoch",
-		"internal/event", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
+		"internal/event", "internal/history", "internal/level", "internal/signatures", "internal/store", "internal/membership", "internal/replica",
 	}},
 	{"internal/graph", []string{"internal/consensus", "internal/event", "internal/queues", "internal/replica"}},
 	{"internal/trace", []string{"internal/ask", "internal/event", "internal/graph", "internal/queues", "internal/replica", "internal/topic"}},

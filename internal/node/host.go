@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/apply"
+	"github.com/foxmq/foxmq/internal/backup"
 	"github.com/foxmq/foxmq/internal/graph"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/pending"
@@ -106,9 +106,9 @@ func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members)
 func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
 
 // Backup is Node.Backup. It begins again if the members change while it waits for a checkpoint.
-func (h *Host) Backup(ctx context.Context, founding *addressbook.Book, to io.Writer) error {
+func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
-		err := h.Node().Backup(ctx, founding, to) // ErrStopped comes only before anything is written
+		err := h.Node().Backup(ctx, of, to) // ErrStopped comes only before anything is written
 		if !errors.Is(err, ErrStopped) || closed(h.over) || !rest(ctx, nudgeEvery) {
 			return err
 		}
