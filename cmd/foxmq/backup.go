@@ -16,11 +16,13 @@ import (
 
 const backupLong = `Write a backup of the whole cluster to FILE, or to standard output if FILE is -.
 
-One node writes it, and the cluster keeps running. The backup contains everything that was acknowledged before: sessions
-and their queued messages, retained messages, and bans. It is verified on the way, and FILE appears only when complete.
-foxmq restore reads it.
+One node writes it, and the cluster keeps running. The backup contains the state with everything that was acknowledged
+before: sessions, queues and their messages, retained messages, bans, the users of the cluster, and bridges with what they
+have not sent yet. It is verified on the way, and FILE appears only when complete. foxmq restore reads it.
 
-Keep the configuration directory of each node as well: its key, users.toml and the settings are not in the backup.
+--history adds the history that the node keeps with --keep-stream, for reading back and for receipts.
+
+Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are not in the backup.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
@@ -28,6 +30,7 @@ Keep the configuration directory of each node as well: its key, users.toml and t
 const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
+	var history bool
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write a backup of the running cluster to a file",
@@ -35,7 +38,7 @@ func newBackup() *cobra.Command {
 		Args:  arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		out, said := cmd.OutOrStdout(), cmd.OutOrStdout()
-		write := func(to io.Writer) error { return saveBackup(cmd, node, to, said) }
+		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, said) }
 		if args[0] != "-" {
 			return writeNew(args[0], write)
 		}
@@ -45,6 +48,7 @@ func newBackup() *cobra.Command {
 		said = cmd.ErrOrStderr()
 		return write(out)
 	})
+	cmd.Flags().BoolVar(&history, "history", false, "include the history that the node keeps")
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = backupTimeout.String()
 	_ = timeout.Value.Set(timeout.DefValue) // it is a duration
@@ -60,18 +64,18 @@ func writeNew(path string, write func(to io.Writer) error) error {
 }
 
 // saveBackup writes the backup that a node answers with, and says what it is.
-func saveBackup(cmd *cobra.Command, from *adminClient, to, said io.Writer) error {
+func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
 	var reading atomic.Pointer[backup.File]
 	progress := func() string {
 		if b := reading.Load(); b != nil {
-			return fmt.Sprintf("saving, %d %%", b.Percent())
+			return "saving, " + b.Progress()
 		}
 		return "waiting for a checkpoint"
 	}
 	err := withProgress(cmd.ErrOrStderr(), progress, func() error {
-		answer, err := from.stream(ctx, "/v1/backup")
+		answer, err := from.stream(ctx, fmt.Sprint("/v1/backup?backlog=true&history=", history))
 		if err != nil {
 			return err
 		}
@@ -87,13 +91,14 @@ func saveBackup(cmd *cobra.Command, from *adminClient, to, said io.Writer) error
 		}
 		return nil
 	})
-	if err == nil {
-		fmt.Fprintln(said, "saved", describeBackup(reading.Load()))
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// describeBackup says in a line what is in a backup.
-func describeBackup(b *backup.File) string {
-	return fmt.Sprintf("%d records, index %d, of %s", b.Records, b.Index, b.Time.UTC().Format(time.RFC3339))
+	b, notes := reading.Load(), cmd.ErrOrStderr()
+	fmt.Fprintln(said, "saved", describeBackup(b))
+	describeSaved(notes, b.History)
+	if !b.HasHistory && (history || b.History.Bridges.Held > 0) {
+		fmt.Fprintln(notes, "the node runs an earlier release, whose backups hold neither backlog nor history: upgrade it")
+	}
+	return nil
 }

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/backup"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/identity"
 	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/node"
@@ -23,8 +24,9 @@ import (
 const recoverLong = `Make a new cluster of what a stopped node has, when so many members are gone for good that nothing is ordered any more.
 
 Stop all survivors, and run this with --dry-run on each: it shows how far that node has come. Run it without on the one with
-the highest index. It writes the directory of a node that is alone, with a new key and all of that state, and leaves the old
-data where they are. Copy users and settings there, start it, and add the other machines with foxmq members add.
+the highest index. It writes the directory of a node that is alone, with a new key, all of that state, the bridges' backlog
+and the history, and leaves the old data where they are. Copy users, secrets and settings there, start it, and add the other
+machines with foxmq members add.
 
 What only the missing members had is lost. Should they come back, they cannot connect to the new cluster.`
 
@@ -43,19 +45,24 @@ func newMembersRecover() *cobra.Command {
 			if err := configure(&o, settings, args); err != nil {
 				return err
 			}
-			s, err := salvage(cmd.Context(), &o)
+			id, err := whoIs(&o, true)
 			if err != nil {
 				return err
 			}
-			out, at := cmd.OutOrStdout(), time.Unix(0, s.Time).UTC().Format(time.RFC3339)
-			fmt.Fprintf(out, "this node has index %d, ordered at %s by list %d\n", s.Position.Chain.Index, at, s.List.Number)
-			if dryRun {
-				return nil
+			if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
+				return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
 			}
-			if err := settle(s, dir); err != nil {
+			if dryRun {
+				_, err = salvage(cmd, id, nil)
 				return err
 			}
-			fmt.Fprintf(out, "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, s.Position.Chain.Index)
+			kept, err := settle(cmd, id, dir)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, kept.Index)
+			describeRestored(cmd.ErrOrStderr(), kept)
+			fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", dir)
 			return nil
 		},
 	}
@@ -67,15 +74,8 @@ func newMembersRecover() *cobra.Command {
 	return cmd
 }
 
-// salvage reads the data of a stopped node.
-func salvage(ctx context.Context, o *foxmq.Options) (_ *node.Salvage, err error) {
-	id, err := whoIs(o, true)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
-		return nil, hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
-	}
+// salvage reads the data of a stopped node, and says how far it has come. The history, if there is one, gets what the log yields.
+func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
 	if errors.Is(err, store.ErrInUse) {
 		return nil, hint.With(err, "stop the node first")
@@ -83,26 +83,46 @@ func salvage(ctx context.Context, o *foxmq.Options) (_ *node.Salvage, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
-	return node.ReadSalvage(ctx, node.Config{Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Disk: disk})
+	s, err := node.ReadSalvage(cmd.Context(), node.Config{
+		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Disk: disk, History: h,
+	})
+	if err == nil {
+		at := time.Unix(0, s.Time).UTC().Format(time.RFC3339)
+		fmt.Fprintf(cmd.OutOrStdout(), "this node has index %d, ordered at %s by list %d\n", s.Position.Chain.Index, at, s.List.Number)
+	}
+	return s, err
 }
 
-// settle makes the directory of a node that is alone with that state. After an error there is none.
-func settle(s *node.Salvage, dir string) (err error) {
+// settle makes the directory of a node that is alone with the survivor's state and history. After an error there is none.
+func settle(cmd *cobra.Command, survivor *identity.Identity, dir string) (_ *history.Contents, err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return hint.With(err, "--output-dir names a directory that does not exist yet")
+		return nil, hint.With(err, "--output-dir names a directory that does not exist yet")
 	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
+	old, replayed := filepath.Join(survivor.DataDir, store.HistoryDir), filepath.Join(dir, "replayed")
+	var s *node.Salvage
+	err = history.Record(old, replayed, func(h *history.Store) (err error) { s, err = salvage(cmd, survivor, h); return err })
+	if err != nil {
+		return nil, err
+	}
 	id, err := identity.Load(&identity.Config{Dir: dir})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(backup.Resettle(disk, s.Machine, s.Position, s.Time, 1), disk.Close())
+	if err := errors.Join(backup.Resettle(disk, s.Machine, s.Position, s.Time, 1), disk.Close()); err != nil {
+		return nil, err
+	}
+	r := history.NewRestore(s.Machine, old, filepath.Join(id.DataDir, store.HistoryDir))
+	if err := errors.Join(r.Keep(replayed), os.RemoveAll(replayed)); err != nil {
+		return nil, err
+	}
+	return r.Finish()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -24,6 +25,8 @@ const restoreLong = `Restore a backup of foxmq backup into the data directory of
 address book, the key and the data directory are found in the same way as by foxmq run.
 
 The whole backup is verified before anything is replaced, and the old contents of the data directory are kept.
+History in the data directory stays in use as far as it is provably part of the restored stream. The command says what it
+leaves out.
 
 A node of a running cluster needs no backup: it fetches everything from the others. If all nodes have lost their data, or
 to return to an earlier state, stop all nodes, restore the same FILE on each, and start them.
@@ -87,6 +90,7 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	}
 	out := cmd.OutOrStdout()
 	fmt.Fprintln(out, "valid:", describeBackup(b))
+	describeSaved(cmd.ErrOrStderr(), b.History)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NODE\tADDRESS\tKEY")
 	list := b.List
@@ -101,7 +105,7 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 
 // whileReading does what reads a backup, and shows how far that has come.
 func whileReading(cmd *cobra.Command, b *backup.File, read func() error) error {
-	return withProgress(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("reading, %d %%", b.Percent()) }, read)
+	return withProgress(cmd.ErrOrStderr(), func() string { return "reading, " + b.Progress() }, read)
 }
 
 // restore puts a backup in the place of what the node has stored.
@@ -130,6 +134,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) er
 	if aside != "" {
 		fmt.Fprintln(out, "what was there before is in", aside)
 	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "left out: whatever was acknowledged after index %d\n", b.Index)
+	describeRestored(cmd.ErrOrStderr(), b.History)
 	return nil
 }
 
@@ -172,6 +178,9 @@ func refill(r *store.Replacement, id *identity.Identity, b *backup.File, anew bo
 		if err := errors.Join(fill(s), s.Close()); err != nil {
 			return "", err
 		}
+	}
+	if err := b.InstallHistory(filepath.Join(id.DataDir, store.HistoryDir), filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
+		return "", err
 	}
 	return r.Finish()
 }

@@ -18,12 +18,21 @@ const (
 
 const backupMedia = "application/octet-stream"
 
+// BackupParts says what a backup holds beside the state. Without any it has the format that all releases restore.
+type BackupParts struct {
+	Backlog bool `query:"backlog" jsonschema:"include what bridges have not sent yet, as foxmq backup does"`
+	History bool `query:"history" jsonschema:"include the whole history, and so the backlog"`
+}
+
+// ErrNoHistory means that a backup was asked to include a history that the node does not keep.
+var ErrNoHistory = conflict("this node keeps no history: ask one that has --keep-stream, or take a backup without")
+
 func (s *Server) backupRoutes() []route {
 	return when(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
 }
 
 // backup streams a backup of the cluster. Only one can run at a time.
-func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ *none) error {
+func (s *Server) backup(w http.ResponseWriter, r *http.Request, with *BackupParts) error {
 	if !s.backingUp.TryLock() {
 		return conflict("another backup is being taken from this node")
 	}
@@ -32,7 +41,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ *none) error {
 	err := c.SetWriteDeadline(time.Time{}) // the usual deadline is too short
 	stream := &stream{to: w, control: c}
 	if err == nil {
-		err = s.cfg.Backup(r.Context(), stream)
+		err = s.cfg.Backup(r.Context(), *with, stream)
 	}
 	s.audit(r, err)
 	if err != nil && !stream.begun.IsZero() {

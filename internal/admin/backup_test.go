@@ -12,7 +12,7 @@ import (
 
 func TestBackup(t *testing.T) {
 	backup := func(_ context.Context, to io.Writer) error { _, err := io.WriteString(to, "all of it"); return err }
-	base, stop := serve(t, admin.Config{Node: &node{}, Backup: func(ctx context.Context, to io.Writer) error { return backup(ctx, to) }})
+	base, stop := serve(t, admin.Config{Node: &node{}, Backup: func(ctx context.Context, _ admin.BackupParts, to io.Writer) error { return backup(ctx, to) }})
 	defer func() { _ = stop() }()
 	request := func() *http.Request {
 		req, err := http.NewRequest(http.MethodGet, base+"/v1/backup", http.NoBody)

@@ -15,21 +15,26 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/epoch"
 	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/membership"
 	"github.com/foxmq/foxmq/internal/signatures"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
 // File reads a backup. Open has verified everything before the records: the members of the named cluster have certified it. The
-// caller then calls one of Skip, Check, Install and InstallAnew, once.
+// caller then calls one of Skip, Check, Install and InstallAnew, once, and after the last two InstallHistory.
 //
-// Concurrency: one goroutine at a time, except for Percent.
+// Concurrency: one goroutine at a time, except for Progress.
 type File struct {
 	Founding *addressbook.Book // of the cluster
 	List     *membership.List  // its members at the time
 	Index    uint64            // of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that
 	Records  uint64            // how many there are
+	// HasHistory is false if the file has the format of earlier releases, which holds neither history nor backlog.
+	HasHistory bool
+	// History describes the history once the backup is read: that in the file, or that which InstallHistory has made.
+	History *history.Contents
 
 	links    []epoch.Link
 	position *checkpoint.Position
@@ -37,6 +42,7 @@ type File struct {
 	votes    []event.Vote
 	in       *bufio.Reader
 	progress *checkpoint.Progress
+	outline  history.Outline
 }
 
 // maxBook bounds an encoded address book, and maxNotes the notes about epochs, in bytes.
@@ -51,10 +57,11 @@ func Open(from io.Reader) (*File, error) {
 	if string(head[:len(magic)]) != magic {
 		return nil, errors.New("not a foxmq backup")
 	}
-	if v := binary.BigEndian.Uint32(head[len(magic):]); v != version {
+	v := binary.BigEndian.Uint32(head[len(magic):])
+	if v != versionState && v != versionHistory {
 		return nil, fmt.Errorf("backup of %w %d: use a newer foxmq", store.ErrVersion, v)
 	}
-	f := &File{in: bufio.NewReaderSize(chunked.NewReader(from), 64<<10)}
+	f := &File{HasHistory: v == versionHistory, in: bufio.NewReaderSize(chunked.NewReader(from), 64<<10)}
 	if err := f.open(); err != nil {
 		return nil, err
 	}
@@ -97,27 +104,57 @@ func (f *File) open() error {
 	return nil
 }
 
-// Percent returns how many of the records have been read, in per cent.
-func (f *File) Percent() int { return f.progress.Percent() }
+// Progress says how far the backup has been read.
+func (f *File) Progress() string {
+	if f.HasHistory && f.progress.Done.Load() == f.Records {
+		return "the history"
+	}
+	return fmt.Sprintf("%d %%", f.progress.Percent())
+}
 
 // Skip reads the rest and reports whether the backup is as it was written.
-func (f *File) Skip() error { return f.each(func(_, _ []byte) error { return nil }) }
+func (f *File) Skip() error { return f.discard(f.each) }
 
 // Check is Skip that also reports whether the records are those that the members have certified.
-func (f *File) Check() error { return f.certified(func(_, _ []byte) error { return nil }) }
+func (f *File) Check() error { return f.discard(f.certified) }
+
+func (f *File) discard(records checkpoint.Records) error {
+	if err := records(func(_, _ []byte) error { return nil }); err != nil {
+		return err
+	}
+	return f.InstallHistory("", "")
+}
 
 // each calls use with each record, until that fails.
 func (f *File) each(use func(key, value []byte) error) error {
-	if err := checkpoint.ReadRecords(f.in, f.progress, use); err != nil {
+	err := checkpoint.ReadRecords(f.in, f.progress, func(key, value []byte) error {
+		f.outline.Add(key, value)
+		return use(key, value)
+	})
+	if read := f.progress.Done.Load(); err == nil && read != f.Records {
+		return fmt.Errorf("%w: %d records, want %d", blocks.ErrMalformed, read, f.Records)
+	}
+	return err
+}
+
+// InstallHistory reads the rest of the backup. It makes a history in dir from the backup's and from the one in old, as far as
+// that is provably part of the same stream. Without directories it only verifies.
+func (f *File) InstallHistory(old, dir string) error {
+	m, err := f.outline.Machine(len(f.Founding.Members))
+	if err != nil {
 		return err
 	}
-	if read := f.progress.Done.Load(); read != f.Records {
-		return fmt.Errorf("%w: %d records, want %d", blocks.ErrMalformed, read, f.Records)
+	r := history.NewRestore(m, old, dir)
+	if f.HasHistory {
+		if err := r.Read(f.in); err != nil {
+			return err
+		}
 	}
 	if _, err := f.in.ReadByte(); !errors.Is(err, io.EOF) {
 		return errors.Join(blocks.ErrMalformed, err)
 	}
-	return nil
+	f.History, err = r.Finish()
+	return err
 }
 
 // certified is each that fails at the end if the records are not the certified ones.

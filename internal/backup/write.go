@@ -1,8 +1,9 @@
 // Package backup writes and reads backups of a cluster. A backup is a certified checkpoint with everything that is needed to
-// verify it; docs/disk.md describes the format.
+// verify it, and history that leads to that checkpoint; docs/disk.md describes the format.
 package backup
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -13,29 +14,58 @@ import (
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/chunked"
 	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/history"
 )
 
+const magic = "FoxMQbak"
+
+// Versions of the format. A backup without history has the first one, so that earlier releases can restore it.
 const (
-	magic   = "FoxMQbak"
-	version = 1
+	versionState   = 1
+	versionHistory = 2
 )
 
-// Write writes a backup of a checkpoint of the cluster that was founded with that address book, and whose epochs these links
-// lead to. After an error the backup has no end, and Open or whatever reads it refuses it.
-func Write(to io.Writer, founding *addressbook.Book, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
+// Source is what a backup is made of, beside the checkpoint.
+type Source struct {
+	Founding *addressbook.Book // of the cluster
+	History  *history.Export   // nil: none
+}
+
+// Write writes a backup of a checkpoint of the epoch that the links lead to. After an error the backup has no end, and Open or
+// whatever reads it refuses it.
+func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
+	version := uint32(versionHistory)
+	if s.History == nil || s.History.Empty() {
+		version = versionState
+	}
 	to = &pacedWriter{to: to}
 	if _, err := to.Write(binary.BigEndian.AppendUint32([]byte(magic), version)); err != nil {
 		return err
 	}
 	chunks := chunked.NewWriter(to)
-	head := blocks.Append(nil, founding.Encode())
+	head := blocks.Append(nil, s.Founding.Encode())
 	head = blocks.Append(head, (&epoch.Notes{Links: links}).Append(nil))
 	_, _ = chunks.Write(o.Append(head)) // later calls return the error
 	w := blocks.NewWriter(chunks)
-	if err := records(w.Record); err != nil {
+	var outline history.Outline
+	err := records(func(key, value []byte) error {
+		outline.Add(key, value)
+		return w.Record(key, value)
+	})
+	if err != nil {
 		return err
 	}
-	return errors.Join(w.End(), chunks.Close())
+	if err = w.End(); err != nil || version == versionState {
+		return errors.Join(err, chunks.Close())
+	}
+	m, err := outline.Machine(len(s.Founding.Members))
+	if err == nil {
+		err = s.History.Write(ctx, w, m)
+	}
+	if err != nil {
+		return err
+	}
+	return chunks.Close()
 }
 
 // rate is how many bytes are written in a second at most, so that a backup hardly slows the node down.

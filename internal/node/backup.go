@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/backup"
 	"github.com/foxmq/foxmq/internal/checkpoint"
 	"go.uber.org/zap"
@@ -17,10 +16,10 @@ import (
 // checkpoint. There may be only one in 10 s.
 const orderedWithin, checkpointWithin = 10 * time.Second, time.Minute
 
-// Backup writes a backup of the cluster, which was founded with that address book: the next certified checkpoint that contains
-// everything that was acknowledged on any node before the call. If there is none in time, nothing is written. After any other
-// error the backup is incomplete, and package backup refuses it.
-func (n *Node) Backup(ctx context.Context, founding *addressbook.Book, to io.Writer) error {
+// Backup writes a backup of the cluster: the next certified checkpoint that contains everything that was acknowledged on any node
+// before the call. If there is none in time, nothing is written. After any other error the backup is incomplete, and package backup
+// refuses it.
+func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	if n.cfg.Disk == nil {
 		return errNothing
 	}
@@ -32,7 +31,7 @@ func (n *Node) Backup(ctx context.Context, founding *addressbook.Book, to io.Wri
 	defer c.Close()
 	n.cfg.Logger.Info("writing a backup", zap.Uint64("round", c.round), zap.Uint64("records", c.Count),
 		zap.Duration("waited", time.Since(begun)))
-	if err := backup.Write(to, founding, n.notes.Links, c.offer(), c.each); err != nil {
+	if err := of.Write(ctx, to, n.notes.Links, c.offer(), c.each); err != nil {
 		return fmt.Errorf("write a backup: %w", err)
 	}
 	n.cfg.Logger.Info("backup written", zap.Duration("took", time.Since(begun)))

@@ -37,7 +37,7 @@ func (d *durable) backup(i int, book *addressbook.Book) []byte {
 	var file bytes.Buffer
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := d.members[i].node.Backup(ctx, book, &file); err != nil {
+	if err := d.members[i].node.Backup(ctx, backup.Source{Founding: book}, &file); err != nil {
 		d.t.Fatal(err)
 	}
 	return file.Bytes()
