@@ -34,16 +34,6 @@ type Restore struct {
 	contents Contents
 }
 
-// Contents describes the history that goes with a state.
-type Contents struct {
-	Index   uint64           // the state's
-	Bridges *replica.Bridges // the state's
-	Whole   bool             // the export was of the whole history, not only of the backlog
-	Ranges  []Range          // ascending
-	Dropped []Range          // were on the disk, and are later than the state or not proven
-	Erased  []uint64         // ascending indexes with a payload that was erased on the disk, but not in the state
-}
-
 // NewRestore begins to make a history in dir for a machine. Old is the directory of the history so far, whose segments stay as
 // they are. Without directories the Restore only verifies an export.
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
@@ -200,32 +190,6 @@ func (r *Restore) Finish() (*Contents, error) {
 		c.Dropped = append(c.Dropped, c.Missing(old)...)
 	}
 	return c, err
-}
-
-// Missing returns the parts of a range that the history lacks.
-func (c *Contents) Missing(want Range) (missing []Range) {
-	for _, have := range c.Ranges {
-		if have.Last < want.First || have.First > want.Last {
-			continue
-		}
-		if have.First > want.First {
-			missing = append(missing, Range{want.First, have.First - 1})
-		}
-		want.First = have.Last + 1
-	}
-	if want.First <= want.Last {
-		missing = append(missing, want)
-	}
-	return missing
-}
-
-// prepend adds a range that lies below all others.
-func prepend(ranges []Range, r Range) []Range {
-	if len(ranges) > 0 && ranges[0].First == r.Last+1 {
-		ranges[0].First = r.First
-		return ranges
-	}
-	return slices.Insert(ranges, 0, r)
 }
 
 // Record writes to dir what replay appends to a store with the settings of the history in old. The end of a node's history is

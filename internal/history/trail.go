@@ -1,8 +1,6 @@
 package history
 
 import (
-	"slices"
-
 	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -60,25 +58,4 @@ func (t *trail) prove(g *segment, from uint64, edit func(Place, *ledger.Item)) *
 	t.next = from
 	t.edge, _ = made.tree(from, nil) // rebuild has written it
 	return made
-}
-
-// Outline collects those records of a state that tell what its history must hold. The zero value is ready for use.
-type Outline struct{ records [][2][]byte }
-
-// Add takes the next record of the state.
-func (o *Outline) Add(key, value []byte) {
-	if replica.InOutline(key, erasureSpace) {
-		o.records = append(o.records, [2][]byte{slices.Clone(key), slices.Clone(value)})
-	}
-}
-
-// Machine returns the machine for Export.Write and NewRestore, given the number of the cluster's founders.
-func (o *Outline) Machine(members int) (*replica.Machine, error) {
-	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
-		for _, r := range o.records {
-			if !yield(r[0], r[1]) {
-				return
-			}
-		}
-	})
 }

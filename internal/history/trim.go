@@ -27,7 +27,7 @@ func (s *Store) age() {
 	}
 }
 
-// hold returns the first index that is kept for bridges. The caller holds disk.
+// hold returns the first index that is kept for bridges, or for an export of their backlog. The caller holds disk.
 func (s *Store) hold() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, held := range append(s.holds[:], s.held.Load(), s.exported.Load()) {
