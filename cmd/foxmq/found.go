@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -9,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/assembly"
 )
 
 const foundLong = `Start the cluster without missing members, or without missing data.
 
-In two cases nodes wait for all members, since a missing one may have the newest data. This command ends the wait, and
+In three cases nodes wait for all members, since a missing one may have the newest data. This command ends the wait, and
 data that only missing members have is lost:
 
 - No node has data. The cluster starts empty. Run the command on one node; the others follow. If the cluster had data
@@ -21,6 +23,8 @@ data that only missing members have is lost:
   that gets its old data back later refuses to start.
 - Too many nodes were started from old copies of their data, or without any. They continue from the newest state that
   one of them has. Run the command on every node.
+- Nodes were restored with --new-cluster from different backups. If a supermajority has the same one, run the command on
+  each of these. The others set their data aside and fetch that state.
 
 A missing member can join later, with an empty data directory.
 
@@ -47,6 +51,13 @@ func newFound() *cobra.Command {
 		}
 		missing := strings.Join(strings.Fields(strings.Trim(fmt.Sprint(founded.Without), "[]")), ", ")
 		fmt.Fprintf(cmd.OutOrStdout(), "beginning without these members: %s\n", missing)
+		ctx, cancel := context.WithTimeout(cmd.Context(), node.timeout)
+		defer cancel()
+		if _, err := askReady(ctx, node.addr); err != nil {
+			if _, others, waits := strings.Cut(err.Error(), assembly.AwaitsFound); waits {
+				fmt.Fprintln(cmd.ErrOrStderr(), "the cluster starts when you have run foxmq found on", others, "too")
+			}
+		}
 		return nil
 	})
 }

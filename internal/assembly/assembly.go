@@ -74,6 +74,7 @@ type Config struct {
 	Durable  bool         // there is a disk
 	Empty    bool         // it has no data
 	Bare     bool         // the node has nothing of an epoch that others have begun
+	Seeded   uint64       // the round of the state on the disk, if another cluster made that; otherwise 0
 	Past     string       // where the node's data was before; "": it never had any
 	Now      func() int64
 	Logger   *zap.Logger
@@ -203,7 +204,7 @@ func (a *Assembly) self(ctx context.Context) (me epoch.Self) {
 	}
 	me = epoch.Self{
 		Forgotten: p.Memory == driver.Forgotten || a.cfg.Bare && a.cfg.List.Number == 1 && a.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
-		Unsettled: p.Memory == driver.Unsettled, Founding: a.hasNothing(p), Round: p.Pending - 1,
+		Unsettled: p.Memory == driver.Unsettled, Founding: a.hasNothing(p), Resettled: a.Resettled(), Round: p.Pending - 1,
 	}
 	if !waits || a.cfg.Bare {
 		return me

@@ -3,6 +3,7 @@ package assembly
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -43,10 +44,16 @@ func (a *Assembly) Found() (without []int, err error) {
 // Founded reports, once, that the driver is to found the cluster without the missing members.
 func (a *Assembly) Founded() bool { return a.founded.Swap(false) }
 
-// giveUp lets this node continue without the members that are not connected, as soon as the connected ones have given them up, too; and
-// without data, if no connected member has any.
+// giveUp lets this node continue without the members that are not connected or were restored from another backup, as soon as the
+// others have given them up, too; and without data, if no connected member has any.
 func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
-	without = a.away()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	seeds := a.seeds(p)
+	if err := a.refuse(&seeds); err != nil {
+		return nil, err
+	}
+	without = slices.Compact(slices.Sorted(slices.Values(append(a.away(), seeds.other...))))
 	nothing := a.hasNothing(p)
 	switch {
 	case nothing && len(p.Absent) > len(without):
@@ -59,8 +66,6 @@ func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 	}
 	a.cfg.Logger.Warn("continuing without missing members or data, as the operator asked", zap.Ints("without_members", a.cfg.List.Numbers(without)),
 		zap.Bool("with_nothing", nothing))
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	if nothing {
 		a.rules.Anew(without)
 	} else {

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -16,13 +17,19 @@ const HowToFound = "; start every member, or see foxmq found --help"
 // AllLost is how the reason begins when the cluster had data and no member has any left.
 const AllLost = "all members have lost their data"
 
+// AwaitsFound is how the reason begins when the operator has given up members at this node, but not yet at all others.
+const AwaitsFound = "waiting for foxmq found on "
+
+// askOthers ends the reason of a node that cannot tell why the members' states differ.
+const askOthers = "; if this lasts, see foxmq health on the others"
+
 // Reason returns why a node with that status makes no events though it could, or nothing.
 func (a *Assembly) Reason(p *driver.Status) string {
-	if len(p.Absent) > 0 {
-		return "waiting for " + a.name(p.Absent) + " to found the cluster" + HowToFound
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if len(p.Absent) > 0 {
+		return cmp.Or(a.mismatch(p), "waiting for "+a.name(p.Absent)+" to found the cluster"+HowToFound)
+	}
 	return a.reason()
 }
 
@@ -31,17 +38,22 @@ func (a *Assembly) reason() string {
 	switch p := a.cfg.Node.Picture(); {
 	case !a.stand.Waits:
 		return ""
+	case p != nil && a.mismatch(p) != "":
+		return a.mismatch(p)
 	case p != nil && a.hasNothing(p):
 		return a.lostAll(p)
+	}
+	if unasked := a.rules.Unasked(a.cfg.Now()); len(unasked) > 0 {
+		return AwaitsFound + a.name(unasked)
 	}
 	const why = "waiting for %s: too many members have lost events that they signed"
 	if away := a.away(); len(away) > 0 {
 		return fmt.Sprintf(why+HowToFound, a.name(away))
 	}
 	if apart := a.rules.Awaited(a.cfg.Now()); len(apart) > 0 && len(apart) <= a.members.Faulty() {
-		return fmt.Sprintf(why, a.name(apart)+" to catch up")
+		return fmt.Sprintf(why+askOthers, a.name(apart)+" to catch up")
 	}
-	return fmt.Sprintf(why, "all members to catch up")
+	return fmt.Sprintf(why+askOthers, "all members to catch up")
 }
 
 // lostAll returns the reason of a node that knows of no member with data, or nothing until all members have reported that they have
@@ -49,6 +61,9 @@ func (a *Assembly) reason() string {
 func (a *Assembly) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""
+	}
+	if seeds := a.seeds(p); len(seeds.same) > 0 {
+		return "waiting for the state of " + a.name(seeds.same) + ", restored from a backup"
 	}
 	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
 	if a.cfg.Past != "" {

@@ -41,6 +41,7 @@ type other struct {
 type Self struct {
 	Forgotten, Unsettled bool              // see event.Stand
 	Founding             bool              // it has no data, and knows of no member that has
+	Resettled            bool              // it has another cluster's state, which it must not build on before the others have it too
 	Round                uint64            // the latest round that it decided
 	State                [sha256.Size]byte // zero while it is still catching up
 }
@@ -61,7 +62,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 // Came records that a member has connected. If the operator had given it up, that is revoked.
 func (a *Assembly) Came(member int, now int64) {
 	a.others[member].since = max(now, 1)
-	if a.givenUp(member) {
+	if a.GivenUp(member) {
 		a.GiveUp(slices.DeleteFunc(slices.Clone(a.own.Without), func(m int) bool { return m == member }))
 	}
 }
@@ -113,7 +114,7 @@ func (a *Assembly) Stand(me Self, now int64) event.Stand {
 	}
 	s.Next, s.Forgotten, s.Unsettled, s.Round, s.State = event.Domain{}, me.Forgotten, me.Unsettled, me.Round, me.State
 	forgotten, _ := a.count(now)
-	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0) && !a.anyOld()
+	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Resettled) && !a.anyOld()
 	switch {
 	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 || len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
 		me.Founding && !s.Anew:
@@ -143,7 +144,7 @@ func (a *Assembly) standing(own *event.Stand) (stands []event.Stand) {
 		switch {
 		case member == a.self:
 			stands = append(stands, *own)
-		case !a.givenUp(member):
+		case !a.GivenUp(member):
 			stands = append(stands, a.others[member].stand)
 		}
 	}
@@ -153,21 +154,22 @@ func (a *Assembly) standing(own *event.Stand) (stands []event.Stand) {
 // moved reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
 func (a *Assembly) moved(now int64) bool {
 	for member := range a.others {
-		s, known := a.known(member, now)
-		if known && member != a.self && !a.givenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].used) {
+		s, known := a.Known(member, now)
+		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].used) {
 			return true
 		}
 	}
 	return false
 }
 
-func (a *Assembly) givenUp(member int) bool { return slices.Contains(a.own.Without, member) }
+// GivenUp reports whether the operator has given up a member.
+func (a *Assembly) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
 
 // count returns how many members have lost events, and how many others may have, this one included. A member that reported a
 // loss counts even if the report has expired.
 func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 	for member := range a.others {
-		s, known := a.known(member, now)
+		s, known := a.Known(member, now)
 		switch {
 		case s.Forgotten:
 			forgotten++
@@ -189,8 +191,8 @@ func (a *Assembly) waiting() (count int) {
 	return count
 }
 
-// known returns a member's latest report, and whether it is still valid.
-func (a *Assembly) known(member int, now int64) (*event.Stand, bool) {
+// Known returns a member's latest report, and whether it is still valid.
+func (a *Assembly) Known(member int, now int64) (*event.Stand, bool) {
 	o := &a.others[member]
 	if member == a.self {
 		return &a.own, true
@@ -201,9 +203,22 @@ func (a *Assembly) known(member int, now int64) (*event.Stand, bool) {
 // Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
 func (a *Assembly) Awaited(now int64) (members []int) {
 	for member := range a.others {
-		s, known := a.known(member, now)
+		s, known := a.Known(member, now)
 		here := known && s.Waits && alike(s, &a.own)
-		if member != a.self && !a.givenUp(member) && !here {
+		if member != a.self && !a.GivenUp(member) && !here {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
+// Unasked returns the members whose operators have not yet given up the same members as this one's.
+func (a *Assembly) Unasked(now int64) (members []int) {
+	if len(a.own.Without) == 0 || a.own.Anew {
+		return nil
+	}
+	for member := range a.others {
+		if s, known := a.Known(member, now); known && !a.GivenUp(member) && !slices.Equal(s.Without, a.own.Without) {
 			members = append(members, member)
 		}
 	}
@@ -215,7 +230,7 @@ func (a *Assembly) Awaited(now int64) (members []int) {
 func (a *Assembly) heed(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
-		if s, known := a.known(member, now); known && s.Anew {
+		if s, known := a.Known(member, now); known && s.Anew {
 			anew, gone = true, append(gone, s.Without...)
 		}
 	}
@@ -234,7 +249,7 @@ func (a *Assembly) heed(now int64) {
 // is needed.
 func (a *Assembly) MayFound(now int64) bool {
 	for member := range a.others {
-		if _, known := a.known(member, now); !known && a.others[member].since > 0 {
+		if _, known := a.Known(member, now); !known && a.others[member].since > 0 {
 			return false
 		}
 	}
@@ -252,7 +267,7 @@ func (a *Assembly) MayBegin(now int64) bool {
 // heard counts the members with a valid report, this one included.
 func (a *Assembly) heard(now int64) (count int) {
 	for member := range a.others {
-		if _, known := a.known(member, now); known {
+		if _, known := a.Known(member, now); known {
 			count++
 		}
 	}

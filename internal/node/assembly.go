@@ -16,9 +16,25 @@ type assembled struct{ *Node }
 func (n *Node) newAssembly() *assembly.Assembly {
 	return assembly.New(assembly.Config{
 		Node: assembled{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
-		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.found.Empty, Bare: n.bare(), Past: n.past(),
+		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.found.Empty, Bare: n.bare(), Past: n.past(), Seeded: n.seeded(),
 		Now: n.cfg.Now, Logger: n.cfg.Logger,
 	})
+}
+
+// maxBeginning bounds the encoding of a consensus snapshot without events, in bytes.
+const maxBeginning = 4 << 10
+
+// seeded returns the round of the last checkpoint if foxmq restore --new-cluster made that, or else 0. No other checkpoint of the
+// first epoch is without events.
+func (n *Node) seeded() uint64 {
+	if n.epoch > 0 || len(n.found.Base) > maxBeginning {
+		return 0
+	}
+	base, err := driver.DecodeSnapshot(n.found.Base, n.domain)
+	if err != nil || len(base.Events) > 0 {
+		return 0
+	}
+	return base.Round
 }
 
 func (n assembled) Picture() *driver.Status            { return n.picture.Load() }

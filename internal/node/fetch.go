@@ -27,7 +27,7 @@ func (n *Node) fetch(ctx context.Context) error {
 			return nil
 		case <-n.strays:
 		}
-		if n.cfg.Disk == nil {
+		if n.cfg.Disk == nil || n.assembly.Resettled() { // other data must not replace a restored backup unasked
 			continue
 		}
 		if err := n.fetchFromAny(ctx); err != nil {
