@@ -19,9 +19,6 @@ const sameBackup = "restore the same backup on all nodes"
 // unreported is the state of a member that is still starting, or does not wait.
 var unreported [sha256.Size]byte
 
-// Seeded returns Config.Seeded.
-func (a *Assembly) Seeded() uint64 { return a.cfg.Seeded }
-
 // Resettled reports whether the node has another cluster's state, and has ordered nothing since.
 func (a *Assembly) Resettled() bool {
 	p := a.cfg.Node.Picture()

@@ -211,9 +211,6 @@ func (n *Node) hearVotes(from int, votes []event.Vote) error {
 // compare checks whether the members agree on a round. A node that is outvoted stops: at least one of the more than f members
 // that voted for the other state is correct.
 func (n *Node) compare(round uint64) {
-	if round == n.assembly.Seeded() { // a restored backup is not wrong because others were restored from another one
-		return
-	}
 	switch n.ballots.judge(round) {
 	case agreed:
 	case disputed:
@@ -223,7 +220,9 @@ func (n *Node) compare(round uint64) {
 				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case outvoted:
-		n.fail(n.divergence(round))
+		if round == 0 || round != n.seeded() { // a restored backup is not wrong because others were restored from another one
+			n.fail(n.divergence(round))
+		}
 	}
 }
 
