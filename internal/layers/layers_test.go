@@ -178,7 +178,7 @@ var packages = []struct {
 	{"", []string{
 		"internal/ledger",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/build", "internal/client", "internal/clock", "internal/clusterusers",
-		"internal/fair",
+		"internal/backup", "internal/fair",
 		"internal/bridge", "internal/bridge/plan", "internal/textfile",
 		"internal/ask", "internal/config", "internal/inspect", "internal/offload", "internal/pages", "internal/tokens",
 		"internal/event", "internal/history", "internal/mqtt", "internal/topic",
