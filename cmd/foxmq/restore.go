@@ -134,7 +134,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) er
 	if aside != "" {
 		fmt.Fprintln(out, "what was there before is in", aside)
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "left out: whatever was acknowledged after index %d\n", b.Index)
+	fmt.Fprintln(cmd.ErrOrStderr(), "left out: whatever was acknowledged after the backup")
 	describeRestored(cmd.ErrOrStderr(), b.History)
 	return nil
 }
