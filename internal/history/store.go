@@ -67,8 +67,9 @@ type Store struct {
 	last  atomic.Uint64      // the last index that was applied
 	held  atomic.Uint64      // Config.Held as of last
 
+	erasures atomic.Bool // erased is not empty
+
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
-	erasures atomic.Bool   // erased is not empty
 
 	// Used by the apply goroutine.
 	recording bool
