@@ -69,6 +69,8 @@ type Store struct {
 
 	erasures atomic.Bool // erased is not empty
 
+	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
+
 	// Used by the apply goroutine.
 	recording bool
 	entry     ledger.Entry

@@ -220,7 +220,9 @@ func (n *Node) compare(round uint64) {
 				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case outvoted:
-		n.fail(n.divergence(round))
+		if round == 0 || round != n.seeded() { // a restored backup is not wrong because others were restored from another one
+			n.fail(n.divergence(round))
+		}
 	}
 }
 
