@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -65,6 +66,13 @@ type peer struct {
 	older  bool // its program sends no reports
 }
 
+// exchanged records that both sides have each other's report. A member that starts again has no index until it takes part; its last
+// one stands meanwhile, or it would seem to have been behind for ever.
+func (p *peer) exchanged(own, theirs report) {
+	theirs.Index = cmp.Or(theirs.Index, p.Index)
+	p.report, p.told, p.older = theirs, own, false
+}
+
 // Monitor watches this node and its peers.
 type Monitor struct {
 	cfg      Config
@@ -87,7 +95,8 @@ func New(cfg Config) *Monitor {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		p, own := m.peer(ask.Asker(ctx)), m.report()
-		p.report, p.told, p.heard, p.older = *theirs, own, true, false
+		p.exchanged(own, *theirs)
+		p.heard = true
 		return own, nil
 	})
 	return m
@@ -138,10 +147,11 @@ func (m *Monitor) report() report {
 	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
 }
 
-// peer returns what is known about a member. The caller holds mu.
+// peer returns what is known about a member. A newcomer starts level with this node, so that it has the whole timeout for its first
+// report. The caller holds mu.
 func (m *Monitor) peer(member int) *peer {
 	if m.peers[member] == nil {
-		m.peers[member] = &peer{}
+		m.peers[member] = &peer{report: report{Index: m.index}}
 	}
 	return m.peers[member]
 }
@@ -175,7 +185,7 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	p.asking = false
 	switch {
 	case err == nil:
-		p.report, p.told, p.older = theirs, own, false
+		p.exchanged(own, theirs)
 	case errors.Is(err, ask.ErrOlder):
 		p.told, p.older = own, true
 	}

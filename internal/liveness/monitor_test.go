@@ -29,6 +29,7 @@ type world struct {
 	latency   time.Duration // until a transaction is ordered
 	frozen    bool          // nothing is ordered
 	level     uint64
+	numbers   []int // of those that are in the list of members
 	exchanges int
 }
 
@@ -89,6 +90,8 @@ func (m *member) Reaches(int) bool      { return true }
 func (m *member) Quorum() (has bool)    { m.change(func() { has = !m.noQuorum }); return has }
 func (m *member) Level() (level uint64) { m.change(func() { level = m.level }); return level }
 
+func (w *world) list() (numbers []int) { w.change(func() { numbers = w.numbers }); return numbers }
+
 func (w *world) change(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,16 +111,15 @@ func run(t *testing.T, size int, script func(*testing.T, *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{latency: time.Millisecond, level: levelWithReports}
-		var numbers []int
 		for i := range size {
-			w.members, numbers = append(w.members, &member{world: w, applied: prompt}), append(numbers, i)
+			w.members, w.numbers = append(w.members, &member{world: w, applied: prompt}), append(w.numbers, i)
 		}
 		var running sync.WaitGroup
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for i, m := range w.members {
-			m.questions = ask.New(ask.Config{Self: i, Numbers: func() []int { return numbers }, Request: w.link(i)})
+			m.questions = ask.New(ask.Config{Self: i, Numbers: w.list, Request: w.link(i)})
 			monitor := New(Config{
 				NodeTimeout: timeout, QuorumTimeout: 3 * timeout, Node: m, Members: m.questions, Log: zap.NewNop(),
 				Dismiss: func(embedded bool) { w.change(func() { m.dismissed = append(m.dismissed, embedded) }) },
@@ -260,6 +262,30 @@ func TestMemberThatHangsInAnIdleCluster(t *testing.T) {
 		w.change(func() { w.members[0].applied, w.members[0].waiting = stuck(), time.Now() })
 		time.Sleep(timeout * 3 / 2)
 		w.expect(t, "after the timeout", []int{0}, 0, 1, 2, 3)
+	})
+}
+
+// A member that starts again reports no index until it takes part.
+func TestRestartIsNoLag(t *testing.T) {
+	run(t, 4, func(t *testing.T, w *world) {
+		w.publish(2 * timeout)
+		w.change(func() { w.members[3].applied = func(time.Time) time.Time { return time.Time{} } })
+		w.publish(timeout / 2)
+		w.expect(t, "soon after the start", nil, 0, 1, 2)
+		w.publish(timeout)
+		w.expect(t, "if the start takes too long", []int{3}, 0, 1, 2)
+	})
+}
+
+func TestNewcomerHasTheWholeTimeout(t *testing.T) {
+	run(t, 5, func(t *testing.T, w *world) {
+		w.change(func() { w.numbers, w.members[4].silent = w.numbers[:4], true })
+		w.publish(2 * timeout)
+		w.change(func() { w.numbers = w.numbers[:5] })
+		w.publish(timeout / 2)
+		w.expect(t, "before its first report", nil, 0, 1, 2, 3)
+		w.publish(timeout)
+		w.expect(t, "if it never sends one", []int{4}, 0, 1, 2, 3)
 	})
 }
 
