@@ -121,7 +121,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		next := &Verdict{NoQuorum: m.lacksQuorum()}
 		if m.cfg.NodeTimeout > 0 && slices.Contains(members, m.cfg.Members.Self()) {
-			m.judge(next, own, m.reports(members), time.Now())
+			m.judge(next, own, members, time.Now())
 		}
 		m.announce(next)
 	}
@@ -206,8 +206,9 @@ func (m *Monitor) reports(members []int) map[int]report {
 }
 
 // judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it probes while a peer is in doubt.
-func (m *Monitor) judge(v *Verdict, own report, reports map[int]report, now time.Time) {
-	m.timeline.observe(reached(own, reports), now)
+func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
+	reports := m.reports(members)
+	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
 	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind, ownRecovery)
 	doubt := false
 	for _, member := range slices.Sorted(maps.Keys(reports)) {
@@ -224,14 +225,19 @@ func (m *Monitor) judge(v *Verdict, own report, reports map[int]report, now time
 }
 
 // reached returns the highest index that a supermajority has reported, or all members but one if a supermajority is everybody.
-// Faulty members alone can neither raise it nor hold it back.
-func reached(own report, reports map[int]report) uint64 {
+// Faulty members alone can neither raise it nor hold it back. While older programs send no reports, it takes a supermajority of the
+// rest, and still more than may be faulty.
+func reached(own report, reports map[int]report, all event.Members) uint64 {
 	indexes := []uint64{own.Index}
 	for _, r := range reports {
 		indexes = append(indexes, r.Index)
 	}
+	needed := max(event.Members(len(indexes)).Certifying(), all.Faulty()+1)
+	if needed > len(indexes) {
+		return 0
+	}
 	slices.Sort(indexes)
-	return indexes[len(indexes)-event.Members(len(indexes)).Certifying()]
+	return indexes[len(indexes)-needed]
 }
 
 // lacksQuorum reports whether the node has had no quorum for the quorum timeout. Peers that are connected and order nothing

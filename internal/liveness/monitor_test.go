@@ -348,6 +348,18 @@ func TestOlderProgramIsNotJudged(t *testing.T) {
 	})
 }
 
+func TestLiarAmongOlderProgramsPutsNobodyBehind(t *testing.T) {
+	run(t, 4, func(t *testing.T, w *world) {
+		w.change(func() { w.level, w.members[2].older, w.members[3].older = levelWithReports-1, true, true })
+		w.publish(timeout)
+		for range 3 * timeout / time.Second {
+			w.change(func() { w.members[1].claims += 1000 })
+			w.publish(time.Second)
+		}
+		w.expect(t, "one of two new programs claims to be far ahead", nil, 0)
+	})
+}
+
 func TestQuorumTimeout(t *testing.T) {
 	for name, lose := range map[string]func(*member){
 		"too few peers":      func(m *member) { m.noQuorum = true },
