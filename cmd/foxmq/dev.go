@@ -218,9 +218,12 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	fmt.Fprintf(&b, "    %s sub -p %d 'swarm/#' -v\n", os.Args[0], d.mqttPort+len(nodes)-1)
 	fmt.Fprintf(&b, "    %s pub -p %d swarm/hello 'first!'\n", os.Args[0], d.mqttPort)
 	fmt.Fprintf(&b, "Their configuration is in %s. Receipts are verified with its %s.\n", dir, config.AddressBookFile)
-	if d.hasToken {
+	switch {
+	case d.hasToken:
 		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", d.pages(nodes[0]))
-	} else {
+	case d.adminTLS: // with --admin-addr the command would want a certificate to trust
+		fmt.Fprintf(&b, "Watch them at %s, with the token of: FOXMQ_ADMIN_ADDR=%s %s token show\n", d.pages(nodes[0]), nodes[0].admin, os.Args[0])
+	default:
 		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", d.pages(nodes[0]), os.Args[0], nodes[0].admin)
 	}
 	fmt.Fprintf(&b, "Ctrl-C stops them.")

@@ -38,7 +38,7 @@ func TestDevKeepsAHistoryAndTakesSettings(t *testing.T) {
 		defer close(ended)
 		run(ctx, []string{
 			"dev", "--nodes", "2", "--port", fmt.Sprint(port), "--admin-addr", loopback(port + 2),
-			"--websockets", "--websockets-addr", loopback(port + 4), "--max-topic-length", "100",
+			"--websockets", "--websockets-addr", loopback(port + 4), "--max-topic-length", "100", "--admin-tls",
 		}, stdio{nil, out, out})
 	}()
 	defer func() { cancel(); <-ended }()
@@ -49,6 +49,7 @@ func TestDevKeepsAHistoryAndTakesSettings(t *testing.T) {
 	}
 	out.mu.Lock()
 	dir := regexp.MustCompile(`configuration is in (.*)\. `).FindStringSubmatch(out.b.String())[1]
+	forToken := regexp.MustCompile(`FOXMQ_ADMIN_ADDR=(\S+) .* token show\n`).FindStringSubmatch(out.b.String())[1]
 	out.mu.Unlock()
 	must := func(args ...string) string {
 		t.Helper()
@@ -71,7 +72,9 @@ func TestDevKeepsAHistoryAndTakesSettings(t *testing.T) {
 	if said, code := command(t, "pub", "-p", second, "-q", "1", "too/many/levels", "x"); code == exitOK {
 		t.Errorf("the variable has no effect: %s", said)
 	}
-	must("health", "--admin-addr", loopback(port+3))
+	must("health", "--admin-addr", loopback(port+3), "--admin-ca-file", filepath.Join(dir, "key_1.crt"))
+	t.Setenv("FOXMQ_ADMIN_ADDR", forToken)
+	must("token", "show")
 	conn, err := net.Dial("tcp", loopback(port+5))
 	if err != nil {
 		t.Fatalf("the second node takes no WebSockets: %v", err)
