@@ -147,11 +147,11 @@ func (m *Monitor) report() report {
 	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
 }
 
-// peer returns what is known about a member. A newcomer starts level with this node, so that it has the whole timeout for its first
-// report. The caller holds mu.
+// peer returns what is known about a member. A newcomer starts one index behind this node: it is in doubt, and has the whole timeout
+// for its first report. The caller holds mu.
 func (m *Monitor) peer(member int) *peer {
 	if m.peers[member] == nil {
-		m.peers[member] = &peer{report: report{Index: m.index}}
+		m.peers[member] = &peer{report: report{Index: max(m.index, 1) - 1}}
 	}
 	return m.peers[member]
 }

@@ -281,10 +281,11 @@ func TestNewcomerHasTheWholeTimeout(t *testing.T) {
 	run(t, 5, func(t *testing.T, w *world) {
 		w.change(func() { w.numbers, w.members[4].silent = w.numbers[:4], true })
 		w.publish(2 * timeout)
+		time.Sleep(timeout)
 		w.change(func() { w.numbers = w.numbers[:5] })
-		w.publish(timeout / 2)
+		time.Sleep(timeout / 3)
 		w.expect(t, "before its first report", nil, 0, 1, 2, 3)
-		w.publish(timeout)
+		time.Sleep(timeout)
 		w.expect(t, "if it never sends one", []int{4}, 0, 1, 2, 3)
 	})
 }
