@@ -41,7 +41,7 @@ type lane struct {
 
 // peer is the state of a lane.
 type peer struct {
-	asking chan struct{} // capacity 1: one question at a time, so that the link's other stream stays free for catching up
+	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave the link's other stream for catching up
 	older  time.Time     // when it last turned out to know no questions; guarded by asking
 
 	serving sync.Mutex
