@@ -96,7 +96,7 @@ type Stats struct {
 	Refused uint64 `json:"refused"` // answers of members that failed the check
 	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
 
-	LastErasure uint64 `json:"-"` // see Store.LastErasure
+	LastErasure uint64 `json:"last_erasure"` // see Store.LastErasure
 }
 
 // Stats returns the figures.
