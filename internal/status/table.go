@@ -177,6 +177,7 @@ var metrics = []metric{
 	{"History.Fetched", "history_fetched_indexes_total", "Indexes that were fetched from other members."},
 	{"History.Refused", "history_refused_segments_total", "Segments from other members that failed the check."},
 	{"History.Lost", "history_lost_segments_total", "Segments that were damaged, or dropped because the disk did not keep up."},
+	{"History.LastErasure", "history_last_erasure_index", "Index at which a message was last erased; 0: none was."},
 }
 
 // peerMetrics are those of each peer, which bear its number in the address book as the label peer.
