@@ -40,7 +40,10 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 		"bad list":          {200, `{"result": "allow", "acl": [{"permission": "maybe", "topic": "a"}]}`, "no answer"},
 		"bad filter":        {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a/#/b"}]}`, "no answer"},
 		"unknown condition": {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "country": "fr"}]}`, "no answer"},
-		"milliseconds":      {200, `{"result": "allow", "expire_at": 1900000000000}`, "no answer"},
+		"milliseconds":      {200, `{"result": "allow", "expire_at": 4100000000000}`, "in"},
+		"past milliseconds": {200, `{"result": "allow", "expire_at": 1600000000000}`, "wrong"},
+		"never":             {200, `{"result": "allow", "expire_at": 9223372036854775807}`, "in"},
+		"fraction":          {200, `{"result": "allow", "expire_at": 4100000000.5}`, "no answer"},
 		"two values":        {200, `{"result": "allow"} {}`, "no answer"},
 		"no attributes":     {200, `{"result": "allow", "client_attrs": []}`, "in"},
 	} {

@@ -16,8 +16,12 @@ const (
 	formType = "application/x-www-form-urlencoded"
 )
 
-// lastSecond is the end of the year 9999 as a Unix time.
-const lastSecond = 253_402_300_799
+const (
+	// lastSecond is the end of the year 9999 as a Unix time.
+	lastSecond = 253_402_300_799
+	// inMilliseconds is the number from which on expire_at is taken for milliseconds, as some services send it. That is the year 2001.
+	inMilliseconds = 1_000_000_000_000
+)
 
 // reply is a service's answer about a login.
 type reply struct {
@@ -71,10 +75,13 @@ func (r *reply) grant(l *Login) (*Grant, error) {
 	g := &Grant{}
 	if r.ExpireAt != nil {
 		at, err := r.ExpireAt.Int64()
-		if err != nil || at > lastSecond { // milliseconds would never come
+		if err != nil {
 			return nil, errors.New("the answer's expire_at is not a Unix time in whole seconds")
 		}
-		g.Expires = time.Unix(max(at, 0), 0)
+		if at >= inMilliseconds {
+			at /= 1000
+		}
+		g.Expires = time.Unix(min(max(at, 0), lastSecond), 0)
 	}
 	return g, r.addTo(g, l)
 }
