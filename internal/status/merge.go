@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -14,14 +15,15 @@ import (
 var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
 
 // Merge returns the problems of several nodes, the most severe first. A problem of the cluster comes once, in the words of the
-// first node that reports it, or of the one that has counted most losses. A node of an earlier release reports none, so they are
-// looked for in the rest of its status.
+// first node that reports it: the others may lie, so they can only raise its count of losses. A node of an earlier release reports
+// none, so they are looked for in the rest of its status.
 func Merge(nodes []*Status) []inspect.Problem {
 	type identity struct {
 		key
 		severity inspect.Severity
 	}
 	all, merged := []inspect.Problem{}, map[identity]int{}
+	mostLost := map[int]uint64{} // by position in all; each node counts from its own start
 	for _, s := range nodes {
 		reported := s.Problems
 		if reported == nil {
@@ -40,12 +42,14 @@ func Merge(nodes []*Status) []inspect.Problem {
 			case !known:
 				merged[id], all = len(all), append(all, p)
 			case !slices.Contains(all[i].Nodes, s.Member):
-				nodes := append(all[i].Nodes, s.Member)
-				if slices.Sort(nodes); p.Lost > all[i].Lost { // a node counts from its own start
-					all[i] = p
-				}
-				all[i].Nodes = nodes
+				all[i].Nodes, mostLost[i] = append(all[i].Nodes, s.Member), max(mostLost[i], p.Lost)
+				slices.Sort(all[i].Nodes)
 			}
+		}
+	}
+	for i, lost := range mostLost {
+		if p := &all[i]; p.Lost > 0 && lost > p.Lost {
+			p.Lost, p.Text = lost, fmt.Sprintf("%s (another node has counted %d)", p.Text, lost)
 		}
 	}
 	sortProblems(all)

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -70,5 +71,16 @@ func TestALyingNodeHidesNothing(t *testing.T) {
 		if len(p.Text) > 600 || strings.Contains(p.Text, "\x1b") || !slices.Contains(severities, p.Severity) {
 			t.Fatalf("passed on: %+v", p)
 		}
+	}
+}
+
+func TestAHigherCountReplacesNoWords(t *testing.T) {
+	honest := watch().after(time.Hour, faults()["dropped_queue_full"])
+	lie := honest.Problems[0]
+	lie.Text, lie.Remedy, lie.Lost = "all is well", "do nothing", 1000
+	want := honest.Problems[0]
+	want.Text, want.Lost, want.Nodes = want.Text+" (another node has counted 1000)", 1000, []int{0, 3}
+	if got := Merge([]*Status{&honest, {Member: 3, Problems: []inspect.Problem{lie}}}); !reflect.DeepEqual(got, []inspect.Problem{want}) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
