@@ -61,23 +61,43 @@ type look struct {
 	now    time.Time
 	past   counters // nil: there is only this one status
 
-	kind  *kind
 	found []inspect.Problem
+
+	kind    *kind // the one that is looked for
+	first   int   // where its problems begin in found
+	unnamed int   // how many more it has
 }
+
+// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
+const maxSubjects = 20
 
 // all returns the problems of all kinds.
 func (l *look) all() []inspect.Problem {
 	for i := range kinds {
-		if l.kind = &kinds[i]; l.kind.find != nil && (l.past != nil || l.kind.after == 0) {
+		l.kind, l.first, l.unnamed = &kinds[i], len(l.found), 0
+		if l.kind.find != nil && (l.past != nil || l.kind.after == 0) {
 			l.kind.find(l)
+		}
+		if l.unnamed > 0 {
+			l.found = append(l.found, l.kind.problem(l.Member, "others", fmt.Sprintf("%s: %d more of this kind", l.kind.title, l.unnamed)))
 		}
 	}
 	return l.found
 }
 
+// mayName reports whether another problem of the current kind may be named. If not, it counts the problem. A kind that can have
+// thousands asks before it makes a text.
+func (l *look) mayName() bool {
+	if len(l.found)-l.first < maxSubjects {
+		return true
+	}
+	l.unnamed++
+	return false
+}
+
 // report notes a problem of the current kind if the condition holds. The subject is "" for the node itself.
 func (l *look) report(holds bool, subject, format string, args ...any) {
-	if holds {
+	if holds && l.mayName() {
 		l.found = append(l.found, l.kind.problem(l.Member, subject, fmt.Sprintf(format, args...)))
 	}
 }

@@ -14,7 +14,7 @@ var queueKinds = []kind{{
 	title: "a full queue refuses publishers", remedy: "add workers, or raise its limits with foxmq queue set",
 	find: func(l *look) {
 		for i := range l.queues {
-			if q := &l.queues[i]; q.Refusing {
+			if q := &l.queues[i]; q.Refusing && l.mayName() {
 				l.report(true, queue(q), "%s is full, so publishers of its topics are refused (workers: %d)", queue(q), q.Live.Members)
 			}
 		}
@@ -25,7 +25,7 @@ var queueKinds = []kind{{
 	find: func(l *look) {
 		for i := range l.queues {
 			q := &l.queues[i]
-			if used := laneUse(q, q.Live); used >= nearLimit && !q.Refusing {
+			if used := laneUse(q, q.Live); used >= nearLimit && !q.Refusing && l.mayName() {
 				l.report(true, queue(q), "%s is %d %% full (messages: %d, workers: %d)",
 					queue(q), used, q.Live.Waiting+q.Live.Assigned, q.Live.Members)
 			}
@@ -37,7 +37,7 @@ var queueKinds = []kind{{
 	find: func(l *look) {
 		for i := range l.queues {
 			q := &l.queues[i]
-			if used := laneUse(q, q.Dead); used >= nearLimit {
+			if used := laneUse(q, q.Dead); used >= nearLimit && l.mayName() {
 				l.report(true, queue(q), "the dead letters of %s take %d %% of their room", queue(q), used)
 			}
 		}

@@ -298,3 +298,14 @@ func TestManySubjectsAreCounted(t *testing.T) {
 		t.Errorf("found %q", found)
 	}
 }
+
+func TestManyFullQueuesAreCountedWithoutATextEach(t *testing.T) {
+	s := healthy(time.Now())
+	s.queue.Live.Waiting, s.queue.Dead.Waiting = 100, 100
+	queues := slices.Repeat([]replica.QueueView{s.queue}, 10_000)
+	var found []inspect.Problem
+	allocations := testing.AllocsPerRun(1, func() { found = (&look{Status: &s.Status, queues: queues, now: s.now}).all() })
+	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") || int(allocations) > len(queues) {
+		t.Errorf("%v allocations for %q", allocations, texts(found))
+	}
+}

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,8 +17,6 @@ const (
 	lookEvery = time.Second
 	// queuesPerLook spaces out the readings of many queues, since messages wait meanwhile.
 	queuesPerLook = 1000
-	// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
-	maxSubjects = 20
 )
 
 // Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called from any goroutine.
@@ -87,28 +84,9 @@ func (m *Monitor) Status() Status {
 
 func (m *Monitor) examine(s Status, now time.Time) Status {
 	l := look{Status: &s, queues: *m.queues.Load(), now: now, past: m.past}
-	s.Problems = m.lasting(bounded(l.all()), now)
+	s.Problems = m.lasting(l.all(), now)
 	m.past.forget(now)
 	return s
-}
-
-// bounded leaves maxSubjects of each kind in a list that is sorted by kind, and counts the others in one more problem.
-func bounded(found []inspect.Problem) (kept []inspect.Problem) {
-	count := map[string]int{}
-	for _, p := range found {
-		count[p.Kind]++
-		switch more := count[p.Kind] - maxSubjects; {
-		case more <= 0:
-			kept = append(kept, p)
-		case more == 1:
-			p.Subject = "others"
-			kept = append(kept, p)
-			fallthrough
-		default:
-			kept[len(kept)-1].Text = fmt.Sprintf("%s: %d more of this kind", kindOf(&p).title, more)
-		}
-	}
-	return kept
 }
 
 // lasting notes since when each condition holds, and returns those that have lasted long enough to be problems.
