@@ -28,6 +28,7 @@ const (
 var (
 	errNoRounds = errors.New("the cluster has no quorum, or orders slowly")
 	errGrace    = errors.New("slow members may still need the events")
+	errNoVotes  = errors.New("too few members have voted for the last checkpoint")
 	errLending  = errors.New("a member is fetching a checkpoint or the log")
 )
 
@@ -103,6 +104,8 @@ func (p *purger) purge(ctx context.Context) error {
 		return errNoRounds
 	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
 		return errGrace
+	case n.member() && !n.keptIsCertified(): // a member that is behind could get neither the events nor the checkpoint
+		return errNoVotes
 	case (n.served.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
 		return errLending
 	}
@@ -111,6 +114,12 @@ func (p *purger) purge(ctx context.Context) error {
 	n.feed.forget(p.round)
 	n.remains.Store(nil)
 	return n.cfg.Disk.Purge(ctx, p.erasure)
+}
+
+// keptIsCertified reports whether a peer would accept the last checkpoint. There must be one.
+func (n *Node) keptIsCertified() bool {
+	kept := n.kept.Load()
+	return n.ballots.atLeast(n.vouching(), kept.Round, kept.Digest) != nil
 }
 
 func (p *purger) finish() {
