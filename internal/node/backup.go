@@ -31,7 +31,11 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	defer c.Close()
 	n.cfg.Logger.Info("writing a backup", zap.Uint64("round", c.round), zap.Uint64("records", c.Count),
 		zap.Duration("waited", time.Since(begun)))
-	if err := of.Write(ctx, to, n.notes.Links, c.offer(), c.each); err != nil {
+	records := func(f func(key, value []byte) error) error {
+		defer c.Close() // the history may take hours, and an open checkpoint holds up purges and the growth of the state file
+		return c.each(f)
+	}
+	if err := of.Write(ctx, to, n.notes.Links, c.offer(), records); err != nil {
 		return fmt.Errorf("write a backup: %w", err)
 	}
 	n.cfg.Logger.Info("backup written", zap.Duration("took", time.Since(begun)))

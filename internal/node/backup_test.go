@@ -128,6 +128,28 @@ func TestBackupOfASingleNode(t *testing.T) {
 	d.active(0, 0)
 }
 
+// purging is a writer that tries a purge of the first member with each write.
+type purging struct {
+	*durable
+	last error
+}
+
+func (p *purging) Write(b []byte) (int, error) {
+	p.last = errors.Join(p.end(0), p.stores[0].Purge(context.Background(), 1)) // no purge may run beside a commit
+	return len(b), nil
+}
+
+// TestBackupReleasesTheCheckpoint: it is not kept open for what follows the records, which may be a long history.
+func TestBackupReleasesTheCheckpoint(t *testing.T) {
+	d, book := founded(t, 1)
+	d.boot(0)
+	d.load(0, 10, 0)
+	to := &purging{durable: d}
+	if err := d.members[0].node.Backup(t.Context(), backup.Source{Founding: book}, to); err != nil || to.last != nil {
+		t.Errorf("backup: %v; a purge at its end: %v", err, to.last)
+	}
+}
+
 func anewFor(size int) func(*backup.File, *store.Store) error {
 	return func(b *backup.File, s *store.Store) error { return b.InstallAnew(s, size) }
 }

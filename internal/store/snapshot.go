@@ -60,8 +60,8 @@ func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 	return err
 }
 
-// Close releases the checkpoint.
+// Close releases the checkpoint. It may be called more than once.
 func (v *View) Close() {
-	_ = v.tx.Rollback() // ends the read transaction; cannot fail
+	_ = v.tx.Rollback() // fails only if the transaction has ended before
 	v.done()
 }
