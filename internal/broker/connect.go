@@ -131,7 +131,7 @@ func (h *handshake) checkWill(w *mqtt.Will) error {
 	case !c.takesName(w.Topic, false):
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
-	case !c.mayPublish(w.Topic, w.QoS, w.Retain):
+	case !c.mayPublish(w.Topic, w.QoS, w.Retain, false):
 		return lawful{&mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the will's topic is not permitted"}}
 	case !mqtt.FitsPayload(w.Forward, w.Payload):
 		c.broker.counters.invalidPayloads.Add(1)

@@ -95,3 +95,18 @@ func (a *Account) MayRead(user, client, filter string, qos byte) (some, all bool
 func (a *Account) MayReceive(user, client, topic string) bool {
 	return a.now().rules.MayReceive(user, client, topic)
 }
+
+// MayJoin is that of users.Rules.
+func (a *Account) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	return a.now().rules.MayJoin(user, client, queue, filter, qos)
+}
+
+// MayTake is that of users.Rules.
+func (a *Account) MayTake(user, client, queue, topic string) bool {
+	return a.now().rules.MayTake(user, client, queue, topic)
+}
+
+// MayAskReceipt is that of users.Rules.
+func (a *Account) MayAskReceipt(user, client, request string, qos byte) bool {
+	return a.now().rules.MayAskReceipt(user, client, request, qos)
+}
