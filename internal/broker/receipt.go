@@ -107,7 +107,7 @@ func (c *client) permitReceipt(m *ledger.Item) error {
 // published reports whether the client counts as a message's publisher. Anybody can take a client ID, so the user must be the
 // same. Devices that share a user may be told apart by their permissions, so another client ID must be allowed the topic.
 func (c *client) published(m *ledger.Item) bool {
-	if m.User != c.user {
+	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}
 	if m.User == "" { // the message may also be a bridge's, a program's, or that of a user who connected below ledger.Level

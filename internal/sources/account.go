@@ -23,6 +23,8 @@ type Account struct {
 	login   Login  // without the password
 	hash    *passwords.Hash
 	rights  atomic.Pointer[rights]
+
+	mosquitto bool // the source is Mosquitto's files
 }
 
 // rights are what an Account may do.
@@ -41,6 +43,7 @@ func (s *Sources) follow(m *member, l *Login, g *Grant) *Grant {
 		sources: s, source: m.name, hash: g.hash,
 		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Address: l.Address},
 	}
+	_, a.mosquitto = m.source.(*mosquittoSource)
 	nothing, _ := users.NewRules(nil, false)
 	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing}) // the grant may come from the cache, so now will ask again
 	followed := *g
@@ -75,6 +78,10 @@ func (a *Account) Stands() bool { return a.now().stands }
 
 // Leave is called when the connection has ended.
 func (a *Account) Leave() {}
+
+// DropsDeniedWill reports whether the client is admitted without its will if it may not publish that. Mosquitto does so, and devices
+// that were set up for it may rely on it.
+func (a *Account) DropsDeniedWill() bool { return a.mosquitto }
 
 // MayPublish is that of users.Rules.
 func (a *Account) MayPublish(user, client, topic string, qos byte, retain bool) bool {
