@@ -211,3 +211,36 @@ func TestTheBrokerDoesWhatUserMaySays(t *testing.T) {
 		})
 	}
 }
+
+// lenient is an account that says what becomes of a denied will.
+type lenient struct {
+	changing
+	drops bool
+}
+
+func (l *lenient) DropsDeniedWill() bool { return l.drops }
+
+func TestAnAccountMayHaveADeniedWillDropped(t *testing.T) {
+	config := broker.Config{Accounts: func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		if a.ID == "hub" {
+			return nil, broker.ErrPass
+		}
+		return &broker.Grant{Account: &lenient{changing{Authorizer: reserved}, a.ID == "lenient"}}, nil
+	}}
+	with := func(name string) func(*mqtt.Connect) {
+		return func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: name} }
+	}
+	play(t, config, func(k *kit) {
+		hub := k.join("hub", mqtt.V5)
+		hub.subscribe("#")
+		for _, version := range versions {
+			k.join("lenient", version, with("private")).hangUp()
+			hub.gets()
+			k.join("lenient", version, with("public")).hangUp()
+			hub.gets(`PUBLISH public ""`)
+		}
+		strict := k.dial("strict", mqtt.V5)
+		strict.connect(with("private"))
+		strict.gets("CONNACK 87", "closed")
+	})
+}
