@@ -12,6 +12,3 @@ func (s *Server) HoldApplier(release <-chan struct{}) {
 	go i.node.Do(func(*replica.Machine) { close(held); <-release })
 	<-held
 }
-
-// DialAs connects such a client with a server.
-var DialAs = (*Server).dial
