@@ -36,7 +36,7 @@ type accounts struct {
 
 func parseAccounts(path string, data []byte) (*accounts, error) {
 	var f accountsFile
-	if err := tomlfile.DecodeEntries(path, data, "users", &f); err != nil {
+	if err := tomlfile.Decode(path, data, &f); err != nil {
 		return nil, err
 	}
 	a := &accounts{
