@@ -139,6 +139,7 @@ func (c *client) conclude(err error) {
 		c.expires.Stop()
 	}
 	c.source.turn.End()
+	c.source.endWatch()
 	c.log("client disconnected", zap.Error(err))
 	c.leaveQuota()
 	if c.login != nil {

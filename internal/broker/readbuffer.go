@@ -38,7 +38,8 @@ type readBuffer struct {
 
 	// Of any other connection, where the first byte that comes is read alone.
 	first    [1]byte
-	hasFirst bool // and is still to be taken
+	hasFirst bool           // and is still to be taken
+	ahead    chan firstRead // of any connection, if watchHangUp is reading that byte; else nil
 }
 
 // errNothingYet is returned by a read without waiting when there is no input.
@@ -78,7 +79,7 @@ func (s *source) awaitInput() error {
 	}
 	s.beginWait()
 	var err error
-	if b.raw == nil {
+	if b.raw == nil || b.ahead != nil {
 		err = s.awaitByte()
 	} else if err = b.raw.Read(b.fill); err == nil {
 		err = b.err
@@ -154,7 +155,7 @@ func (s *source) awaitByte() error {
 	s.releaseBuffer()
 	s.park()
 	s.turn.End()
-	n, err := s.conn.Read(b.first[:])
+	n, err := s.readFirst()
 	s.takeTurn()
 	s.parked.Store(false)
 	if n == 0 && err != nil {

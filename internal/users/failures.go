@@ -17,11 +17,11 @@ const (
 	mostDelay    = 4 * time.Second
 )
 
-// How many logins may wait from one address, including delayed answers: from a slowed address, and from any other. Many
-// honest clients may share an address.
+// How many logins may wait from one address, including delayed answers: from a slowed address, and from any other. A whole
+// fleet may share an address.
 const (
 	mostSlowed = 64
-	mostInLine = 1024
+	mostInLine = maxInside
 )
 
 // Limits over all addresses: how many are remembered for failures, and how many answers are delayed.
