@@ -127,7 +127,7 @@ func withoutKnown(cmd *cobra.Command, names []string, known map[string]bool) []s
 	all := len(names)
 	names = slices.DeleteFunc(names, func(name string) bool { return known[users.Normal(name)] })
 	if len(names) < all {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%d users exist already and stay as they are\n", all-len(names))
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out %d of %d names: these users exist already\n", all-len(names), all)
 	}
 	return names
 }

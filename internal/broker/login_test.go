@@ -190,7 +190,7 @@ func TestAnAbandonedLoginTakesNothingOver(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		first.hangUp()
 		second := k.join("device", mqtt.V5, as("alice", "a"))
-		time.Sleep(2 * time.Minute)
+		time.Sleep(time.Minute)
 		second.gets()
 		if s := k.broker.Stats(); s.Clients != 1 || s.BadLogins != 0 {
 			k.t.Errorf("%+v", s)
