@@ -1,13 +1,15 @@
 package speed
 
 import (
-	"context"
+	"bytes"
 	"encoding/csv"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +17,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bench"
-	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
@@ -145,26 +147,19 @@ func (f fleet) startMosquitto(t *testing.T, b *broker) ([][]string, restarter) {
 }
 
 // connectAll waits until the broker listens, and connects all devices at once. One that fails tries again after a second.
-func connectAll(t *testing.T, addr string, logins [][]string) (all []*client.Client, refused int64) {
+func connectAll(t *testing.T, addr string, logins [][]string) (all []net.Conn, refused int64) {
 	kit.Await(t, "the broker to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		return err == nil && conn.Close() == nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
+	deadline := time.Now().Add(5 * time.Minute)
 	var failures atomic.Int64
 	var group sync.WaitGroup
-	all = make([]*client.Client, len(logins))
+	all = make([]net.Conn, len(logins))
 	for i, login := range logins {
 		group.Go(func() {
-			// Several addresses, because the kernel searches long for a free port once most of one address are in use.
-			dialer := net.Dialer{LocalAddr: sourceAddress(i)}
-			for ctx.Err() == nil {
-				conn, err := dialer.DialContext(ctx, "tcp", addr)
-				if err == nil {
-					all[i], err = client.Connect(ctx, conn, client.Options{ClientID: login[0], Username: login[0], Password: login[1]})
-				}
-				if err == nil {
+			for time.Now().Before(deadline) {
+				if all[i] = connectDevice(addr, i, login, deadline); all[i] != nil {
 					return
 				}
 				failures.Add(1)
@@ -172,18 +167,39 @@ func connectAll(t *testing.T, addr string, logins [][]string) (all []*client.Cli
 			}
 		})
 	}
-	group.Wait()
-	check(t, ctx.Err())
+	if group.Wait(); slices.Contains(all, nil) {
+		t.Fatal("not all devices got in")
+	}
 	return all, failures.Load()
 }
 
-// sourceAddress returns the address of a device: 2,000 of them share one. Only Linux has all of 127.0.0.0/8 on loopback.
-func sourceAddress(device int) net.Addr {
-	return &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+device/2000))}
+// connectDevice returns nil if the device is not accepted. It uses no client.Client, whose buffers would cost as much as the broker's
+// work. 2,000 devices share an address, because the kernel searches long for a free port of a crowded one; this needs Linux.
+func connectDevice(addr string, number int, login []string, deadline time.Time) net.Conn {
+	dialer := net.Dialer{Deadline: deadline, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+number/2000))}}
+	conn, err := dialer.Dial("tcp", addr)
+	if err != nil {
+		return nil
+	}
+	connect := mqtt.Connect{
+		Version: mqtt.V311, CleanStart: true, ClientID: login[0],
+		HasUsername: true, Username: login[0], HasPassword: true, Password: []byte(login[1]),
+	}
+	accepted := (&mqtt.Connack{}).Append(nil, mqtt.V311)
+	answer := make([]byte, len(accepted))
+	conn.SetDeadline(deadline)
+	_, _ = conn.Write(connect.Append(nil, mqtt.V311)) // if it fails, so does the read
+	if _, err := io.ReadFull(conn, answer); err != nil || !bytes.Equal(answer, accepted) {
+		conn.Close()
+		return nil
+	}
+	return conn
 }
 
-func closeAll(clients []*client.Client) {
-	for _, c := range clients {
-		c.Close()
+// closeAll resets the connections, so that their ports are free at once.
+func closeAll(conns []net.Conn) {
+	for _, conn := range conns {
+		_ = conn.(*net.TCPConn).SetLinger(0)
+		conn.Close()
 	}
 }
