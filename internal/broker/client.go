@@ -50,7 +50,7 @@ type client struct {
 	from       fair.Key // stream key of its commands
 	program    *program // that embeds the broker and owns the client; nil for others
 	user       string
-	userQuota  *userQuota  // its user's; nil: it is anonymous
+	userQuota  *userQuota  // its user's; nil until it has logged in
 	login      Login       // nil: the connection has proven the user, or a hook has decided for good
 	expires    *time.Timer // ends a login that expires; nil: it does not
 	may        Authorizer
