@@ -1,6 +1,7 @@
 package foxmq
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,9 @@ func settle(u *clusterusers.User, request *admin.User) (secret string, err error
 	}
 	u.Superuser = request.Superuser
 	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
+	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // an earlier release may have stored rules that are refused today
+		return secret, nil
+	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {
 		return "", fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
 	}

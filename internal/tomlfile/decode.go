@@ -116,7 +116,13 @@ func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 		index, known := fields[strings.ToLower(n.name)]
 		if !known {
 			d.noteUnknown(n)
-		} else if err := d.store(n, v.FieldByIndex(index)); err != nil {
+			continue
+		}
+		field := v.FieldByIndex(index)
+		if field.Kind() == reflect.Map && n.kind == unstable.Table && len(n.children) == 0 {
+			continue // a header without keys leaves a map nil
+		}
+		if err := d.store(n, field); err != nil {
 			return err
 		}
 	}

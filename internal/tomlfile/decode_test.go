@@ -46,7 +46,7 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 		"other = [1, 1e3, true, 1979-05-27, 07:32:00, [{ a.b = 'c' }], []]", "[[other.a]]\n[other.a.b]\n[[other.a]]\n[other.a.b]",
 		"[a]\n[a]", "[a.b]\n[a]\n[a]", "a.b = 1\n[a]", "a.b = 1\n[a.c]", "[a.b]\n[a]\nb.c = 1", "[[a]]\n[a]", "[a]\n[[a]]", "a = []\n[[a]]",
 		"a = {}\n[a]", "a = {}\n[a.b]", "a = {}\na.b = 1", "a = { b = 1, b = 2 }", "a = [{ b = 1 }, { b = 2 }]", "a.b = 1\na = 2", "a = 1__0",
-		"a = 1\n\n[b", "a = [\n1,\n", "'' = 1\n\"\" = 2",
+		"[users]", "users = {}", "a = 1\n\n[b", "a = [\n1,\n", "'' = 1\n\"\" = 2",
 	} {
 		f.Add([]byte(text))
 	}

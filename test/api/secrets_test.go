@@ -15,7 +15,7 @@ import (
 
 func TestGeneratedSecrets(t *testing.T) {
 	t.Parallel()
-	c, nodes := start(t, cluster.Config{Nodes: 1, Files: cluster.OneUser})
+	c, nodes := start(t, cluster.Config{Nodes: 1})
 	n := nodes[0]
 	generate := func(method, path string, body map[string]any) string {
 		body["generate-secret"] = true
