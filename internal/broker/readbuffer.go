@@ -28,13 +28,14 @@ type readBuffer struct {
 	raw  syscall.RawConn // nil: it is not one
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // in a call of fill: it is to be read without waiting
-	now  bool    // fd is valid
 	err  error   // that fill or more has come upon
 
 	// Of a plain socket in the midst of a packet.
 	more func(fd uintptr) (done bool)
 	into []byte
 	n    int // how much of it has been read
+
+	now bool // fd is valid; it stands here to share a word with the next fields
 
 	// Of any other connection, where the first byte that comes is read alone.
 	first    [1]byte

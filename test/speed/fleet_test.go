@@ -59,17 +59,21 @@ type fleet struct {
 	secrets bool // else they have passwords
 }
 
-// restart kills the node of a connected fleet and starts it again. All devices come back at once, as soon as it listens.
+// mosquittoBacklog is how many devices connect to Mosquitto at once. With more its listen queue overflows, and the run measures
+// how long TCP waits to try again.
+const mosquittoBacklog = 100
+
+// restart kills the node of a connected fleet and starts it again. The devices come back as soon as it listens.
 func (f fleet) restart(t *testing.T, b broker) (s sample) {
-	start := f.startMosquitto
+	start, atOnce := f.startMosquitto, mosquittoBacklog
 	if b.cluster != nil {
-		start = f.startFoxMQ
+		start, atOnce = f.startFoxMQ, f.devices
 	}
 	logins, again := start(t, &b)
-	before, _ := connectAll(t, b.Addrs[0], logins)
+	before, _ := connectAll(t, b.Addrs[0], logins, atOnce)
 	begin := time.Now()
 	pid := again(func() { closeAll(before) })
-	after, refused := connectAll(t, b.Addrs[0], logins)
+	after, refused := connectAll(t, b.Addrs[0], logins, atOnce)
 	s.add(allBack, time.Since(begin).Seconds())
 	s.add(refusals, float64(refused))
 	s.add(loginCPU, bench.CPUTime(pid).Seconds())
@@ -146,8 +150,8 @@ func (f fleet) startMosquitto(t *testing.T, b *broker) ([][]string, restarter) {
 	}
 }
 
-// connectAll waits until the broker listens, and connects all devices at once. One that fails tries again after a second.
-func connectAll(t *testing.T, addr string, logins [][]string) (all []net.Conn, refused int64) {
+// connectAll waits until the broker listens, and connects all devices, so many at once. One that fails tries again after a second.
+func connectAll(t *testing.T, addr string, logins [][]string, atOnce int) (all []net.Conn, refused int64) {
 	kit.Await(t, "the broker to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		return err == nil && conn.Close() == nil
@@ -155,9 +159,12 @@ func connectAll(t *testing.T, addr string, logins [][]string) (all []net.Conn, r
 	deadline := time.Now().Add(5 * time.Minute)
 	var failures atomic.Int64
 	var group sync.WaitGroup
+	places := make(chan struct{}, atOnce)
 	all = make([]net.Conn, len(logins))
 	for i, login := range logins {
+		places <- struct{}{}
 		group.Go(func() {
+			defer func() { <-places }()
 			for time.Now().Before(deadline) {
 				if all[i] = connectDevice(addr, i, login, deadline); all[i] != nil {
 					return
