@@ -23,8 +23,9 @@ const (
 )
 
 var (
-	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew.
-	webToken = regexp.MustCompile(`eyJ[\w=-]{8,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
+	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew. The
+	// shortest header, {"alg":"none"}, has 19 characters.
+	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
 	// labelled match a secret after the text that announces it, which is the first group.
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),

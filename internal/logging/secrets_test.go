@@ -38,7 +38,9 @@ func TestNoFieldShowsACredential(t *testing.T) {
 }
 
 func TestOrdinaryTextIsNotRedacted(t *testing.T) {
-	for _, text := range []string{"ann@example.org", "https://example.org:8443/a?b=c", "keyboard.eye", "want a Bearer token", "key=value"} {
+	for _, text := range []string{
+		"ann@example.org", "https://example.org:8443/a?b=c", "keyboard.eye", "want a Bearer token", "key=value", "surveyJobProcessor.eu",
+	} {
 		if got := logging.Redact(text); got != text {
 			t.Errorf("%s becomes %s", text, got)
 		}
