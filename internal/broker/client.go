@@ -154,7 +154,7 @@ func (c *client) conclude(err error) {
 // log logs an event of the client at debug level.
 func (c *client) log(message string, more ...zap.Field) {
 	if entry := c.broker.config.Log.Check(zap.DebugLevel, message); entry != nil {
-		entry.Write(append(more, zap.String("client_id", c.id), zap.Stringer("remote_addr", c.conn.RemoteAddr()))...)
+		entry.Write(append(more, zap.String("client_id", c.shownID()), zap.Stringer("remote_addr", c.conn.RemoteAddr()))...)
 	}
 }
 

@@ -106,6 +106,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	c.bridge = h.isBridge(p)
+	h.noteSecrets(p, false) // a login that goes wrong is logged
 	if err := h.logIn(p); err != nil {
 		return err
 	}

@@ -12,15 +12,15 @@ import (
 
 // noteSecrets finds out whether the names in CONNECT are credentials. The client is admitted if its login has succeeded.
 func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
-	c, least := h.client, logging.ShortestSecret
+	c, user, least := h.client, p.Username, logging.ShortestSecret
 	if admitted {
-		least = logging.ShortestToken // a short name stays visible to operators, even if it is also the password
+		user, least = c.user, logging.ShortestToken // a short name stays visible to operators, even if it is also the password
 	}
 	hasPassword := func(name string) bool { return len(p.Password) >= least && strings.Contains(name, string(p.Password)) }
 	// If a password or a certificate has proven the name, it is only a name. Otherwise it may be all that the client logs in with.
 	proven := admitted && (len(p.Password) > 0 || provenName(c.conn) != "")
-	h.secretUser = hasPassword(c.user) || hasToken(c.user) || c.user == p.Username && !proven && logging.LooksRandom(c.user)
-	h.secretID = hasPassword(c.id) || h.secretUser && strings.Contains(c.id, c.user)
+	h.secretUser = hasPassword(user) || hasToken(user) || user == p.Username && !proven && logging.LooksRandom(user)
+	h.secretID = hasPassword(c.id) || h.secretUser && strings.Contains(c.id, user)
 }
 
 func hasToken(name string) bool {

@@ -43,9 +43,11 @@ func TestACredentialInANameIsNotLogged(t *testing.T) {
 		{"c", "ann:" + passphrase, passphrase, passphrase},
 		{"c-" + passphrase, "ann", passphrase, passphrase},
 	} {
-		for _, admits := range []bool{false, true} {
-			core, logs := observer.New(zap.InfoLevel)
-			config := admitting(admits)
+		invalid := broker.Config{Accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
+			return &broker.Grant{Rules: []users.Rule{{}}}, nil
+		}}
+		for login, config := range map[string]broker.Config{"refused": admitting(false), "admitted": admitting(true), "invalid rules": invalid} {
+			core, logs := observer.New(zap.DebugLevel)
 			config.Log = zap.New(core)
 			play(t, config, func(k *kit) {
 				p := k.dial(test.id, mqtt.V5)
@@ -54,7 +56,7 @@ func TestACredentialInANameIsNotLogged(t *testing.T) {
 				k.settle()
 			})
 			if got := fmt.Sprint(logs.All()); logs.Len() == 0 || strings.Contains(got, test.secret) {
-				t.Errorf("%+v, admitted %v: the log is %s", test, admits, got)
+				t.Errorf("%+v, %s: the log is %s", test, login, got)
 			}
 		}
 	}
