@@ -101,10 +101,10 @@ func (l *login) verify(
 	from = origin(from)
 	quick := l.noSecret
 	if known && h.OfSecret() {
-		quick, known = h, false
+		quick = h
 	}
 	if h == nil || h.OfSecret() {
-		h = l.decoy(a, user)
+		h, known = l.decoy(a, user), false
 	}
 	var p proof
 	if h != nil {
@@ -191,12 +191,16 @@ func (l *login) checkOnce(
 
 // check computes the hash when it is the address's turn.
 func (l *login) check(ctx context.Context, from netip.Addr, p proof, h *passwords.Hash, password []byte) (right bool, err error) {
+	failed := l.failures.count(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
 		return false, err
 	}
 	defer l.queue.leave(from)
 	if l.successes.recall(p) { // checked meanwhile for another address
 		return true, nil
+	}
+	if l.failures.count(from)-failed >= mostFailedAhead {
+		return false, ErrBusy
 	}
 	l.counters.checking.Add(1)
 	defer l.counters.checking.Add(-1)

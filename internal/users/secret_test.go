@@ -93,6 +93,9 @@ func TestAWrongSecretTakesAsMuchWorkAsAWrongPassword(t *testing.T) {
 	wrong("an unknown user with the secret of the hash that is passed", func(from netip.Addr) error {
 		return s.Verify(t.Context(), from, "other", foreign, false, []byte(foreignSecret))
 	})
+	wrong("a user without a hash, with the password of the decoy", func(from netip.Addr) error {
+		return s.Verify(t.Context(), from, "other", nil, true, []byte("a"))
+	})
 	logins := [][2]string{{"device", "guess"}, {"device", "a"}, {"device", foreignSecret}, {"alice", secret}}
 	for i := range 10 {
 		logins = append(logins, [2]string{"nobody" + strconv.Itoa(i), secret})
