@@ -102,6 +102,9 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 	for _, n := range table.children {
 		key.SetString(n.name)
 		value.SetZero()
+		if earlier := v.MapIndex(key); earlier.IsValid() { // [users.a] and [Users.a] fill one value
+			value.Set(earlier)
+		}
 		if err := d.store(n, value); err != nil {
 			return err
 		}

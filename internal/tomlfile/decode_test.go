@@ -47,6 +47,7 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 		"[a]\n[a]", "[a.b]\n[a]\n[a]", "a.b = 1\n[a]", "a.b = 1\n[a.c]", "[a.b]\n[a]\nb.c = 1", "[[a]]\n[a]", "[a]\n[[a]]", "a = []\n[[a]]",
 		"a = {}\n[a]", "a = {}\n[a.b]", "a = {}\na.b = 1", "a = { b = 1, b = 2 }", "a = [{ b = 1 }, { b = 2 }]", "a.b = 1\na = 2", "a = 1__0",
 		"[users]", "users = {}", "a = 1\n\n[b", "a = [\n1,\n", "'' = 1\n\"\" = 2",
+		"[users.a]\nrate = 1\n[Users.a]\nfull-name = 'A'",
 	} {
 		f.Add([]byte(text))
 	}
