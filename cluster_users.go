@@ -56,13 +56,11 @@ func (c clusterUsers) show(name string, u *clusterusers.User) admin.User {
 // Add implements admin.Users.
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u clusterusers.User
-	secret, err := settle(&u, &request)
+	err := settle(&u, &request)
 	if err == nil {
 		err = c.store.Add(ctx, request.Name, &u)
 	}
-	added := c.show(request.Name, &u)
-	added.Secret = secret
-	return added, userError(err)
+	return c.show(request.Name, &u), userError(err)
 }
 
 // Change implements admin.Users.
@@ -70,12 +68,11 @@ func (c clusterUsers) Change(ctx context.Context, name string, change func(*admi
 	var changed admin.User
 	err := c.store.Change(ctx, name, func(u *clusterusers.User) error {
 		request := c.show(name, u)
-		if err := change(&request); err != nil {
-			return err
+		err := change(&request)
+		if err == nil {
+			err = settle(u, &request)
 		}
-		secret, err := settle(u, &request)
 		changed = c.show(name, u)
-		changed.Secret = secret
 		return err
 	})
 	return changed, userError(err)
@@ -89,18 +86,12 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 // hashing has requests hash one password at a time, since each takes a processor and much memory.
 var hashing sync.Mutex
 
-// settle gives a user what a request says, and returns the secret if it has generated one.
-func settle(u *clusterusers.User, request *admin.User) (secret string, err error) {
-	switch {
-	case request.Password != "" && request.Hash != "":
-		return "", fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
-	case request.Secret != "":
-		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret", clusterusers.ErrInvalid)
-	case request.GenerateSecret && request.Password+request.Hash != "":
-		return "", fmt.Errorf("%w: generate-secret takes the place of a password or a hash", clusterusers.ErrInvalid)
-	case request.GenerateSecret:
-		secret, request.Hash = users.NewSecret()
-	case request.Password != "":
+// settle gives a user what a request says.
+func settle(u *clusterusers.User, request *admin.User) (err error) {
+	if request.Password != "" {
+		if request.Hash != "" {
+			return fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
+		}
 		hashing.Lock()
 		request.Hash = users.Hash([]byte(request.Password))
 		hashing.Unlock()
@@ -112,12 +103,12 @@ func settle(u *clusterusers.User, request *admin.User) (secret string, err error
 	u.Superuser = request.Superuser
 	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
 	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // an earlier release may have stored rules that are refused today
-		return secret, nil
+		return nil
 	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {
-		return "", fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
 	}
-	return secret, nil
+	return nil
 }
 
 // userError returns the error that the admin listener knows.

@@ -24,27 +24,16 @@ func newUser() *cobra.Command {
 
 func newUserAdd() *cobra.Command {
 	var path, mode, hash string
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "add [USERNAME] [PASSWORD]",
 		Short: "Add a user to users.toml, or to the whole cluster",
 		Long: `Add a user to users.toml, or with --cluster to the whole cluster. What is not given is asked for. A password on the
 command line can be seen by others while the command runs. If standard input is no terminal, the password is its first line.
-Only its hash leaves this machine.
-
-Give devices generated secrets: thousands of these can log in each second, but only about 50 passwords for each processor.
---generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; those who
-exist already are left out. A secret is printed only this once.`,
+Only its hash leaves this machine.`,
 		Args: arguments(0, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if mode != "append" && mode != "truncate" {
 				return usagef("--write-mode %q: want append or truncate", mode)
-			}
-			if err := secrets.check(cmd, args); err != nil {
-				return err
-			}
-			if secrets.namesFile != "" {
-				return addDevicesToFile(cmd, secrets.namesFile, path, mode == "truncate")
 			}
 			console := newConsole(cmd)
 			name, err := console.name(args, users.CheckNewName)
@@ -54,24 +43,22 @@ exist already are left out. A secret is printed only this once.`,
 			if err != nil {
 				return err
 			}
-			secret, made, err := secrets.hashFor(console, args)
+			password, err := console.passwordFor(args)
 			if err != nil {
 				return err
 			}
-			if err := addUsers(path, mode == "truncate", users.Credential{Name: name, Hash: made}); err != nil {
+			if err := addUser(path, name, password, mode == "truncate"); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-			return printSecret(cmd, secret)
+			return nil
 		},
 	}
 	cmd.Flags().StringVarP(&path, "output-file", "O", "foxmq.d/users.toml", "`file` to write to")
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
 		"`mode`: append to the file, or truncate it and so drop all other users")
 	hashFlag(cmd, &hash)
-	secrets.addGenerate(cmd)
-	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "", "`file` with a user name on each line, or - for standard input; each gets a generated secret")
-	return orCluster(cmd, secrets.orOnCluster(&hash, addClusterUser(&hash)), "output-file", "write-mode")
+	return orCluster(cmd, addClusterUser(&hash), "output-file", "write-mode")
 }
 
 func newUserGenerate() *cobra.Command {
@@ -92,7 +79,7 @@ it is the first line there.`,
 	}
 }
 
-func addUsers(path string, truncate bool, added ...users.Credential) error {
+func addUser(path, name, password string, truncate bool) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
@@ -100,7 +87,7 @@ func addUsers(path string, truncate bool, added ...users.Credential) error {
 	if truncate {
 		write = users.Replace
 	}
-	return hintOnExisting(write(path, added...), path)
+	return hintOnExisting(write(path, name, users.Hash([]byte(password))), path)
 }
 
 // hintOnExisting says what to do about a user who is there already.

@@ -6,7 +6,6 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/topic"
-	"github.com/foxmq/foxmq/internal/users"
 )
 
 // subscription says how a client wants the messages that match a filter.
@@ -113,11 +112,13 @@ func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 // the subscription is granted, and messages on the others are not delivered. Members of a shared subscription must be
 // allowed to read all of it, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
-	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
-	if v.Partly {
+	group, plain, _ := topic.Parse(filter)
+	some, all := c.may.MayRead(c.user, c.id, plain, qos)
+	if some && !all && group == "" {
 		c.screened.Store(true)
+		return true
 	}
-	return v.May
+	return all
 }
 
 // subscription converts a subscription for the dispatcher.

@@ -6,7 +6,6 @@ package logging
 
 import (
 	"io"
-	"slices"
 	"strings"
 	"sync"
 
@@ -72,10 +71,7 @@ func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.Ch
 
 // Write implements zapcore.Core.
 func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	all := slices.Concat(c.with, fields)
-	for i := range all {
-		all[i] = redacted(all[i])
-	}
+	all := append(c.with[:len(c.with):len(c.with)], fields...)
 	entry, err := c.format(nil, &e, all)
 	if err != nil {
 		return err
