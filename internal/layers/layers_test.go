@@ -39,6 +39,7 @@ var packages = []struct {
 	{"internal/queues", nil},
 	{"internal/latency", nil},
 	{"internal/loss", nil},
+	{"internal/share", nil},
 	{"internal/multisha", nil},
 	{"internal/merkle", []string{"internal/multisha"}},
 	{"internal/ledger", []string{"internal/merkle", "internal/multisha"}},
@@ -66,7 +67,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
-		"internal/ledger", "internal/loss", "internal/merkle",
+		"internal/ledger", "internal/loss", "internal/merkle", "internal/share",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -203,7 +204,7 @@ var packages = []struct {
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
 	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session", "internal/merkle", "internal/ledger",
-	"internal/multisha",
+	"internal/multisha", "internal/share",
 }
 
 var banned = map[string]string{
