@@ -77,7 +77,7 @@ func (h *holding) behind(from Start) Behind {
 func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
 	if s.subscriptions[want.Filter] == nil {
 		reading, _ := m.Reading(s.client)
-		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.roomForSubscription(s, want.Filter) {
+		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.maySubscribe(s, want.Filter) {
 			m.counts.SubscriptionsRefused++
 			return mqtt.QuotaExceeded
 		}
