@@ -18,6 +18,9 @@ func (s *Trial) Finish() *verdict.Report {
 	s.Network.Heal()
 	s.AwaitReady()
 	s.drain()
+	if s.work != nil {
+		s.finishWork()
+	}
 	s.awaitRest()
 	second := time.After(time.Second) // in which something may come twice
 	retained := s.retained()
