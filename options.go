@@ -117,6 +117,10 @@ type Options struct {
 	// Let clients in that give no user name.
 	AllowAnonymousLogin bool `flag:"allow-anonymous-login" help:"let clients in that give no user name"`
 
+	// Refuse a client whose id belongs to another user's session, connected or not, so that it can neither take that session over
+	// nor end it. Set it on all nodes. It has an effect from machine level 7 on.
+	BindClientIDs bool `flag:"bind-client-ids" help:"refuse a client whose id belongs to another user's session"`
+
 	// Close a refused connection without telling the client why.
 	SilentConnectErrors bool `flag:"silent-connect-errors" help:"close a refused connection without saying why"`
 

@@ -134,7 +134,8 @@ func (d *decoder) connect() *Connect {
 	c := &Connect{Connection: d.connection()}
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
-	if c.Bound = flags&connectBound != 0; c.Bound && d.level < LevelWithShares {
+	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
+	if (c.Bound || c.Operator) && d.level < LevelWithShares {
 		d.fail("unknown flags")
 	}
 	id := d.block(math.MaxUint16)
