@@ -10,10 +10,14 @@ func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }
 
-// barred reports whether the CONNECT must leave the existing session of its client ID alone. Anonymous clients cannot reserve an ID:
+// BarredBy reports whether the CONNECT must leave a user's session with its client ID alone. Anonymous clients cannot reserve an ID:
 // anybody could keep a user out that way.
-func (c *Connect) barred(old *session) bool {
-	return c.Bound && old != nil && old.user != "" && old.user != c.User
+func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
+
+// Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
+func (m *Machine) Bars(c *Connect) bool {
+	old := m.clients[c.ClientID]
+	return old != nil && c.BarredBy(old.user)
 }
 
 // exceedsConnect checks the shares for a CONNECT that takes the place of old, which may be nil.

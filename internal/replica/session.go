@@ -48,14 +48,14 @@ func (m *Machine) Connected(client string) bool {
 func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	n := m.nodes[res.Node]
 	old := m.clients[c.ClientID]
-	if c.barred(old) {
+	if m.Bars(c) {
 		return Refused
 	}
 	a := m.accounts.pin(holderOf(c.ClientID, c.User))
 	defer m.accounts.unpin(a)
 	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
 	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) || !m.roomForWill(old, c) ||
-		!m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
+		!c.Operator && !m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
 		m.counts.ConnectsRefused++
 		return Full
 	}

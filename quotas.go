@@ -1,0 +1,28 @@
+package foxmq
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// quotas shows the accounts and quotas to the admin listener.
+type quotas struct{ *instance }
+
+// View implements admin.Quotas.
+func (q quotas) View(look func(*replica.Machine)) error { return q.node.Do(look) }
+
+// Set implements admin.Quotas.
+func (q quotas) Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error) {
+	if q.node.Node().Level() < replica.LevelWithShares {
+		return 0, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", admin.ErrLevel, replica.LevelWithShares)
+	}
+	outcomes, err := q.broker.Order(ctx, fair.Key{}, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return outcomes[0], nil
+}
