@@ -135,7 +135,7 @@ var packages = []struct {
 		"internal/filewatch", "internal/store", "internal/textfile", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/history", "internal/ledger", "internal/loss",
+		"internal/history", "internal/ledger", "internal/loss", "internal/share",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users", "internal/receipt",
 	}},
@@ -151,7 +151,7 @@ var packages = []struct {
 		"internal/loss", "internal/queues", "internal/replica", "internal/topic",
 	}},
 	{"internal/admin", []string{
-		"internal/bridge", "internal/bridge/plan", "internal/replica",
+		"internal/bridge", "internal/broker", "internal/bridge/plan", "internal/replica",
 		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership", "internal/logging",
