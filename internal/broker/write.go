@@ -76,7 +76,7 @@ func (o *outbox) write() {
 			traceUnsent(out.batch)
 		}
 		clear(out.batch)
-		c.broker.queued.release(&out.cost)
+		c.broker.queued.release(c.userQuota, &out.cost)
 		if err != nil {
 			o.giveUp(err)
 		}
@@ -141,13 +141,10 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.sent.apply(&out.packet, o.fits)
-		out.buf = out.packet.Append(out.buf, c.version)
-		sent++
-		if len(out.buf) >= writeBuffer {
-			if err := o.flush(out); err != nil {
-				return err
-			}
+		if err := o.writePublish(out); err != nil {
+			return err
 		}
+		sent++
 	}
 	c.broker.counters.delivered.Add(sent)
 	c.sent.add(sent, out.now)
@@ -160,6 +157,21 @@ func (o *outbox) send(out *output) error {
 		return nil
 	}
 	return o.continueReplay(out.replay)
+}
+
+// writePublish adds the packet to the buffer, and writes that when it is full. Of a large payload only the beginning is copied:
+// otherwise each slow client would keep a whole copy of a message that counts once.
+func (o *outbox) writePublish(out *output) error {
+	payload := out.packet.Payload
+	copied := min(len(payload), writeBuffer)
+	out.buf = append(out.packet.AppendHead(out.buf, o.client.version), payload[:copied]...)
+	if len(out.buf) < writeBuffer {
+		return nil
+	}
+	if err := o.flush(out); err != nil {
+		return err
+	}
+	return o.writeAll(payload[copied:])
 }
 
 // written records that a batch has left, and how long its messages have waited.
@@ -179,10 +191,17 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 	waits.Flush()
 }
 
-// flush writes the buffer. Each piece that the network accepts restarts the write time-out.
+// flush writes the buffer and empties it.
 func (o *outbox) flush(out *output) error {
+	all := out.buf
+	out.buf = all[:0]
+	return o.writeAll(all)
+}
+
+// writeAll writes in pieces. Each piece that the network accepts restarts the write time-out.
+func (o *outbox) writeAll(rest []byte) error {
 	c := o.client
-	for rest := out.buf; len(rest) > 0; {
+	for len(rest) > 0 {
 		piece := rest[:min(len(rest), 4*writeBuffer)]
 		n, err := o.writePiece(piece)
 		c.broker.counters.bytesSent.Add(uint64(n))
@@ -192,7 +211,6 @@ func (o *outbox) flush(out *output) error {
 		}
 		rest = rest[len(piece):]
 	}
-	out.buf = out.buf[:0]
 	return nil
 }
 
