@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -14,6 +15,12 @@ type quotas struct{ *instance }
 
 // View implements admin.Quotas.
 func (q quotas) View(look func(*replica.Machine)) error { return q.node.Do(look) }
+
+// Holdings implements admin.Quotas.
+func (q quotas) Holdings() ([]broker.Holding, error) { return q.broker.Holdings() }
+
+// PoolSize implements admin.Quotas.
+func (q quotas) PoolSize(p broker.Pool) int64 { return q.broker.PoolSize(p) }
 
 // Set implements admin.Quotas.
 func (q quotas) Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -54,8 +55,8 @@ func newQuotaList() *cobra.Command {
 func writeAccounts(w io.Writer, list *admin.AccountList) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
-	for _, a := range list.Accounts {
-		for _, p := range list.Pools {
+	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
+		for _, p := range slices.Concat(list.Pools, list.NodePools) {
 			show := func(n int64) string { return strconv.FormatInt(n, 10) }
 			if p.Bytes {
 				show = size

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/tokens"
@@ -16,6 +17,9 @@ import (
 type Quotas interface {
 	// View calls look with this node's state, which look must not change.
 	View(look func(*replica.Machine)) error
+	// Holdings and PoolSize are those of this node's broker.
+	Holdings() ([]broker.Holding, error)
+	PoolSize(broker.Pool) int64
 	// Set returns the outcome of the command when it is applied, or ErrLevel.
 	Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error)
 }
@@ -56,6 +60,9 @@ type AccountList struct {
 	Pools    []Pool    `json:"pools"`
 	Accounts []Account `json:"accounts" jsonschema:"at most 1000; first those that hold the largest part of a pool or quota"`
 	Count    int       `json:"count" jsonschema:"accounts, listed or not"`
+
+	NodePools    []Pool    `json:"node_pools" jsonschema:"those that the answering node keeps for itself; they have shares at any machine level, and no quotas"`
+	NodeAccounts []Account `json:"node_accounts" jsonschema:"what users hold of these; at most 1000, the largest first"`
 }
 
 // QuotaChange sets or removes some quotas of a user.
@@ -94,7 +101,30 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	for i := range views {
 		list.Accounts = append(list.Accounts, describeAccount(&views[i]))
 	}
+	if err == nil {
+		err = s.addNodeAccounts(&list, in.User)
+	}
 	return list, err
+}
+
+// addNodeAccounts adds what one user, or with "" everybody, holds on this node.
+func (s *Server) addNodeAccounts(list *AccountList, user string) error {
+	for p := range broker.Pools {
+		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Quotas.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
+	}
+	holdings, err := s.cfg.Quotas.Holdings()
+	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
+	list.NodeAccounts = []Account{}
+	for _, h := range holdings[:min(len(holdings), listedAccounts)] {
+		a := describeAccount(&replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
+		for p := range broker.Pools {
+			if h.Held[p] != 0 {
+				a.Held[p.String()] = h.Held[p]
+			}
+		}
+		list.NodeAccounts = append(list.NodeAccounts, a)
+	}
+	return err
 }
 
 func describeAccount(v *replica.AccountView) Account {

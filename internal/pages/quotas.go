@@ -21,11 +21,18 @@ type holding struct {
 
 func quotas(v *visit) (any, error) {
 	list, err := get[admin.AccountList](v, "/v1/quotas", "user", v.Query.Get("user"))
-	rows := make([]account, min(len(list.Accounts), pageRows))
+	return struct {
+		admin.AccountList
+		Rows, NodeRows []account
+	}{list, accountRows(list.Accounts, list.Pools), accountRows(list.NodeAccounts, list.NodePools)}, err
+}
+
+func accountRows(accounts []admin.Account, pools []admin.Pool) []account {
+	rows := make([]account, min(len(accounts), pageRows))
 	for i := range rows {
 		a := &rows[i]
-		a.Account = list.Accounts[i]
-		for _, p := range list.Pools {
+		a.Account = accounts[i]
+		for _, p := range pools {
 			most, limited := a.Quota[p.Name]
 			if !limited {
 				most = p.Size
@@ -35,10 +42,7 @@ func quotas(v *visit) (any, error) {
 			}
 		}
 	}
-	return struct {
-		admin.AccountList
-		Rows []account
-	}{list, rows}, err
+	return rows
 }
 
 func setQuota(v *visit) (next, outcome string, err error) {
