@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -65,6 +66,13 @@ type peer struct {
 	older  bool // its program sends no reports
 }
 
+// exchanged records that both sides have each other's report. A member that starts again has no index until it takes part; its last
+// one stands meanwhile, or it would seem to have been behind for ever.
+func (p *peer) exchanged(own, theirs report) {
+	theirs.Index = cmp.Or(theirs.Index, p.Index)
+	p.report, p.told, p.older = theirs, own, false
+}
+
 // Monitor watches this node and its peers.
 type Monitor struct {
 	cfg      Config
@@ -87,7 +95,8 @@ func New(cfg Config) *Monitor {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		p, own := m.peer(ask.Asker(ctx)), m.report()
-		p.report, p.told, p.heard, p.older = *theirs, own, true, false
+		p.exchanged(own, *theirs)
+		p.heard = true
 		return own, nil
 	})
 	return m
@@ -112,7 +121,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		next := &Verdict{NoQuorum: m.lacksQuorum()}
 		if m.cfg.NodeTimeout > 0 && slices.Contains(members, m.cfg.Members.Self()) {
-			m.judge(next, own, m.reports(members), time.Now())
+			m.judge(next, own, members, time.Now())
 		}
 		m.announce(next)
 	}
@@ -138,10 +147,11 @@ func (m *Monitor) report() report {
 	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
 }
 
-// peer returns what is known about a member. The caller holds mu.
+// peer returns what is known about a member. A newcomer starts one index behind this node: it is in doubt, and has the whole timeout
+// for its first report. The caller holds mu.
 func (m *Monitor) peer(member int) *peer {
 	if m.peers[member] == nil {
-		m.peers[member] = &peer{}
+		m.peers[member] = &peer{report: report{Index: max(m.index, 1) - 1}}
 	}
 	return m.peers[member]
 }
@@ -175,7 +185,7 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	p.asking = false
 	switch {
 	case err == nil:
-		p.report, p.told, p.older = theirs, own, false
+		p.exchanged(own, theirs)
 	case errors.Is(err, ask.ErrOlder):
 		p.told, p.older = own, true
 	}
@@ -196,8 +206,9 @@ func (m *Monitor) reports(members []int) map[int]report {
 }
 
 // judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it probes while a peer is in doubt.
-func (m *Monitor) judge(v *Verdict, own report, reports map[int]report, now time.Time) {
-	m.timeline.observe(reached(own, reports), now)
+func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
+	reports := m.reports(members)
+	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
 	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind, ownRecovery)
 	doubt := false
 	for _, member := range slices.Sorted(maps.Keys(reports)) {
@@ -214,14 +225,19 @@ func (m *Monitor) judge(v *Verdict, own report, reports map[int]report, now time
 }
 
 // reached returns the highest index that a supermajority has reported, or all members but one if a supermajority is everybody.
-// Faulty members alone can neither raise it nor hold it back.
-func reached(own report, reports map[int]report) uint64 {
+// Faulty members alone can neither raise it nor hold it back. While older programs send no reports, it takes a supermajority of the
+// rest, and still more than may be faulty.
+func reached(own report, reports map[int]report, all event.Members) uint64 {
 	indexes := []uint64{own.Index}
 	for _, r := range reports {
 		indexes = append(indexes, r.Index)
 	}
+	needed := max(event.Members(len(indexes)).Certifying(), all.Faulty()+1)
+	if needed > len(indexes) {
+		return 0
+	}
 	slices.Sort(indexes)
-	return indexes[len(indexes)-event.Members(len(indexes)).Certifying()]
+	return indexes[len(indexes)-needed]
 }
 
 // lacksQuorum reports whether the node has had no quorum for the quorum timeout. Peers that are connected and order nothing
