@@ -70,9 +70,10 @@ type Amounts [Pools]int64
 // account has what a holder holds.
 type account struct {
 	Holder
-	held  Amounts
-	quota *quota // nil for most
-	pins  int    // sessions and running commands that refer to it, even if it holds nothing
+	held   Amounts
+	quota  *quota // nil for most
+	parked int    // bytes, see maxParkedTotal
+	pins   int    // sessions and running commands that refer to it, even if it holds nothing
 }
 
 func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
