@@ -43,13 +43,18 @@ type queueTotal struct {
 	large map[*replica.Message]*body // see shareLarge; guarded by mu
 }
 
+// plenty is the fast path of admit: it reports whether the queue is short and half of the total stays free.
+func (t *queueTotal) plenty(held, more int) bool {
+	return held <= leastShare && t.seen+t.fresh+int64(more) <= t.most/2
+}
+
 // admit reports whether the client's queue, which holds so many bytes, may take the entry, and whether that is an overdraft.
 func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok, overdraft bool) {
 	half, more, short := t.most/2, int64(e.Size), held <= leastShare
-	if short && t.seen+t.fresh+more <= half {
+	a, size, taken := &c.userQuota.account, int64(held)+more, t.taken.Load()+t.fresh
+	if size <= half-taken {
 		return true, false
 	}
-	a, size, taken := &c.userQuota.account, int64(held)+more, t.taken.Load()+t.fresh
 	own := a.queued()
 	if !short && size > half-min(own, taken) && size > half/max(1, a.held[PoolConnections].Load()) {
 		return false, false
@@ -84,8 +89,8 @@ func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	c := o.client
 	total := &c.broker.queued
-	if !e.Free {
-		switch ok, overdraft := total.admit(c, o.session.Bytes()+o.leaving, e); {
+	if held := o.session.Bytes() + o.leaving; !e.Free && !total.plenty(held, e.Size) {
+		switch ok, overdraft := total.admit(c, held, e); {
 		case !ok:
 			c.broker.counters.queueTotalFull.Add(1)
 			return e.Refusal()

@@ -141,14 +141,20 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.sent.apply(&out.packet, o.fits)
-		if err := o.writePublish(out); err != nil {
-			return err
-		}
+		// Of a large payload only the beginning is copied, or each slow client would keep a copy of a message that counts once.
+		payload := out.packet.Payload
+		copied := min(len(payload), writeBuffer)
+		out.buf = append(out.packet.AppendHead(out.buf, c.version), payload[:copied]...)
 		sent++
+		if len(out.buf) >= writeBuffer {
+			if err := o.flush(out, payload[copied:]); err != nil {
+				return err
+			}
+		}
 	}
 	c.broker.counters.delivered.Add(sent)
 	c.sent.add(sent, out.now)
-	if err := o.flush(out); err != nil {
+	if err := o.flush(out, nil); err != nil {
 		return err
 	}
 	o.written(out.batch)
@@ -157,21 +163,6 @@ func (o *outbox) send(out *output) error {
 		return nil
 	}
 	return o.continueReplay(out.replay)
-}
-
-// writePublish adds the packet to the buffer, and writes that when it is full. Of a large payload only the beginning is copied:
-// otherwise each slow client would keep a whole copy of a message that counts once.
-func (o *outbox) writePublish(out *output) error {
-	payload := out.packet.Payload
-	copied := min(len(payload), writeBuffer)
-	out.buf = append(out.packet.AppendHead(out.buf, o.client.version), payload[:copied]...)
-	if len(out.buf) < writeBuffer {
-		return nil
-	}
-	if err := o.flush(out); err != nil {
-		return err
-	}
-	return o.writeAll(payload[copied:])
 }
 
 // written records that a batch has left, and how long its messages have waited.
@@ -191,11 +182,13 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 	waits.Flush()
 }
 
-// flush writes the buffer and empties it.
-func (o *outbox) flush(out *output) error {
-	all := out.buf
-	out.buf = all[:0]
-	return o.writeAll(all)
+// flush writes the buffer and then the rest of its last packet, and empties the buffer.
+func (o *outbox) flush(out *output, rest []byte) error {
+	if err := o.writeAll(out.buf); err != nil {
+		return err
+	}
+	out.buf = out.buf[:0]
+	return o.writeAll(rest)
 }
 
 // writeAll writes in pieces. Each piece that the network accepts restarts the write time-out.
