@@ -79,7 +79,6 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newHistory(),
 		newDrain(),
 		newQueue(),
-		newQuota(),
 		newToken(),
 		newFound(),
 		newBackup(),

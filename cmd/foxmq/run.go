@@ -71,7 +71,6 @@ func newRun() *cobra.Command {
 			}
 			defer reloadOnHangup(server)()
 			go tellSystemd(ctx, server, log)
-			go limitGarbage(ctx)
 			return hintOnAccess(server.Run(ctx))
 		},
 	}

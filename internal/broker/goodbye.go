@@ -48,13 +48,9 @@ func (h *handshake) awaitGoodbye() {
 }
 
 // streamKey returns the key under which the stream schedules the client's commands. All connections with the same
-// user, client id and address share it, so their commands stay in order.
+// client id and address share it, so their commands stay in order.
 func streamKey(c *client) fair.Key {
-	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
-	if c.user != "" {
-		key.User = maphash.String(idSeed, c.user)
-	}
-	return key
+	return fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
 }
 
 var idSeed = maphash.MakeSeed()

@@ -121,8 +121,7 @@ func (c *client) lookFor(from *replica.Start, seen string) error {
 	switch {
 	case store == nil || !store.Keeps():
 		return errNotKept
-	case !c.hasRoom(PoolReaders, 1):
-		c.refusedShare(PoolReaders)
+	case c.broker.readers.count.Load() >= maxReaders:
 		return errReaders
 	}
 	if err := followRestore(store, from, seen); err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // programIDs is the prefix of client ids that are reserved for programs that embed a node.
-const programIDs = replica.ProgramIDs
+const programIDs = "$foxmq/"
 
 // program is the program that embeds the broker, as the owner of a client. The client's connection then has a method
 //

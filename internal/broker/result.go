@@ -19,10 +19,6 @@ func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 		return
 	}
 	c := h.client
-	if r.Outcome == replica.Refused {
-		c.refuse(errIDBound)
-		return
-	}
 	if r.Outcome != replica.Applied {
 		c.refuse(&mqtt.Error{Code: mqtt.QuotaExceeded})
 		return

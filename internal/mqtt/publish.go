@@ -102,11 +102,6 @@ func (d *decoder) publishProperties(p *Publish) {
 
 // Append implements Packet.
 func (p *Publish) Append(dst []byte, v Version) []byte {
-	return append(p.AppendHead(dst, v), p.Payload...)
-}
-
-// AppendHead appends all of the packet that comes before the payload.
-func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 	remaining, properties := p.lengths(v)
 	dst = append(dst, p.first())
 	dst = appendVarint(dst, remaining)
@@ -118,7 +113,7 @@ func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 		dst = appendVarint(dst, properties)
 		dst = p.appendProperties(dst)
 	}
-	return dst
+	return append(dst, p.Payload...)
 }
 
 // first returns the packet's first byte.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.
@@ -12,8 +13,6 @@ type session struct {
 	mark
 	client    string
 	user      string // of conn
-	anonymous bool   // conn was made at LevelWithShares, without a user
-	account   *account
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
 	connected bool
@@ -29,8 +28,6 @@ type session struct {
 	cursors       []*cursor      // by ascending numbers
 	duties        *duties        // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
-
-	subscriptionBytes int // its part of Machine.subscriptionBytes
 
 	willAt timer // only without a connection
 	endAt  timer // only without a connection
@@ -48,14 +45,9 @@ func (m *Machine) Connected(client string) bool {
 func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	n := m.nodes[res.Node]
 	old := m.clients[c.ClientID]
-	if m.Bars(c) {
-		return Refused
-	}
-	a := m.accounts.pin(holderOf(c.ClientID, c.User))
-	defer m.accounts.unpin(a)
-	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
-	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) || !m.roomForWill(old, c) ||
-		!c.Operator && !m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
+	present := !c.Clean && m.Stored(c.ClientID)
+	if len(n.connections) >= m.limits.Connections || c.Expiry > 0 && !present && !m.roomForSession(old) ||
+		!m.roomForWill(old, c) {
 		m.counts.ConnectsRefused++
 		return Full
 	}
@@ -71,36 +63,31 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	s := old
 	if !present {
-		s = &session{client: c.ClientID, user: c.User, account: a, epoch: m.index, lasting: c.Expiry > 0}
+		s = &session{client: c.ClientID, epoch: m.index, lasting: c.Expiry > 0}
 		m.clients[c.ClientID] = s
-		m.chargeSession(s, 1)
+		m.counts.Sessions += one(s.lasting)
+		m.counts.SessionBytes += s.cost()
 	}
 	s.conn = Conn{Node: res.Node, Incarnation: n.incarnation, Number: c.Connection}
 	s.connected, s.expiry, s.willDelay = true, c.Expiry, c.WillDelay
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
-	if s.user != c.User {
-		m.changeUser(s, c.User, a)
+	if present && s.user != c.User {
+		m.discardDirect(s)
 	}
-	s.anonymous = c.User == "" && m.level >= LevelWithShares
+	m.setUser(s, c.User)
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
 	m.reviewDuties(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
-	m.chargeConnection(s, 1)
+	m.counts.Connections++
 	res.effect(Connected, s)
 	if s.lasting {
 		res.Effects[len(res.Effects)-1].Session = m.resume(s, present)
 	}
 	return Applied
-}
-
-// roomForConnection reports whether the limits allow a node a new connection in place of that of old, which may be nil.
-func (m *Machine) roomForConnection(old *session, node int) bool {
-	replaces := m.level >= LevelWithShares && old != nil && old.connected && old.conn.Node == node
-	return len(m.nodes[node].connections)-one(replaces) < m.limits.Connections
 }
 
 // roomForSession reports whether the limits allow a new lasting session in place of old, which may be nil.
@@ -120,9 +107,9 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 
 // setWill replaces the session's will. Nil removes it.
 func (m *Machine) setWill(s *session, will *Message) {
-	had := s.cost()
+	m.counts.SessionBytes -= s.cost()
 	s.will = will
-	m.chargeWill(s, s.cost()-had)
+	m.counts.SessionBytes += s.cost()
 }
 
 func one(b bool) int {
@@ -215,7 +202,7 @@ func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
 	m.stopParking(s.bookmark)
-	m.chargeConnection(s, -1)
+	m.counts.Connections--
 	m.reviewDuties(s)
 	res.effect(kind, s)
 }
@@ -273,8 +260,9 @@ func (m *Machine) finish(s *session, res *Result) {
 	}
 	delete(m.clients, s.client)
 	m.changes.drop(s)
+	m.counts.Sessions -= one(s.lasting)
 	m.publishWill(s, res)
-	m.chargeSession(s, -1)
+	m.counts.SessionBytes -= s.cost() // the will was removed above
 }
 
 // publishWill publishes the will, if there is one. If it cannot be retained because of a limit, it is still delivered,
@@ -288,8 +276,8 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	m.setWill(s, nil)
 	m.changes.touch(s)
 	if will.Direct {
-		if to, b := m.sendDirect(s, will, res); to != nil {
-			m.loseOverflow(to, b, 0)
+		if !m.sendDirect(s, will, res) {
+			m.loseOverflow(m.clients[topic.Recipient(will.Topic)], &body{message: will}, 0)
 		}
 		return
 	}

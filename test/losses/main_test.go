@@ -35,7 +35,6 @@ import (
 // Limits in messages.
 const (
 	sessionHolds = 4
-	queuesHold   = 11 // all together
 	clusterHolds = 12
 	clientHolds  = 5
 )
