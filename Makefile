@@ -143,6 +143,10 @@ bench-release: build ## four nodes beside those of the last release: 40 ms apart
 bench-sessions: build ## lasting sessions with a million retained messages, asleep, and with 10 million deliveries; about 2 minutes
 	@$(SPEED) -run '^TestSessions$$'
 
+.PHONY: bench-fleet
+bench-fleet: build ## how soon 15,000 devices are back after a restart, beside Mosquitto; about 2 minutes
+	@$(SPEED) -run '^TestFleet$$'
+
 .PHONY: profile
 profile: ## where a message's time goes, stage by stage, in about a minute; the profiles go to bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq

@@ -56,11 +56,13 @@ func (c clusterUsers) show(name string, u *clusterusers.User) admin.User {
 // Add implements admin.Users.
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u clusterusers.User
-	err := settle(&u, &request)
+	secret, err := settle(&u, &request)
 	if err == nil {
 		err = c.store.Add(ctx, request.Name, &u)
 	}
-	return c.show(request.Name, &u), userError(err)
+	added := c.show(request.Name, &u)
+	added.Secret = secret
+	return added, userError(err)
 }
 
 // Change implements admin.Users.
@@ -68,11 +70,12 @@ func (c clusterUsers) Change(ctx context.Context, name string, change func(*admi
 	var changed admin.User
 	err := c.store.Change(ctx, name, func(u *clusterusers.User) error {
 		request := c.show(name, u)
-		err := change(&request)
-		if err == nil {
-			err = settle(u, &request)
+		if err := change(&request); err != nil {
+			return err
 		}
+		secret, err := settle(u, &request)
 		changed = c.show(name, u)
+		changed.Secret = secret
 		return err
 	})
 	return changed, userError(err)
@@ -86,12 +89,18 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 // hashing has requests hash one password at a time, since each takes a processor and much memory.
 var hashing sync.Mutex
 
-// settle gives a user what a request says.
-func settle(u *clusterusers.User, request *admin.User) (err error) {
-	if request.Password != "" {
-		if request.Hash != "" {
-			return fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
-		}
+// settle gives a user what a request says, and returns the secret if it has generated one.
+func settle(u *clusterusers.User, request *admin.User) (secret string, err error) {
+	switch {
+	case request.Password != "" && request.Hash != "":
+		return "", fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
+	case request.Secret != "":
+		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret", clusterusers.ErrInvalid)
+	case request.GenerateSecret && request.Password+request.Hash != "":
+		return "", fmt.Errorf("%w: generate-secret takes the place of a password or a hash", clusterusers.ErrInvalid)
+	case request.GenerateSecret:
+		secret, request.Hash = users.NewSecret()
+	case request.Password != "":
 		hashing.Lock()
 		request.Hash = users.Hash([]byte(request.Password))
 		hashing.Unlock()
@@ -103,12 +112,12 @@ func settle(u *clusterusers.User, request *admin.User) (err error) {
 	u.Superuser = request.Superuser
 	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
 	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // an earlier release may have stored rules that are refused today
-		return nil
+		return secret, nil
 	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {
-		return fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
+		return "", fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
 	}
-	return nil
+	return secret, nil
 }
 
 // userError returns the error that the admin listener knows.

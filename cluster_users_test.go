@@ -10,11 +10,11 @@ import (
 )
 
 // An earlier release stored rules with placeholders that are refused today.
-func TestANewPasswordKeepsStoredRules(t *testing.T) {
+func TestANewSecretKeepsStoredRules(t *testing.T) {
 	rule := users.Rule{Publish: true, Filter: "a/${site}"}
 	u := clusterusers.User{Rules: []users.Rule{rule}}
-	err := settle(&u, &admin.User{Password: "another", ACL: sources.WriteACL(u.Rules)})
-	if err != nil || u.Hash == "" || len(u.Rules) != 1 || u.Rules[0] != rule {
+	secret, err := settle(&u, &admin.User{GenerateSecret: true, ACL: sources.WriteACL(u.Rules)})
+	if err != nil || secret == "" || len(u.Rules) != 1 || u.Rules[0] != rule {
 		t.Errorf("%+v, %v", u.Rules, err)
 	}
 }

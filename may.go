@@ -5,15 +5,23 @@ import (
 	"errors"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/sources"
+	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
 // may tells what a client may do once it has logged in, by whoever would decide about its login.
 func (i *instance) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
-	q := users.Question(*asked)
+	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
+	q.Plain = i.node.Node().Level() < replica.LevelWithQueues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
 		return a, err
+	}
+	if q.Joins() {
+		if a.Why, err = i.lookUpQueue(&q); a.Why != "" || err != nil {
+			return a, err
+		}
 	}
 	if i.ignoresNames() {
 		q.User = ""
@@ -31,4 +39,22 @@ func (i *instance) may(ctx context.Context, asked *admin.Question) (a admin.Answ
 	}
 	a.May, a.Why = i.users.Explain(&q)
 	return a, nil
+}
+
+// lookUpQueue adds to a question what the node knows of its queue. It returns a reason if nobody can join the queue that way.
+func (i *instance) lookUpQueue(q *users.Question) (refusal string, err error) {
+	name, filter, _ := topic.ParseQueue(q.Topic)
+	var queue replica.QueueView
+	var exists bool
+	switch err = i.node.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	case err != nil:
+	case !exists && (filter == "" || !topic.ValidQueueName(name)):
+		refusal = "there is no such queue"
+	case filter == "":
+		q.Topic += "/" + queue.Filter
+	case exists && filter != queue.Filter:
+		refusal = "the queue has another filter"
+	}
+	q.NewQueue = !exists
+	return refusal, err
 }

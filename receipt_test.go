@@ -80,7 +80,11 @@ func TestWhoGetsAReceipt(t *testing.T) {
 	c, book := startWithReceipts(t, 2, foxmq.Hooks{
 		Authenticate: func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 			bids := l.User == "alice" || l.User == "bob" || l.User == ""
-			return &foxmq.Grant{Rules: []foxmq.Rule{{Allow: l.ID != "sensor", Filter: "bid", Publish: bids, Subscribe: !bids}}}, nil
+			rules := []foxmq.Rule{{Allow: l.ID != "sensor", Filter: "bid", Publish: bids, Subscribe: !bids}, {Filter: "$SYS/#"}}
+			if l.ID == "kiosk" {
+				rules = append(rules, foxmq.Rule{Filter: "$SYS/receipts/#", Subscribe: true})
+			}
+			return &foxmq.Grant{Rules: rules}, nil
 		},
 		Subscribe: func(_ context.Context, from *foxmq.ClientInfo, s *foxmq.SubscribeRequest) error {
 			switch from.User {
@@ -110,7 +114,7 @@ func TestWhoGetsAReceipt(t *testing.T) {
 		}
 		for who, may := range map[[2]string]bool{
 			{bidder, "desk"}: true, {bidder, "phone"}: bidder != "", {bidder, "sensor"}: false, {"bob", "desk"}: false,
-			{"judge", "j"}: true, {"refused", "r"}: false, {"tenant", "t"}: false,
+			{"judge", "j"}: true, {"refused", "r"}: false, {"tenant", "t"}: false, {bidder, "kiosk"}: false, {"judge", "kiosk"}: false,
 		} {
 			encoded, err := client.Fetch(kit.Context(t), link(1, who[0], who[1]), fmt.Sprint(receipt.Topics, at.Index))
 			if denied, ok := errors.AsType[*client.RefusedError](err); !may && ok && denied.Code == mqtt.NotAuthorized {

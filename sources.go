@@ -12,6 +12,11 @@ import (
 
 // askSources leaves the users of users.toml, and those whom no source knows, to users.toml.
 func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	if !i.clusterUsers.Knows(a.User) { // only users of the cluster may wait long, for their password check
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
+		defer cancel()
+	}
 	g, err := i.sources.Authenticate(ctx, &sources.Login{
 		ClientID: a.ID, User: a.User, Certified: a.Certified, Address: a.Address, Password: a.Password,
 		Verify: i.users.Verify, Cluster: i.clusterUsers,

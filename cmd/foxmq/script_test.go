@@ -106,6 +106,8 @@ var random = []struct {
 	as string
 }{
 	{regexp.MustCompile(`\$argon2id\$v=19\$m=19456,t=2,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}`), "<hash>"},
+	{regexp.MustCompile(`\$argon2id\$v=19\$m=8,t=1,p=1\$[A-Za-z0-9+/]{38}\$[A-Za-z0-9+/]{43}`), "<quick hash>"},
+	{regexp.MustCompile(`(?m)\b[A-Z2-7]{26}$`), "<secret>"},
 	{regexp.MustCompile(`M[A-Za-z0-9+/]{63}\n([A-Za-z0-9+/]{64}\n)*[A-Za-z0-9+/]+={0,2}\n`), "<key>\n"},
 	{regexp.MustCompile(`foxmq \(devel\) \S+ \S+`), "foxmq <version> <system> <go>"},
 	{regexp.MustCompile(`\S+ \(process \d+\)`), "<program> (process <number>)"},

@@ -24,16 +24,27 @@ func newUser() *cobra.Command {
 
 func newUserAdd() *cobra.Command {
 	var path, mode, hash string
+	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "add [USERNAME] [PASSWORD]",
 		Short: "Add a user to users.toml, or to the whole cluster",
 		Long: `Add a user to users.toml, or with --cluster to the whole cluster. What is not given is asked for. A password on the
 command line can be seen by others while the command runs. If standard input is no terminal, the password is its first line.
-Only its hash leaves this machine.`,
+Only its hash leaves this machine.
+
+Give devices generated secrets: thousands of these can log in each second, but only about 50 passwords for each processor.
+--generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; those who
+exist already are left out. A secret is printed only this once.`,
 		Args: arguments(0, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if mode != "append" && mode != "truncate" {
 				return usagef("--write-mode %q: want append or truncate", mode)
+			}
+			if err := secrets.check(cmd, args); err != nil {
+				return err
+			}
+			if secrets.namesFile != "" {
+				return addDevicesToFile(cmd, secrets.namesFile, path, mode == "truncate")
 			}
 			console := newConsole(cmd)
 			name, err := console.name(args, users.CheckNewName)
@@ -43,22 +54,24 @@ Only its hash leaves this machine.`,
 			if err != nil {
 				return err
 			}
-			password, err := console.passwordFor(args)
+			secret, made, err := secrets.hashFor(console, args)
 			if err != nil {
 				return err
 			}
-			if err := addUser(path, name, password, mode == "truncate"); err != nil {
+			if err := addUsers(path, mode == "truncate", users.Credential{Name: name, Hash: made}); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-			return nil
+			return printSecret(cmd, secret)
 		},
 	}
 	cmd.Flags().StringVarP(&path, "output-file", "O", "foxmq.d/users.toml", "`file` to write to")
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
 		"`mode`: append to the file, or truncate it and so drop all other users")
 	hashFlag(cmd, &hash)
-	return orCluster(cmd, addClusterUser(&hash), "output-file", "write-mode")
+	secrets.addGenerate(cmd)
+	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "", "`file` with a user name on each line, or - for standard input; each gets a generated secret")
+	return orCluster(cmd, secrets.orOnCluster(&hash, addClusterUser(&hash)), "output-file", "write-mode")
 }
 
 func newUserGenerate() *cobra.Command {
@@ -79,7 +92,7 @@ it is the first line there.`,
 	}
 }
 
-func addUser(path, name, password string, truncate bool) error {
+func addUsers(path string, truncate bool, added ...users.Credential) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
@@ -87,7 +100,7 @@ func addUser(path, name, password string, truncate bool) error {
 	if truncate {
 		write = users.Replace
 	}
-	return hintOnExisting(write(path, name, users.Hash([]byte(password))), path)
+	return hintOnExisting(write(path, added...), path)
 }
 
 // hintOnExisting says what to do about a user who is there already.

@@ -65,6 +65,7 @@ connections at once.`,
 
 func newUserPasswd() *cobra.Command {
 	var path, hash string
+	var secrets secretFlags
 	cmd := usersFile(&cobra.Command{
 		Use:   "passwd USERNAME [PASSWORD]",
 		Short: "Give a user of users.toml, or of the whole cluster, a new password",
@@ -74,19 +75,28 @@ within a second or so. All else in the file stays as it is. With --cluster the u
 nodes close these connections at once.`,
 		Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, password, err := credentials(newConsole(cmd), args, users.CheckName)
+			if err := secrets.check(cmd, args); err != nil {
+				return err
+			}
+			console := newConsole(cmd)
+			name, err := console.name(args, users.CheckName)
 			if err != nil {
 				return err
 			}
-			if err := users.SetHash(path, name, users.Hash([]byte(password))); err != nil {
+			secret, made, err := secrets.hashFor(console, args)
+			if err != nil {
+				return err
+			}
+			if err := users.SetHash(path, name, made); err != nil {
 				return hintOnSpelling(err, path)
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-			return nil
+			return printSecret(cmd, secret)
 		},
 	}, &path)
 	hashFlag(cmd, &hash)
-	return orCluster(cmd, changeClusterPassword(&hash), "file")
+	secrets.addGenerate(cmd)
+	return orCluster(cmd, secrets.orOnCluster(&hash, changeClusterPassword(&hash)), "file")
 }
 
 // hintOnSpelling says what to do with a record that the command cannot change.

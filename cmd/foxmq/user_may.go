@@ -28,7 +28,8 @@ func newUserMay() *cobra.Command {
 		Long: `Tell whether a user may publish or subscribe, and which rule says so. The exit code is 0 for yes, 1 for no, and 3 if there
 is no answer. USERNAME '' is an anonymous client.
 
-For a user of users.toml, permissions.toml beside it decides. About all others the running node is asked.`,
+For a user of users.toml, permissions.toml beside it decides. About all others the running node is asked, and
+also about $queue/<name> if the queue's filter matters.`,
 		Args: arguments(3, 3),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
@@ -43,10 +44,17 @@ For a user of users.toml, permissions.toml beside it decides. About all others t
 			return &uncheckedError{err}
 		}
 		var a admin.Answer
-		if store.Knows(q.User) {
+		switch {
+		case !store.Knows(q.User):
+			if a, err = askMay(cmd, node, &q); err != nil {
+				return &uncheckedError{fmt.Errorf("%q is not in %s: %w", q.User, path, err)}
+			}
+		case !store.Settles(&q):
+			if a, err = askMay(cmd, node, &q); err != nil {
+				return &uncheckedError{fmt.Errorf("the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w", err)}
+			}
+		default:
 			a.May, a.Why = store.Explain(&q)
-		} else if a, err = askMay(cmd, node, &q); err != nil {
-			return &uncheckedError{fmt.Errorf("%q is not in %s: %w", q.User, path, err)}
 		}
 		if !a.May {
 			fmt.Fprintln(cmd.OutOrStdout(), "no:", a.Why)

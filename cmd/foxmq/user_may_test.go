@@ -19,7 +19,10 @@ func TestUserMay(t *testing.T) {
 		"foxmq.d/users.toml": "[users.alice]\npassword-hash = '$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'\n",
 		"foxmq.d/permissions.toml": "default = 'deny'\n[permissions.alice]\ntopic = [\n" +
 			"{ filter = 'a/b', denied = ['subscribe', 'publish'], qos = [2] },\n" +
-			"{ filter = 'a/%c', allowed = ['publish', 'subscribe'] }\n]\n",
+			"{ filter = 'a/%c', allowed = ['publish', 'subscribe'] },\n" +
+			"{ filter = '$queue/jobs', allowed = ['subscribe'] },\n" +
+			"{ filter = '$queue/mail', denied = ['subscribe'] },\n" +
+			"{ filter = '$SYS/receipts/+', denied = ['subscribe'] }\n]\n",
 		"foxmq.d/foxmq.toml": "[[source]]\ntype = 'mosquitto'\npassword-file = 'passwords'\nacl-file = 'acl'\n",
 		"passwords":          "bob:$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==\n",
 		"acl":                "user bob\ntopic read news/#\n",
@@ -47,6 +50,12 @@ func TestUserMay(t *testing.T) {
 		{"alice subscribe a/# --client-id b", "yes: foxmq.d/permissions.toml:5; but some of it is withheld: foxmq.d/permissions.toml:1"},
 		{"alice subscribe $share/g/a/# --client-id b", "no: foxmq.d/permissions.toml:1 [exit 1]"},
 		{"alice publish $SYS/x", "no: topics below $SYS are read-only [exit 1]"},
+		{"alice publish $foxmq/x", "no: topics below $foxmq/ are read-only [exit 1]"},
+		{"alice subscribe $queue/jobs --admin-addr " + node, "yes: foxmq.d/permissions.toml:6"},
+		{"alice subscribe $queue/jobs/#", "yes: foxmq.d/permissions.toml:6; it may join the queue, but not create it"},
+		{"alice subscribe $queue/mail --admin-addr " + node, "no: foxmq.d/permissions.toml:7 [exit 1]"},
+		{"alice subscribe $SYS/receipts/7", "no: foxmq.d/permissions.toml:8 [exit 1]"},
+		{"alice subscribe $SYS/receipts/7/detached", "yes: no rule names $SYS/receipts/; only for messages that the client has published or may read"},
 		{"bob subscribe news/today --admin-addr " + node, `yes: rule 1 in source "mosquitto": {"allow":true,"subscribe":true,"filter":"news/#"}`},
 		{"bob publish news/today --admin-addr " + node, `no: no rule matches in source "mosquitto" [exit 1]`},
 		{"carol publish a --admin-addr " + node, "no: there is no such user [exit 1]"},

@@ -33,6 +33,8 @@ type User struct {
 	Name           string          `json:"name,omitzero" jsonschema:"or *, whose rules hold for those without their own"`
 	Password       string          `json:"password,omitzero" jsonschema:"only in requests; the node keeps its hash"`
 	Hash           string          `json:"hash,omitzero" jsonschema:"only in requests, instead of the password"`
+	GenerateSecret bool            `json:"generate-secret,omitzero" jsonschema:"only in requests, instead of the password: the node makes a secret, for a device"`
+	Secret         string          `json:"secret,omitzero" jsonschema:"only in the answer to generate-secret, and never again"`
 	Superuser      bool            `json:"is_superuser,omitzero" jsonschema:"may do everything"`
 	ACL            json.RawMessage `json:"acl,omitempty" jsonschema:"the user's permissions: a list of rules with permission, action and topic"`
 	MaxConnections int             `json:"max-connections,omitzero" jsonschema:"on each node"`

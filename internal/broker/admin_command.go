@@ -122,7 +122,9 @@ func (d *dispatcher) closeBanned() {
 	}
 }
 
-func (b *Broker) isBanned(c *client) bool { return b.bans.keepOut(c.id, c.user, c.address) }
+func (b *Broker) isBanned(c *client) bool {
+	return b.bans.keepOut(c.id, c.user, c.address) || c.handshake.secretUser && b.bans.keepOut("", c.shownUser(), c.address)
+}
 
 // refuseBanned refuses CONNECT if the client is banned, and reports whether it is.
 func (b *Broker) refuseBanned(c *client) bool {

@@ -16,8 +16,8 @@ func (h *handshake) announce(p *mqtt.Connect) error {
 		h.awaitElsewhere()
 	}
 	cmd := &replica.Connect{Connection: c.number, ClientID: c.id, Clean: h.clean, Expiry: c.expiry}
-	if names := c.broker.config.NamesUsers; names != nil && names() && len(c.user) <= replica.MaxUser {
-		cmd.User = c.user
+	if names := c.broker.config.NamesUsers; names != nil && names() && len(c.shownUser()) <= replica.MaxUser {
+		cmd.User = c.shownUser()
 	}
 	if p.Will != nil {
 		cmd.Will, cmd.WillDelay = h.will, p.Will.Delay

@@ -1,16 +1,16 @@
 package broker
 
-import "github.com/foxmq/foxmq/internal/mqtt"
+import (
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/topic"
+)
 
 // isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT, or, with
 // try_private false, by the topic of their will, unless notifications are off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	c := h.client
-	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == c.stateTopic()
+	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(c.id)
 }
-
-// stateTopic is the topic in which a bridge says whether it is connected.
-func (c *client) stateTopic() string { return systemRoot + "connection/" + c.id + "/state" }
 
 // forBridge sets subscription options that MQTT 3 lacks: a bridge must not get its own messages back, or they would
 // loop, and it must see which messages are retained.

@@ -122,11 +122,11 @@ func (k *call) returned(err *error) {
 
 func (c *client) hookPanicked(cause any) {
 	c.broker.config.Log.Error("hook panicked; client disconnected", zap.Any("panic", cause),
-		zap.String("client_id", c.id), zap.ByteString("stack", debug.Stack()))
+		zap.String("client_id", c.shownID()), zap.ByteString("stack", debug.Stack()))
 }
 
 func (c *client) hookStuck() {
-	c.broker.config.Log.Error("hook did not return in time; client disconnected", zap.String("client_id", c.id))
+	c.broker.config.Log.Error("hook did not return in time; client disconnected", zap.String("client_id", c.shownID()))
 }
 
 // endWithoutReader ends the connection of a client whose reader was abandoned.
@@ -265,6 +265,6 @@ func (t *calls) giveUp(k *call) {
 // hookErred logs that a hook returned something invalid. The error ends the connection.
 func (c *client) hookErred(hook, what string) error {
 	c.broker.config.Log.Error("hook returned something invalid; client disconnected", zap.String("hook", hook),
-		zap.String("invalid", what), zap.String("client_id", c.id))
+		zap.String("invalid", what), zap.String("client_id", c.shownID()))
 	return errHook
 }

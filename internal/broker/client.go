@@ -50,7 +50,7 @@ type client struct {
 	from       fair.Key // stream key of its commands
 	program    *program // that embeds the broker and owns the client; nil for others
 	user       string
-	userQuota  *userQuota  // its user's; nil: it is anonymous
+	userQuota  *userQuota  // its user's; nil until it has logged in
 	login      Login       // nil: the connection has proven the user, or a hook has decided for good
 	expires    *time.Timer // ends a login that expires; nil: it does not
 	may        Authorizer
@@ -139,6 +139,7 @@ func (c *client) conclude(err error) {
 		c.expires.Stop()
 	}
 	c.source.turn.End()
+	c.source.endWatch()
 	c.log("client disconnected", zap.Error(err))
 	c.leaveQuota()
 	if c.login != nil {
@@ -153,7 +154,7 @@ func (c *client) conclude(err error) {
 // log logs an event of the client at debug level.
 func (c *client) log(message string, more ...zap.Field) {
 	if entry := c.broker.config.Log.Check(zap.DebugLevel, message); entry != nil {
-		entry.Write(append(more, zap.String("client_id", c.id), zap.Stringer("remote_addr", c.conn.RemoteAddr()))...)
+		entry.Write(append(more, zap.String("client_id", c.shownID()), zap.Stringer("remote_addr", c.conn.RemoteAddr()))...)
 	}
 }
 

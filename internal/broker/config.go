@@ -23,7 +23,8 @@ type Config struct {
 	Stream Stream        // required
 	State  State         // required
 	Users  Authenticator // required
-	// Accounts decides about logins as Hooks.Authenticate does, which is asked before. It has ConnectTimeout. Nil leaves all to Users.
+	// Accounts decides about logins as Hooks.Authenticate does, which is asked before. It has as much time as Users, see
+	// ConnectTimeout. Nil leaves all to Users.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
@@ -65,8 +66,8 @@ type Config struct {
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
 
-	// ConnectTimeout limits the time until CONNECT arrives, the login (then 0x97), the ordering of CONNECT (then
-	// 0x88), and the time that a publish may wait for room in the stream (then 0x97). Default 10 s.
+	// ConnectTimeout limits the time until CONNECT arrives, the ordering of CONNECT (then 0x88), and the time that a publish
+	// may wait for room in the stream (then 0x97). A login may take loginTimeouts times as long (then 0x97). Default 10 s.
 	ConnectTimeout time.Duration
 	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and the default for those that ask for
 	// none. 0 means no limit: the caller sets the default, 3,600 on the command line.

@@ -25,12 +25,14 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	entrance  fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
-	clean     bool             // the client starts clean
-	granted   UserLimits       // by a hook
-	will      *replica.Message // nil after announce
-	connack   *mqtt.Connack    // on success; nil once admitted
-	reference string           // the server that a refused client is to use
+	entrance   fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
+	clean      bool             // the client starts clean
+	secretUser bool             // the user name is a credential, see shown.go; constant after check
+	secretID   bool             // and the client id
+	granted    UserLimits       // by a hook
+	will       *replica.Message // nil after announce
+	connack    *mqtt.Connack    // on success; nil once admitted
+	reference  string           // the server that a refused client is to use
 }
 
 // run connects the client or refuses it, and then returns an error.
@@ -44,6 +46,7 @@ func (h *handshake) run() error {
 		offence := c.isOffence(err)
 		if p != nil && c.user == "" {
 			c.user = p.Username // whom it claims to be, for the log
+			h.noteSecrets(p, false)
 		}
 		c.refuse(err)
 		c.reportOffence(offence)
@@ -103,9 +106,11 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	c.bridge = h.isBridge(p)
+	h.noteSecrets(p, false) // a login that goes wrong is logged
 	if err := h.logIn(p); err != nil {
 		return err
 	}
+	h.noteSecrets(p, true)
 	if c.broker.isBanned(c) || c.broker.config.Watch.Banned(c.address) {
 		c.broker.counters.bannedConnects.Add(1)
 		return &mqtt.Error{Code: mqtt.Banned}
@@ -114,14 +119,15 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	c.introduce()
-	if err := h.checkWill(p.Will); err != nil {
+	if err := h.checkWill(p); err != nil {
 		return err
 	}
 	return h.openQuota()
 }
 
-// checkWill checks the will as if it were a PUBLISH.
-func (h *handshake) checkWill(w *mqtt.Will) error {
+// checkWill checks the will as if it were a PUBLISH. It may remove it from the packet.
+func (h *handshake) checkWill(p *mqtt.Connect) error {
+	w := p.Will
 	if w == nil {
 		return nil
 	}
@@ -131,7 +137,11 @@ func (h *handshake) checkWill(w *mqtt.Will) error {
 	case !c.takesName(w.Topic, false):
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
-	case !c.mayPublish(w.Topic, w.QoS, w.Retain):
+	case !c.mayPublish(w.Topic, w.QoS, w.Retain, false):
+		if c.dropsWill(w.Topic) {
+			p.Will = nil
+			return nil
+		}
 		return lawful{&mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the will's topic is not permitted"}}
 	case !mqtt.FitsPayload(w.Forward, w.Payload):
 		c.broker.counters.invalidPayloads.Add(1)

@@ -101,7 +101,7 @@ func (h *handshake) take(g *Grant) error {
 	if g.Rules != nil || g.Open {
 		rules, err := users.NewRules(g.Rules, g.Open)
 		if err != nil {
-			c.broker.config.Log.Error("hook granted invalid rules; client refused", zap.Error(err), zap.String("client_id", c.id))
+			c.broker.config.Log.Error("hook granted invalid rules; client refused", zap.Error(err), zap.String("client_id", c.shownID()))
 			return errHook
 		}
 		c.may = rules

@@ -34,6 +34,10 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
+// loginTimeouts is for how many connect time-outs a login may wait for its password check: two minutes by default. A client that is
+// refused only comes back, and costs another connection and handshake.
+const loginTimeouts = 12
+
 // logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is
 // ignored. One with a client certificate is the user that the certificate names, whatever CONNECT says.
 func (h *handshake) logIn(p *mqtt.Connect) error {
@@ -45,7 +49,18 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	if err := h.askLogin(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
 		return err
 	}
-	if err := h.askLogin(config.Accounts, config.ConnectTimeout, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
+	stop := c.source.watchHangUp(func() { c.close(0) })
+	err := h.askUsers(p, proven)
+	stop() // not deferred: a reader that was abandoned must not touch the source
+	return err
+}
+
+// askUsers is the part of logIn that may wait for a password check.
+func (h *handshake) askUsers(p *mqtt.Connect, proven string) error {
+	c := h.client
+	config := &c.broker.config
+	patience := loginTimeouts * config.ConnectTimeout
+	if err := h.askLogin(config.Accounts, patience, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
 		return err
 	}
 	if c.user = proven; c.user != "" {
@@ -64,7 +79,7 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 		return &mqtt.Error{Code: mqtt.NotAuthorized}
 	}
 	var login Login
-	err := c.callBlocking(c.broker.config.ConnectTimeout, func(ctx context.Context) (err error) {
+	err := c.callBlocking(patience, func(ctx context.Context) (err error) {
 		login, err = c.broker.config.Users.Authenticate(ctx, c.address, p.Username, p.Password)
 		return err
 	})

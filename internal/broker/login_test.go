@@ -60,6 +60,13 @@ func (t *town) Authenticate(ctx context.Context, _ netip.Addr, user string, pass
 		<-ctx.Done()
 		return nil, broker.ErrBusy
 	}
+	if user == "patient" {
+		select {
+		case <-ctx.Done():
+			return nil, broker.ErrBusy
+		case <-time.After(time.Minute):
+		}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if right, known := t.passwords[user]; !known || right != string(password) {
@@ -146,7 +153,7 @@ func TestALoginWaitsForItsTurnWithinTheTimeout(t *testing.T) {
 		play(t, newTown().config(), func(k *kit) {
 			p := k.dial("client", v)
 			p.connect(as("slow", ""))
-			time.Sleep(9 * time.Second)
+			time.Sleep(119 * time.Second)
 			p.gets()
 			time.Sleep(2 * time.Second)
 			p.gets(want, "closed")
@@ -155,6 +162,40 @@ func TestALoginWaitsForItsTurnWithinTheTimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALoginThatWaitedGoesOnAsAnyOther(t *testing.T) {
+	play(t, newTown("patient", "p").config(), func(k *kit) {
+		quiet, eager, silent := k.dial("quiet", mqtt.V5), k.dial("eager", mqtt.V5), k.dial("silent", mqtt.V5)
+		quiet.connect(as("patient", "p"))
+		eager.connect(as("patient", "p"))
+		silent.connect(as("patient", "p"), func(c *mqtt.Connect) { c.KeepAlive = 10 })
+		time.Sleep(30 * time.Second)
+		eager.send(&mqtt.Pingreq{})
+		time.Sleep(31 * time.Second)
+		eager.gets("CONNACK 00", "PINGRESP")
+		silent.gets("CONNACK 00")
+		quiet.send(&mqtt.Pingreq{})
+		quiet.gets("CONNACK 00", "PINGRESP")
+		time.Sleep(20 * time.Second)
+		silent.gets("DISCONNECT 8d", "closed")
+	})
+}
+
+// A client gives up on its login and tries again. The first attempt must not come through later and take the session.
+func TestAnAbandonedLoginTakesNothingOver(t *testing.T) {
+	play(t, newTown("patient", "p", "alice", "a").config(), func(k *kit) {
+		first := k.dial("device", mqtt.V5)
+		first.connect(as("patient", "p"))
+		time.Sleep(5 * time.Second)
+		first.hangUp()
+		second := k.join("device", mqtt.V5, as("alice", "a"))
+		time.Sleep(time.Minute)
+		second.gets()
+		if s := k.broker.Stats(); s.Clients != 1 || s.BadLogins != 0 {
+			k.t.Errorf("%+v", s)
+		}
+	})
 }
 
 // inTown is a script with alice, whose will goes to the heir, and bob.

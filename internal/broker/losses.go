@@ -25,7 +25,8 @@ func (b *Broker) recordDrops(r *replica.Result) {
 
 // lose records that acknowledged messages for the client, or from it, were dropped.
 func (c *client) lose(reason loss.Reason, count uint64) {
-	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: loss.Owner{Kind: loss.Client, Name: c.id, User: c.user}, Count: count}, time.Now())
+	owner := loss.Owner{Kind: loss.Client, Name: c.id, User: c.shownUser()}
+	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
 }
 
 // loseEntry records that an entry is not sent, if its message was acknowledged.

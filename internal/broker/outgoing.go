@@ -111,7 +111,7 @@ func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Propertie
 // takes reports whether the client may get the message and accepts packets of its size. A message that is too large
 // is skipped as if it had been sent [MQTT-3.1.2-25]. Its index, if it has one, names it in traces.
 func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
-	why, withheld := o.withholds(e, index)
+	why, withheld := o.withholds(e, index, "")
 	// A subscription may be wider than the permissions. What they filter out is lost only if the machine had queued it.
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.loseEntry(why, e)
@@ -119,13 +119,14 @@ func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
 	return !withheld
 }
 
-// withholds returns why the client is not sent the message, and does not count that as a loss.
-func (o *outbox) withholds(e *session.Entry[outgoing], index uint64) (why loss.Reason, withheld bool) {
+// withholds returns why the client is not sent the message, and does not count that as a loss. Queue is the work queue that
+// the message comes from, or "".
+func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue string) (why loss.Reason, withheld bool) {
 	c := o.client
 	if c.broker.config.Tracer.On() {
 		c.broker.traceDelivery(c, &e.Message, index)
 	}
-	if m := e.Message.message; !m.Direct && !c.mayReceive(m.Topic, m.Properties) {
+	if !c.mayGet(e.Message.message, queue) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return loss.ReadDenied, true
 	}

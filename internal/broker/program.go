@@ -9,10 +9,11 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // programIDs is the prefix of client ids that are reserved for programs that embed a node.
-const programIDs = "$foxmq/"
+const programIDs = topic.ProgramPrefix
 
 // program is the program that embeds the broker, as the owner of a client. The client's connection then has a method
 //

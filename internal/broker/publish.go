@@ -90,7 +90,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	case !c.takesName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
-	case !c.mayPublish(p.Topic, p.QoS, p.Retain):
+	case !c.mayPublish(p.Topic, p.QoS, p.Retain, len(p.Payload) == 0):
 		counters.deniedPublishes.Add(1)
 		c.tellRefusal("publish denied, the topic is not permitted", zap.String("topic", p.Topic))
 		return u.deny(token, mqtt.NotAuthorized)
@@ -158,18 +158,6 @@ func (b *Broker) takesTopic(s string) bool {
 	limits := b.limits.Load()
 	return len(s) <= limits.MaxTopicLength && // and a level takes a byte, but for the first one
 		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
-}
-
-// mayPublish reports whether the client may publish to a topic. Topics below $SYS are read-only, except for the one
-// in which a bridge says whether it is connected.
-func (c *client) mayPublish(name string, qos byte, retain bool) bool {
-	if c.program == nil && strings.HasPrefix(name, programIDs) { // where programs settle who is served
-		return false
-	}
-	if c.broker.isDirect(name) {
-		return c.may.MayAddress(c.user, c.id, name, qos, retain)
-	}
-	return (!isSystem(name) || name == c.stateTopic()) && c.may.MayPublish(c.user, c.id, name, qos, retain)
 }
 
 // deny refuses a publish that is not permitted. MQTT 3.1.1 leaves two ways: to close the connection, or to

@@ -28,7 +28,6 @@ type readBuffer struct {
 	raw  syscall.RawConn // nil: it is not one
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // in a call of fill: it is to be read without waiting
-	now  bool    // fd is valid
 	err  error   // that fill or more has come upon
 
 	// Of a plain socket in the midst of a packet.
@@ -36,9 +35,12 @@ type readBuffer struct {
 	into []byte
 	n    int // how much of it has been read
 
+	now bool // fd is valid; it stands here to share a word with the next fields
+
 	// Of any other connection, where the first byte that comes is read alone.
 	first    [1]byte
-	hasFirst bool // and is still to be taken
+	hasFirst bool           // and is still to be taken
+	ahead    chan firstRead // of any connection, if watchHangUp is reading that byte; else nil
 }
 
 // errNothingYet is returned by a read without waiting when there is no input.
@@ -78,7 +80,7 @@ func (s *source) awaitInput() error {
 	}
 	s.beginWait()
 	var err error
-	if b.raw == nil {
+	if b.raw == nil || b.ahead != nil {
 		err = s.awaitByte()
 	} else if err = b.raw.Read(b.fill); err == nil {
 		err = b.err
@@ -154,7 +156,7 @@ func (s *source) awaitByte() error {
 	s.releaseBuffer()
 	s.park()
 	s.turn.End()
-	n, err := s.conn.Read(b.first[:])
+	n, err := s.readFirst()
 	s.takeTurn()
 	s.parked.Store(false)
 	if n == 0 && err != nil {

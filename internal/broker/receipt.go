@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/receipt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
@@ -57,6 +58,10 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	if err != nil {
 		return nil, mqtt.TopicFilterInvalid, err
 	}
+	if !c.decide(users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
+		c.broker.counters.deniedSubscriptions.Add(1)
+		return nil, mqtt.NotAuthorized, errors.New("a rule denies this client the receipt")
+	}
 	issuer := c.broker.config.Receipts
 	if issuer == nil {
 		return nil, mqtt.ImplementationSpecificError, errors.New("this node keeps no history; receipts need --keep-stream")
@@ -86,7 +91,7 @@ func (c *client) permitReceipt(m *ledger.Item) error {
 		return all
 	})
 	if qos < 0 || !c.may.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
-		strings.HasPrefix(m.Topic, "$to/") { // no subscription matches these
+		topic.IsDirect(m.Topic) { // no subscription matches these
 		return errReceiptDenied
 	}
 	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
@@ -102,11 +107,11 @@ func (c *client) permitReceipt(m *ledger.Item) error {
 // published reports whether the client counts as a message's publisher. Anybody can take a client ID, so the user must be the
 // same. Devices that share a user may be told apart by their permissions, so another client ID must be allowed the topic.
 func (c *client) published(m *ledger.Item) bool {
-	if m.User != c.user {
+	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}
 	if m.User == "" { // the message may also be a bridge's, a program's, or that of a user who connected below ledger.Level
-		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain)
+		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 	}
-	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain)
+	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 }

@@ -82,9 +82,11 @@ func (q *request) recheck() {
 	c.unsubscribe(denied)
 }
 
-// mayShare reports whether the client may make a shared subscription at some QoS, whatever that of the one that it has is.
+// mayShare reports whether the client may be in a group or queue at some QoS, whatever that of the one that it has is.
 func (c *client) mayShare(filter string) bool {
-	filter = topic.AsShared(filter)
+	if topic.IsQueue(filter) {
+		return c.mayJoin(filter, 0, true) || c.mayJoin(filter, 1, true) || c.mayJoin(filter, 2, true)
+	}
 	return c.maySubscribe(filter, 0) || c.maySubscribe(filter, 1) || c.maySubscribe(filter, 2)
 }
 

@@ -30,23 +30,3 @@ type State interface {
 	// Idle reports whether this node has applied all transactions that it knows of, and has its machine to itself.
 	Idle() bool
 }
-
-// Authorizer knows permissions by user and client id. An anonymous client's user is "". The methods are called for
-// every packet and must not block.
-type Authorizer interface {
-	MayPublish(user, client, topic string, qos byte, retain bool) bool
-	// MayAddress is MayPublish for a direct message, which no default allows.
-	MayAddress(user, client, topic string, qos byte, retain bool) bool
-	// MayRead reports whether a client may subscribe at the QoS to some, or all, of the topics that a filter matches.
-	MayRead(user, client, filter string, qos byte) (some, all bool)
-	// MayReceive reports whether a client may be sent a message on a topic, by whatever subscription.
-	MayReceive(user, client, topic string) bool
-}
-
-// everythingAllowed is the default Authorizer.
-type everythingAllowed struct{}
-
-func (everythingAllowed) MayPublish(string, string, string, byte, bool) bool { return true }
-func (everythingAllowed) MayAddress(string, string, string, byte, bool) bool { return true }
-func (everythingAllowed) MayRead(string, string, string, byte) (bool, bool)  { return true, true }
-func (everythingAllowed) MayReceive(string, string, string) bool             { return true }

@@ -6,6 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // subscription says how a client wants the messages that match a filter.
@@ -112,13 +113,11 @@ func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 // the subscription is granted, and messages on the others are not delivered. Members of a shared subscription must be
 // allowed to read all of it, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
-	group, plain, _ := topic.Parse(filter)
-	some, all := c.may.MayRead(c.user, c.id, plain, qos)
-	if some && !all && group == "" {
+	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
+	if v.Partly {
 		c.screened.Store(true)
-		return true
 	}
-	return all
+	return v.May
 }
 
 // subscription converts a subscription for the dispatcher.

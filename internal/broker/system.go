@@ -4,7 +4,6 @@ import (
 	"context"
 	"runtime/metrics"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -21,7 +20,7 @@ type SystemValue struct {
 }
 
 // isSystem reports whether a topic name or filter is $SYS or below it.
-func isSystem(name string) bool { return name == "$SYS" || strings.HasPrefix(name, "$SYS/") }
+func isSystem(name string) bool { return topic.IsSystem(name) }
 
 // tellSystem sends the $SYS topics to their subscribers at every interval, until ctx ends. They bypass the stream:
 // each node reports its own values, and an idle cluster stays idle.

@@ -41,7 +41,7 @@ func (b *Broker) View(id string) (View, bool) {
 func (v View) ID() string { return v.c.id }
 
 // User returns the user's name, "" for an anonymous client.
-func (v View) User() string { return v.c.user }
+func (v View) User() string { return v.c.shownUser() }
 
 // Address returns where the client comes from, zero if from no IP address.
 func (v View) Address() netip.Addr { return v.c.address }

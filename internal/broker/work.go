@@ -44,12 +44,21 @@ func (q *request) judge(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	if q.readTerms(p); q.badTerms != nil {
 		return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
 	}
-	if err := q.complete(s); err != nil {
+	exists, err := q.complete(s)
+	if err != nil {
 		return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
 	}
-	shared := *s
-	shared.Filter = topic.AsShared(s.Filter)
-	return c.judge(&shared)
+	_, filter, _ := topic.ParseQueue(s.Filter)
+	switch {
+	case len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.takesTopic(filter):
+		c.broker.counters.refusedFilters.Add(1)
+		return mqtt.TopicFilterInvalid, nil
+	case !c.mayJoin(s.Filter, s.QoS, exists):
+		c.broker.counters.deniedSubscriptions.Add(1)
+		c.tellRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
+		return mqtt.NotAuthorized, nil
+	}
+	return mqtt.ReasonCode(s.QoS), nil
 }
 
 func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
@@ -59,39 +68,38 @@ func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why er
 	return code
 }
 
-// complete checks a subscription against its queue, and gives it the queue's filter.
-func (q *request) complete(s *mqtt.Subscription) error {
+// complete checks a subscription against its queue, gives it the queue's filter, and reports whether the queue exists.
+func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
+	c := q.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
-	if s.NoLocal = s.NoLocal && !q.client.bridge; !ok || s.NoLocal {
-		return errQueueForm
+	if s.NoLocal = s.NoLocal && !c.bridge; !ok || s.NoLocal {
+		return false, errQueueForm
 	}
-	err := q.client.fitQueue(s, name, filter)
-	if err != nil && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
+	exists, err = c.fitQueue(s, name, filter)
+	missed := err != nil || !exists && !c.mayJoin(s.Filter, s.QoS, false) && c.mayJoin(s.Filter, s.QoS, true)
+	if missed && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
 		q.caughtUp = true
-		c := q.client
 		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
 		defer cancel()
 		_, _ = c.broker.Order(ctx, c.from, &replica.Tick{}) // without a quorum, the present state decides
 		return c.fitQueue(s, name, filter)
 	}
-	return err
+	return exists, err
 }
 
-func (c *client) fitQueue(s *mqtt.Subscription, name, filter string) error {
+func (c *client) fitQueue(s *mqtt.Subscription, name, filter string) (exists bool, err error) {
 	c.source.pause()
 	var queue replica.QueueView
-	var exists bool
-	switch err := c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	switch err = c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
 	case err != nil:
-		return err
 	case !exists && (filter == "" || !topic.ValidQueueName(name)):
-		return errQueueUnknown
+		err = errQueueUnknown
 	case filter == "":
 		s.Filter += "/" + queue.Filter
 	case exists && filter != queue.Filter:
-		return errQueueFilter
+		err = errQueueFilter
 	}
-	return nil
+	return exists, err
 }
 
 // readTerms returns the terms on which the request joins queues, and sets badTerms if a property is not valid.
@@ -159,7 +167,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		}
 		e := d.addressed(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
-		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index); e.Withheld && job.Dead {
+		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			continue // it stays assigned until the connection ends: a refusal would bring it back at once, for ever
 		}
 		c.outbox.push(&e)

@@ -97,7 +97,7 @@ var packages = []struct {
 	{"internal/pipe", []string{"internal/mqtt"}},
 	{"internal/bridge/side", []string{"internal/config", "internal/mqtt", "internal/textfile"}},
 	{"internal/bridge/kafka", []string{"internal/bridge/side"}},
-	{"internal/bridge/webhook", []string{"internal/bridge/side"}},
+	{"internal/bridge/webhook", []string{"internal/bridge/side", "internal/logging"}},
 	{"internal/bridge/remote", []string{"internal/bridge/side", "internal/client", "internal/endpoint", "internal/mqtt", "internal/topic"}},
 	{"internal/bridge/redis", []string{"internal/bridge/side", "internal/mqtt"}},
 	{"internal/store/vfs", nil},

@@ -6,6 +6,7 @@ package logging
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"sync"
 
@@ -71,7 +72,10 @@ func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.Ch
 
 // Write implements zapcore.Core.
 func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	all := append(c.with[:len(c.with):len(c.with)], fields...)
+	all := slices.Concat(c.with, fields)
+	for i := range all {
+		all[i] = redacted(all[i])
+	}
 	entry, err := c.format(nil, &e, all)
 	if err != nil {
 		return err

@@ -25,6 +25,8 @@ type Cluster interface {
 // History is the stored stream.
 type History interface {
 	Entry(index uint64) (*ledger.Entry, error)
+	// Withholds reports whether a message of the index was erased, or its topic is left out.
+	Withholds(index uint64, m *ledger.Item) bool
 	// Prove returns the audit path of an index in the tree that ends at the index last.
 	Prove(index, last uint64) ([]merkle.Hash, error)
 }
@@ -36,6 +38,8 @@ const (
 
 // ErrTimeout is returned by Issue if a later request may succeed.
 var ErrTimeout = errors.New("no supermajority voted in time, or too many receipts are requested; try again")
+
+var errWithheld = errors.New("the message was erased, or its topic is left out of the history")
 
 // Issuer makes receipts.
 //
@@ -78,12 +82,15 @@ func (s *Issuer) issue(ctx context.Context, q Request, permit func(*ledger.Item)
 	if err := permit(r.Message()); err != nil {
 		return nil, err
 	}
-	if r.Message().Erased {
-		return nil, errors.New("the message was erased, or its topic is left out of the history")
+	if s.history.Withholds(q.Index, r.Message()) {
+		return nil, errWithheld
 	}
 	c, err := s.cluster.Certify(ctx, q.Index)
 	if err != nil {
 		return nil, err
+	}
+	if s.history.Withholds(q.Index, r.Message()) { // it was erased while the members voted
+		return nil, errWithheld
 	}
 	r.Certificate = *c
 	return s.complete(r)

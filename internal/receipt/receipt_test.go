@@ -2,12 +2,15 @@ package receipt
 
 import (
 	"bytes"
+	"context"
 	"crypto/elliptic"
+	"errors"
 	"math/big"
 	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/ledger"
 )
 
 func list(receipts ...[]byte) [][]byte { return receipts }
@@ -147,4 +150,24 @@ func FuzzVerify(f *testing.F) {
 			t.Errorf("%x: error %v", b, err)
 		}
 	})
+}
+
+// erasing is a world in which everything is erased while the members vote.
+type erasing struct {
+	*world
+	voted bool
+}
+
+func (e *erasing) Certify(ctx context.Context, index uint64) (*Certificate, error) {
+	e.voted = true
+	return e.world.Certify(ctx, index)
+}
+
+func (e *erasing) Withholds(uint64, *ledger.Item) bool { return e.voted }
+
+func TestAMessageThatIsErasedDuringTheVoteHasNoReceipt(t *testing.T) {
+	e := &erasing{world: newWorld(t, 4)}
+	if _, err := NewIssuer(e, e).Issue(t.Context(), e.places[0], func(*ledger.Item) error { return nil }); !errors.Is(err, errWithheld) {
+		t.Errorf("got %v", err)
+	}
 }

@@ -125,6 +125,8 @@ func (w *world) Certify(_ context.Context, index uint64) (*Certificate, error) {
 
 func (w *world) Entry(index uint64) (*ledger.Entry, error) { return &w.entries[index-firstIndex], nil }
 
+func (*world) Withholds(_ uint64, m *ledger.Item) bool { return m.Erased }
+
 func (w *world) Prove(index, last uint64) ([]merkle.Hash, error) {
 	return merkle.Prove(merkle.Leaves(w.leaves), index-firstIndex, last-firstIndex+1)
 }

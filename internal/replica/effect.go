@@ -86,7 +86,7 @@ type Delivery struct {
 	QoS    byte     // QoS to send it with
 	Retain bool     // RETAIN flag to send it with
 	Order  bool     // the client asked for the place
-	Dead   bool     // it is a dead letter of a work queue
+	Queue  string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
 	Place  Place
 }
 

@@ -247,6 +247,6 @@ func (m *Machine) assign(j *job, w *worker, res *Result) {
 	m.entrust(j, s, m.reserve(s, 1))
 	p := pending{body: j.body, via: w.via(""), qos: min(w.qos, msg.QoS), retain: w.retainAsPublished && msg.Retain, order: w.order}
 	d := p.delivery(j.number)
-	d.Dead = j.lane == &j.lane.queue.dead
+	d.Queue = j.lane.name
 	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: d})
 }

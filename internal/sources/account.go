@@ -23,6 +23,8 @@ type Account struct {
 	login   Login  // without the password
 	hash    *passwords.Hash
 	rights  atomic.Pointer[rights]
+
+	mosquitto bool // the source is Mosquitto's files
 }
 
 // rights are what an Account may do.
@@ -41,6 +43,7 @@ func (s *Sources) follow(m *member, l *Login, g *Grant) *Grant {
 		sources: s, source: m.name, hash: g.hash,
 		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Address: l.Address},
 	}
+	_, a.mosquitto = m.source.(*mosquittoSource)
 	nothing, _ := users.NewRules(nil, false)
 	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing}) // the grant may come from the cache, so now will ask again
 	followed := *g
@@ -76,6 +79,10 @@ func (a *Account) Stands() bool { return a.now().stands }
 // Leave is called when the connection has ended.
 func (a *Account) Leave() {}
 
+// DropsDeniedWill reports whether the client is admitted without its will if it may not publish that. Mosquitto does so, and devices
+// that were set up for it may rely on it.
+func (a *Account) DropsDeniedWill() bool { return a.mosquitto }
+
 // MayPublish is that of users.Rules.
 func (a *Account) MayPublish(user, client, topic string, qos byte, retain bool) bool {
 	return a.now().rules.MayPublish(user, client, topic, qos, retain)
@@ -94,4 +101,19 @@ func (a *Account) MayRead(user, client, filter string, qos byte) (some, all bool
 // MayReceive is that of users.Rules.
 func (a *Account) MayReceive(user, client, topic string) bool {
 	return a.now().rules.MayReceive(user, client, topic)
+}
+
+// MayJoin is that of users.Rules.
+func (a *Account) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	return a.now().rules.MayJoin(user, client, queue, filter, qos)
+}
+
+// MayTake is that of users.Rules.
+func (a *Account) MayTake(user, client, queue, topic string) bool {
+	return a.now().rules.MayTake(user, client, queue, topic)
+}
+
+// MayAskReceipt is that of users.Rules.
+func (a *Account) MayAskReceipt(user, client, request string, qos byte) bool {
+	return a.now().rules.MayAskReceipt(user, client, request, qos)
 }

@@ -2,7 +2,9 @@ package sources
 
 import (
 	"context"
+	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/clusterusers"
 	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/passwords"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -55,4 +58,34 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 			t.Errorf("%s: %+v, %v", what, g, err)
 		}
 	}
+}
+
+// waitingPasswords lets the password "quick" in, and has all others wait.
+type waitingPasswords struct{}
+
+func (waitingPasswords) Check(ctx context.Context, _ netip.Addr, _ string, _ *passwords.Hash, _ bool, password []byte) (func(), error) {
+	if string(password) != "quick" {
+		<-ctx.Done()
+	}
+	return func() {}, ctx.Err()
+}
+
+func TestATableOfTheClusterAddsNoLimitToLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clusterusers.New(clusterusers.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
+		_, hash := users.NewSecret()
+		cluster.Changed(&replica.Entry{Key: clusterusers.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		m, err := (&table{data: []byte("[[source]]\ntype = 'cluster'"), log: zap.NewNop()}).member()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range mostRequests {
+			go func() { _, _ = m.ask(t.Context(), &Login{User: "alice", Cluster: cluster}) }()
+		}
+		time.Sleep(time.Minute)
+		_, err = m.ask(t.Context(), &Login{User: "alice", Password: []byte("quick"), Cluster: cluster})
+		if waiting := m.status().Asking; err != nil || waiting != mostRequests {
+			t.Errorf("%d logins wait, and one that need not gets: %v", waiting, err)
+		}
+	})
 }

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/pelletier/go-toml/v2"
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/config"
@@ -113,6 +113,7 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 	}
 	delete(others, config.SourcesKey)
 	lines := bytes.SplitAfter(data, []byte{'\n'})
+	copied := 0 // lines that the last table has
 	for _, e := range tomlfile.Expressions(data) {
 		if e.Path[0] != config.SourcesKey {
 			continue
@@ -121,14 +122,14 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 			if !bytes.HasPrefix(bytes.TrimSpace(lines[e.First-1]), []byte("[[")) {
 				return nil, nil, &tomlfile.Error{File: file, Line: e.First, Err: errors.New("write [[source]] above the settings of each source")}
 			}
-			all = append(all, &table{file: file, data: bytes.Repeat([]byte{'\n'}, e.First-1)})
+			all, copied = append(all, &table{file: file}), 0
 		}
 		if len(all) == 0 {
 			return nil, nil, &tomlfile.Error{File: file, Line: e.First, Err: errors.New("write [[source]] above the settings of each source")}
 		}
 		t := all[len(all)-1]
-		t.data = append(t.data, bytes.Repeat([]byte{'\n'}, e.First-1-bytes.Count(t.data, []byte{'\n'}))...)
-		t.data = append(t.data, bytes.Join(lines[e.First-1:e.Last], nil)...)
+		t.data = append(t.data, bytes.Repeat([]byte{'\n'}, e.First-1-copied)...)
+		t.data, copied = append(t.data, bytes.Join(lines[e.First-1:e.Last], nil)...), e.Last
 	}
 	return all, others, nil
 }
@@ -154,8 +155,8 @@ func (t *table) member() (*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := toml.Unmarshal(t.data, &doc); err != nil { // cannot be: open has read the same keys
-		return nil, &tomlfile.Error{File: t.file, Err: err}
+	if err := tomlfile.DecodeKnown(t.file, t.data, &doc); err != nil { // cannot be: open has read the same keys
+		return nil, err
 	}
 	c := doc.Source[0]
 	if _, set := given.Source[0]["cache"]; !set {
@@ -165,9 +166,6 @@ func (t *table) member() (*member, error) {
 	c.Default = cmp.Or(c.Default, "deny")
 	c.Timeout = cmp.Or(c.Timeout, Time(defaultTimeout))
 	c.MaxRequests = cmp.Or(c.MaxRequests, defaultRequests)
-	if name == ofCluster { // it asks nobody, and logins have their turns anyway
-		c.Timeout, c.MaxRequests = Time(mostTimeout), mostRequests
-	}
 	switch {
 	case c.Default != "allow" && c.Default != "deny":
 		return nil, t.fail("default", `want "allow" or "deny"`)
@@ -175,6 +173,8 @@ func (t *table) member() (*member, error) {
 		return nil, t.fail("timeout", "want a time from %v to %v", leastTimeout, mostTimeout)
 	case c.MaxRequests < 1 || c.MaxRequests > mostRequests:
 		return nil, t.fail("max-requests", "want a number from 1 to %d", mostRequests)
+	case name == ofCluster: // it asks nobody. Logins that wait for a password check must not keep out those that need none
+		c.Timeout, c.MaxRequests = Time(math.MaxInt64), math.MaxInt32
 	}
 	return &member{
 		name: c.Name, kind: name, source: source, allow: c.Default == "allow", timeout: time.Duration(c.Timeout),

@@ -154,7 +154,7 @@ func (m *member) request(ctx context.Context, l *Login, ask func(context.Context
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within %v: %w", m.timeout, err)
 	}
-	return g, err
+	return g, l.hide(err)
 }
 
 // complete checks a grant, and applies the source's default.

@@ -42,9 +42,14 @@ func (l Limit) ReadBytes(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, l.bytes+1)) // devices and pipes report no size
+	return l.ReadAll(path, f) // devices and pipes report no size
+}
+
+// ReadAll reads a stream to its end. The name is for errors.
+func (l Limit) ReadAll(name string, r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, l.bytes+1))
 	if err == nil {
-		err = l.Check(path, int64(len(data)))
+		err = l.Check(name, int64(len(data)))
 	}
 	if err != nil {
 		return nil, err

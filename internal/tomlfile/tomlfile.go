@@ -1,13 +1,14 @@
 // Package tomlfile reads TOML files strictly: unknown keys are errors, and every error names file and line.
+//
+// The work is in proportion to the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses
+// only its parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
 package tomlfile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"strings"
-
-	"github.com/pelletier/go-toml/v2"
+	"reflect"
+	"slices"
 )
 
 // Error is an error in a file, with its place.
@@ -28,59 +29,38 @@ func (e *Error) Error() string {
 // Unwrap returns the error without its place.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Decode decodes the content of a file into v. Its errors are of type *Error, one for each unknown key.
-func Decode(file string, data []byte, v any) error {
-	err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(v)
-	if err == nil {
-		return nil
-	}
-	if missing, ok := errors.AsType[*toml.StrictMissingError](err); ok && len(missing.Errors) > 0 {
-		return unknownKeys(file, missing)
-	}
-	if at, ok := errors.AsType[*toml.DecodeError](err); ok {
-		line, column := at.Position()
-		if text := lineOf(data, line); bytes.HasPrefix(text[min(column-1, len(text)):], []byte("\u00a0")) {
-			return &Error{File: file, Line: line, Err: errNoBreakSpace}
-		}
-		return &Error{File: file, Line: line, Err: errors.New(describe(at))}
-	}
-	return &Error{File: file, Err: err}
-}
+// mostUnknown is how many unknown keys an error names.
+const mostUnknown = 20
 
-// unknownKeys returns an error for each key, but not for those within an unknown table.
-func unknownKeys(file string, missing *toml.StrictMissingError) error {
+// Decode decodes the content of a file into v, which is a pointer. Its errors are of type *Error, one for each unknown key.
+func Decode(file string, data []byte, v any) error {
+	unknown, err := decode(file, data, v)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(unknown, func(a, b *node) int { return a.line - b.line })
 	var errs []error
-	table := ""
-	for i := range missing.Errors {
-		key := strings.Join(missing.Errors[i].Key(), ".")
-		if table != "" && strings.HasPrefix(key, table+".") {
-			continue
-		}
-		table = key
-		line, _ := missing.Errors[i].Position()
-		errs = append(errs, &Error{File: file, Line: line, Err: fmt.Errorf("unknown key %q", key)})
+	for _, n := range unknown[:min(len(unknown), mostUnknown)] {
+		errs = append(errs, &Error{File: file, Line: n.line, Err: fmt.Errorf("unknown key %q", n.key())})
+	}
+	if more := len(unknown) - mostUnknown; more > 0 {
+		errs = append(errs, &Error{File: file, Err: fmt.Errorf("%d more keys are unknown", more)})
 	}
 	return errors.Join(errs...)
 }
 
-// errNoBreakSpace reports an invisible mistake of word processors and web pages.
-var errNoBreakSpace = errors.New("there is a non-breaking space; write an ordinary one")
-
-// lineOf returns a line by its 1-based number.
-func lineOf(data []byte, number int) []byte {
-	for ; number > 1; number-- {
-		_, data, _ = bytes.Cut(data, []byte{'\n'})
-	}
-	line, _, _ := bytes.Cut(data, []byte{'\n'})
-	return line
+// DecodeKnown is Decode that ignores unknown keys.
+func DecodeKnown(file string, data []byte, v any) error {
+	_, err := decode(file, data, v)
+	return err
 }
 
-// describe returns an error's message without the names of Go types.
-func describe(err *toml.DecodeError) string {
-	text := strings.TrimPrefix(err.Error(), "toml: ")
-	if rest, ok := strings.CutPrefix(text, "cannot decode TOML "); ok {
-		kind, _, _ := strings.Cut(rest, " ")
-		return fmt.Sprintf("%q cannot be of the type %s", strings.Join(err.Key(), "."), kind)
+func decode(file string, data []byte, v any) (unknown []*node, err error) {
+	root, err := parse(file, data)
+	if err != nil {
+		return nil, err
 	}
-	return text
+	d := decoder{file: file, fields: map[reflect.Type]map[string][]int{}}
+	err = d.store(root, reflect.ValueOf(v).Elem())
+	return d.unknown, err
 }

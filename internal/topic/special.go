@@ -8,6 +8,18 @@ const (
 	QueuePrefix  = "$queue/" // of a subscription to a queue
 )
 
+// Other prefixes that the broker has for itself.
+const (
+	ProgramPrefix = "$foxmq/"        // of the topics and client IDs of programs that embed a node
+	ReceiptPrefix = "$SYS/receipts/" // of a request for a receipt
+)
+
+// IsSystem reports whether a name or filter is $SYS or below it.
+func IsSystem(s string) bool { return s == "$SYS" || strings.HasPrefix(s, "$SYS/") }
+
+// BridgeState returns the only topic below $SYS to which a client may publish. Mosquitto's bridges say there whether they are connected.
+func BridgeState(client string) string { return "$SYS/broker/connection/" + client + "/state" }
+
 // DeadSuffix turns the name of a queue into that of its dead letters.
 const DeadSuffix = ".dead"
 
@@ -58,12 +70,4 @@ func ParseQueue(s string) (name, filter string, ok bool) {
 func ValidQueueFilter(filter string) bool {
 	const longest = 65_000
 	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels && !IsDirect(filter) && !IsQueue(filter)
-}
-
-// AsShared returns the shared subscription that needs the same permissions as $queue/name/filter. It leaves other filters alone.
-func AsShared(s string) string {
-	if rest, ok := strings.CutPrefix(s, QueuePrefix); ok {
-		return sharePrefix + rest
-	}
-	return s
 }

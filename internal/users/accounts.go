@@ -32,11 +32,12 @@ type accounts struct {
 	hashes         map[string]*passwords.Hash // by normalized name, as in all fields
 	limits         map[string]Limits          // of users with limits
 	names          []string                   // keys of hashes, sorted
+	slow           []*passwords.Hash          // those that are not of generated secrets
 }
 
 func parseAccounts(path string, data []byte) (*accounts, error) {
 	var f accountsFile
-	if err := tomlfile.DecodeEntries(path, data, "users", &f); err != nil {
+	if err := tomlfile.Decode(path, data, &f); err != nil {
 		return nil, err
 	}
 	a := &accounts{
@@ -77,6 +78,9 @@ func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err e
 	}
 	a.hashes[name] = h
 	a.names = append(a.names, name)
+	if !h.OfSecret() {
+		a.slow = append(a.slow, h)
+	}
 	if limits != (Limits{}) {
 		a.limits[name] = limits
 	}

@@ -69,3 +69,31 @@ func BenchmarkMayPublish(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkLoad parses the files of 100,000 users, in each way to write them.
+func BenchmarkLoad(b *testing.B) {
+	_, hash := NewSecret()
+	accounts := func(data []byte) error { _, err := parseAccounts("f", data); return err }
+	permissions := func(data []byte) error { _, err := parsePermissions("f", data); return err }
+	for _, file := range []struct {
+		name, head, entry string
+		parse             func([]byte) error
+	}{
+		{"tables", "", "[users.device-%d]\npassword-hash = '" + hash + "'\n", accounts},
+		{"inline", "[users]\n", "device-%d = { password-hash = '" + hash + "' }\n", accounts},
+		{"dotted", "", "users.device-%d.password-hash = '" + hash + "'\n", accounts},
+		{"permissions", "", "[[permissions.device-%d.topic]]\nfilter = 'devices/%[1]d/#'\nallowed = ['publish', 'subscribe']\n", permissions},
+	} {
+		b.Run(file.name, func(b *testing.B) {
+			data := []byte(file.head)
+			for i := range 100_000 {
+				data = fmt.Appendf(data, file.entry, i)
+			}
+			for b.Loop() {
+				if err := file.parse(data); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -22,6 +22,15 @@ const newFileMode = 0o600
 // Hash returns the hash of a password with a new salt, as it is in users.toml.
 func Hash(password []byte) string { return passwords.New(password).String() }
 
+// NewSecret returns a random secret, and its hash as it is in users.toml. Such a hash is quick to check.
+func NewSecret() (secret, hash string) {
+	secret, h := passwords.NewSecret()
+	return secret, h.String()
+}
+
+// Credential is a user's name and hash.
+type Credential struct{ Name, Hash string }
+
 // Record returns a user's record for users.toml.
 func Record(name, hash string) string {
 	return fmt.Sprintf("[users.%s]\npassword-hash = %q\n", tomlKey(name), hash)
@@ -38,45 +47,58 @@ func tomlKey(name string) string {
 	return name
 }
 
-// Add adds a user to the file, which it creates if necessary, and keeps everything else. The change is atomic.
-func Add(path, name, hash string) error {
-	data, mode, err := readForAdd(path, name)
+// Add adds users to the file, which it creates if necessary, and keeps everything else. The change is atomic.
+func Add(path string, added ...Credential) error {
+	data, mode, err := readForAdd(path, added...)
 	if err != nil {
 		return err
 	}
-	if n := len(data); n > 0 {
-		if data[n-1] != '\n' {
-			data = append(data, '\n')
-		}
+	if n := len(data); n > 0 && data[n-1] != '\n' {
 		data = append(data, '\n')
 	}
-	return replace(path, append(data, Record(name, hash)...), mode)
+	return replace(path, appendRecords(data, added), mode)
+}
+
+// appendRecords puts an empty line before each record, unless it begins the file.
+func appendRecords(data []byte, added []Credential) []byte {
+	for _, c := range added {
+		if len(data) > 0 {
+			data = append(data, '\n')
+		}
+		data = append(data, Record(c.Name, c.Hash)...)
+	}
+	return data
 }
 
 // MayAdd returns the error with which Add would fail for what is in the file now.
 func MayAdd(path, name string) error {
-	_, _, err := readForAdd(path, name)
+	_, _, err := readForAdd(path, Credential{Name: name})
 	return err
 }
 
-func readForAdd(path, name string) (data []byte, mode fs.FileMode, err error) {
+func readForAdd(path string, added ...Credential) (data []byte, mode fs.FileMode, err error) {
 	if data, mode, err = readForEdit(path); err != nil {
 		return nil, 0, err
 	}
 	before, err := parseAccounts(path, data)
-	if err == nil && before.hashes[normal(name)] != nil {
-		err = fmt.Errorf("%s: user %q %w", path, name, ErrExists)
+	if err != nil {
+		return nil, 0, err
 	}
-	return data, mode, err
+	for _, c := range added {
+		if before.hashes[normal(c.Name)] != nil {
+			return nil, 0, fmt.Errorf("%s: user %q %w", path, c.Name, ErrExists)
+		}
+	}
+	return data, mode, nil
 }
 
-// Replace makes the user the only one in the file.
-func Replace(path, name, hash string) error {
+// Replace makes these users the only ones in the file.
+func Replace(path string, added ...Credential) error {
 	_, mode, err := readForEdit(path)
 	if err != nil {
 		return err
 	}
-	return replace(path, []byte(Record(name, hash)), mode)
+	return replace(path, appendRecords(nil, added), mode)
 }
 
 func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {

@@ -25,7 +25,7 @@ func TestAddKeepsWhatIsThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := cheap("b")
-	if err := Add(path, "bob", h); err != nil {
+	if err := Add(path, Credential{"bob", h}); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := readFile(t, path), before+"\n\n"+Record("bob", h); got != want {
@@ -39,7 +39,7 @@ func TestAddKeepsWhatIsThere(t *testing.T) {
 func TestAddMakesAPrivateFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.toml")
 	for _, name := range []string{"alice", "a.b c", `q"uote\`, "ü", "\U000e0001\u200b", "-", "1"} {
-		if err := Add(path, name, cheap(name)); err != nil {
+		if err := Add(path, Credential{name, cheap(name)}); err != nil {
 			t.Fatalf("%q: %v", name, err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestAddChangesNothingOnAnError(t *testing.T) {
 		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := Add(path, "bob", cheap("b"))
+		err := Add(path, Credential{"bob", cheap("b")})
 		if err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -78,7 +78,7 @@ func TestAddChangesNothingOnAnError(t *testing.T) {
 func TestReplaceDropsTheOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.toml")
 	for _, name := range []string{"alice", "bob"} {
-		if err := Replace(path, name, cheap("x")); err != nil {
+		if err := Replace(path, Credential{name, cheap("x")}); err != nil {
 			t.Fatal(err)
 		}
 	}

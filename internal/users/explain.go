@@ -1,65 +1,75 @@
 package users
 
 import (
-	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/topic"
 )
 
-// Question is what a client wants to do.
-type Question struct {
-	User, Client string // an anonymous client's user is ""
-	Subscribe    bool   // and not publish
-	Topic        string // or a filter, to subscribe
-	QoS          byte
-	Retain       bool
-}
-
-// Check returns what is wrong with the question.
-func (q *Question) Check() error {
-	_, _, valid := topic.Parse(q.Topic)
-	if !q.Subscribe {
-		valid = topic.ValidName(q.Topic)
-	}
-	switch {
-	case q.Subscribe && topic.IsQueue(q.Topic) && strings.Count(q.Topic, "/") < 2:
-		return errors.New("a queue is checked as its filter: ask about $queue/<name>/<filter>")
-	case !valid && q.Subscribe:
-		return fmt.Errorf("%q is not a topic filter", q.Topic)
-	case !valid:
-		return fmt.Errorf("%q is not a topic name", q.Topic)
-	case q.QoS > 2:
-		return fmt.Errorf("qos %d: want 0, 1 or 2", q.QoS)
-	case q.Subscribe && q.Retain:
-		return errors.New("only publishes have the flag RETAIN")
-	}
-	return nil
-}
-
 // Explain answers a question, and says why. Name names a rule by its place in the list of NewRules; 0 is what none matches.
 func (r *Rules) Explain(q *Question, name func(place int) string) (may bool, why string) {
-	who := names{q.User, q.Client}
-	if !q.Subscribe {
-		if strings.HasPrefix(q.Topic, "$SYS/") && q.Topic != "$SYS/broker/connection/"+q.Client+"/state" {
-			return false, "topics below $SYS are read-only"
-		}
-		c := r.publishing(who, q.Topic, caseOf(q.QoS, q.Retain))
-		if topic.IsDirect(q.Topic) && c == &r.otherwise {
-			return false, "from machine level 6 on, $to/ needs a rule that names it; " + name(c.origin)
-		}
-		return c.allow, name(c.origin)
-	}
-	group, filter, _ := topic.Parse(topic.AsShared(q.Topic))
-	switch allowed, denied := r.reading(who, filter, caseOf(q.QoS, false)); {
-	case denied == nil:
-		return true, name(allowed.origin)
-	case allowed == nil || group != "": // a group would lose what its member may not read
-		return false, name(denied.origin)
+	w := witness{Rules: r}
+	v := q.Decide(&w)
+	switch {
+	case v.cause != "":
+		why = v.cause
+	case v.Partly:
+		why = fmt.Sprintf("%s; but some of it is withheld: %s", name(w.allowed.origin), name(w.denied.origin))
+	case v.May && w.allowed == nil:
+		why = "no rule names " + topic.ReceiptPrefix
+	case v.May:
+		why = name(w.allowed.origin)
+	case w.unaddressed:
+		why = "from machine level 6 on, $to/ needs a rule that names it; " + name(r.otherwise.origin)
 	default:
-		return true, fmt.Sprintf("%s; but some of it is withheld: %s", name(allowed.origin), name(denied.origin))
+		why = name(w.denied.origin)
 	}
+	if v.note != "" {
+		why += "; " + v.note
+	}
+	return v.May, why
+}
+
+// witness is Rules that remember which checks have decided the last call.
+type witness struct {
+	*Rules
+	allowed, denied *check
+	unaddressed     bool // no rule matches a direct message
+}
+
+// MayPublish implements Rights.
+func (w *witness) MayPublish(user, client, topic string, qos byte, retain bool) bool {
+	w.allowed = w.publishing(names{user, client}, topic, caseOf(qos, retain))
+	w.denied = w.allowed
+	return w.Rules.MayPublish(user, client, topic, qos, retain)
+}
+
+// MayAddress implements Rights.
+func (w *witness) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	w.MayPublish(user, client, topic, qos, retain)
+	w.unaddressed = w.denied == &w.otherwise
+	return w.Rules.MayAddress(user, client, topic, qos, retain)
+}
+
+// MayRead implements Rights.
+func (w *witness) MayRead(user, client, filter string, qos byte) (some, all bool) {
+	w.allowed, w.denied = w.reading(names{user, client}, filter, caseOf(qos, false))
+	return w.Rules.MayRead(user, client, filter, qos)
+}
+
+// MayJoin implements Rights.
+func (w *witness) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	w.allowed, _ = w.joining(names{user, client}, queue, filter, caseOf(qos, false))
+	w.denied = w.allowed
+	return w.Rules.MayJoin(user, client, queue, filter, qos)
+}
+
+// MayAskReceipt implements Rights.
+func (w *witness) MayAskReceipt(user, client, request string, qos byte) bool {
+	w.allowed = w.receiptRule(names{user, client}, request, caseOf(qos, false))
+	w.denied = w.allowed
+	return w.Rules.MayAskReceipt(user, client, request, qos)
 }
 
 // Explain answers a question by permissions.toml, and names the line.
@@ -71,4 +81,23 @@ func (s *Store) Explain(q *Question) (may bool, why string) {
 		}
 		return fmt.Sprintf("%s:%d", p.file, line)
 	})
+}
+
+// Settles reports whether Explain can answer without a node. It cannot for $queue/<name> if the queue's filter matters.
+func (s *Store) Settles(q *Question) bool {
+	queue, filter, _ := topic.ParseQueue(q.Topic)
+	if !q.Joins() || filter != "" {
+		return true
+	}
+	r, who := s.permissions.Load().of(q.User), names{q.User, q.Client}
+	in := caseOf(q.QoS, false)
+	denies := func(c check) bool { return !c.allow && c.cases&in != 0 }
+	at, part := r.queueRule(who, queue, in, func(*check, names, string) bool { return true })
+	switch {
+	case at < 0:
+		return r.otherwise.allow && !slices.ContainsFunc(r.subscribe, denies)
+	case part != "#" || r.subscribe[at].exact:
+		return false
+	}
+	return !r.subscribe[at].allow || !slices.ContainsFunc(r.subscribe[:at], denies)
 }

@@ -17,12 +17,16 @@ const (
 	mostDelay    = 4 * time.Second
 )
 
-// How many logins may wait from one address, including delayed answers: from a slowed address, and from any other. Many
-// honest clients may share an address.
+// How many logins may wait from one address, including delayed answers: from a slowed address, and from any other. A whole
+// fleet may share an address.
 const (
 	mostSlowed = 64
-	mostInLine = 1024
+	mostInLine = maxInside
 )
+
+// mostFailedAhead is after how many failures from its address a login that has waited meanwhile is refused unchecked. An address
+// that is not slowed yet may fill the queue, which must not earn it as many guesses.
+const mostFailedAhead = 1024
 
 // Limits over all addresses: how many are remembered for failures, and how many answers are delayed.
 const (
@@ -41,6 +45,17 @@ type failures struct {
 type offender struct {
 	forgiven time.Time // when its failures no longer count
 	held     int       // delayed answers
+	failed   int       // all its failures
+}
+
+// count returns how many logins from the address have failed, as far as that is remembered.
+func (f *failures) count(from netip.Addr) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if o := f.from[from]; o != nil {
+		return o.failed
+	}
+	return 0
 }
 
 // allowance returns how many logins from the address may wait.
@@ -59,11 +74,13 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	if delay == 0 {
 		return false
 	}
-	defer f.release(from)
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
+	over := make(chan struct{})
+	time.AfterFunc(delay, func() { // also if ctx ends first: hanging up must not make room for the next guess
+		f.release(from)
+		close(over)
+	})
 	select {
-	case <-timer.C:
+	case <-over:
 	case <-ctx.Done():
 	}
 	return true
@@ -80,6 +97,7 @@ func (f *failures) note(from netip.Addr) time.Duration {
 		o = &offender{forgiven: now}
 		f.from[from] = o
 	}
+	o.failed++
 	if o.forgiven.Before(now) {
 		o.forgiven = now
 	}

@@ -10,7 +10,7 @@ import (
 
 // TestManyUsers loads more users than the limit of other configuration files would allow.
 func TestManyUsers(t *testing.T) {
-	const n, withRules = 130_000, 5_000
+	const n, withRules = 130_000, 20_000
 	var accounts, permissions strings.Builder
 	hash := Hash([]byte("secret"))
 	for i := range n {

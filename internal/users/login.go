@@ -6,9 +6,8 @@ import (
 	"hash/maphash"
 	"net/netip"
 	"runtime"
+	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sync/singleflight"
 
 	"github.com/foxmq/foxmq/internal/passwords"
 )
@@ -19,27 +18,33 @@ var (
 	ErrBusy  = errors.New("too many logins wait for their turn")
 )
 
-// login checks passwords. A check is expensive on purpose, so at most half of the cores work on checks, and a recent
-// successful login is recognised without one: if a thousand clients reconnect at once, MQTT continues.
+// login checks passwords. A check is expensive on purpose, so checks wait for a share of the processors. A generated secret and a
+// recent successful login are recognised without one: if a thousand clients reconnect at once, MQTT continues.
 type login struct {
-	queue     *loginQueue
-	successes *successes
-	failures  failures
-	checks    singleflight.Group
-	seed      maphash.Seed
-	foreign   atomic.Pointer[passwords.Hash] // the last known one that is not in users.toml
-	counters  struct {
+	queue      *loginQueue
+	processors *processors
+	successes  *successes
+	failures   failures
+	checks     sync.Map // those that wait or run: *sharedCheck by checkKey
+	seed       maphash.Seed
+	foreign    atomic.Pointer[passwords.Hash] // the last known slow one that is not in users.toml
+	noSecret   *passwords.Hash                // of a secret that nobody has
+	counters   struct {
 		checking                atomic.Int64
 		failed, slowed, refused atomic.Uint64
 	}
 }
 
 func newLogin() *login {
+	processors := newProcessors(runtime.GOMAXPROCS(0))
+	_, noSecret := passwords.NewSecret()
 	return &login{
-		queue:     newLoginQueue(max(1, runtime.GOMAXPROCS(0)/2)),
-		successes: newSuccesses(),
-		failures:  failures{from: map[netip.Addr]*offender{}},
-		seed:      maphash.MakeSeed(),
+		queue:      newLoginQueue(processors.always),
+		processors: processors,
+		noSecret:   noSecret,
+		successes:  newSuccesses(),
+		failures:   failures{from: map[netip.Addr]*offender{}},
+		seed:       maphash.MakeSeed(),
 	}
 }
 
@@ -64,43 +69,54 @@ func (l *Login) Leave() {
 	}
 }
 
-// authenticate checks a user's password when it is the address's turn; ctx limits the wait. For an unknown user it
-// takes as long, by checking another user's hash.
+// authenticate checks the password of a user of users.toml; ctx limits the wait.
 func (l *login) authenticate(
 	ctx context.Context, a *accounts, from netip.Addr, user string, password []byte,
 ) (*passwords.Hash, proof, error) {
-	h, known := a.hashes[user]
-	if !known {
-		h = l.decoy(a, user)
-	}
-	p, err := l.verify(ctx, from, user, h, known, password)
+	h := a.hashes[user]
+	p, err := l.verify(ctx, a, from, user, h, h != nil, password)
 	if err != nil {
 		return nil, proof{}, err
 	}
 	return h, p, nil
 }
 
-// decoy returns the hash of another user, for a name always the same: the time must not tell whether users.toml has the name, another
-// system, or none. Without any users there is nothing to hide, and it is nil.
+// decoy returns the slow hash of another user, for a name always the same: the time must not tell whether users.toml has the name,
+// another system, or none. Without slow hashes all answers are quick, and it is nil.
 func (l *login) decoy(a *accounts, user string) *passwords.Hash {
 	n := maphash.String(l.seed, user)
-	if h := l.foreign.Load(); len(a.names) == 0 || h != nil && n%2 == 0 {
+	if h := l.foreign.Load(); len(a.slow) == 0 || h != nil && n%2 == 0 {
 		return h
 	}
-	return a.hashes[a.names[n/2%uint64(len(a.names))]]
+	return a.slow[n/2%uint64(len(a.slow))]
 }
 
 // verify checks a password against a hash, which for an unknown user is that of another one, or nil.
+//
+// A right secret and a remembered login succeed at once. Every failure takes the same steps, whether the user has a secret, has a
+// password or does not exist: one quick check, and one slow check when it is the address's turn.
 func (l *login) verify(
-	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
+	ctx context.Context, a *accounts, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (proof, error) {
 	from = origin(from)
+	quick := l.noSecret
+	if known && h.OfSecret() {
+		quick = h
+	}
+	if h == nil || h.OfSecret() {
+		h, known = l.decoy(a, user), false
+	}
+	var p proof
+	if h != nil {
+		if p = l.successes.proof(user, h, password); known && l.successes.recall(p) {
+			return p, nil
+		}
+	}
+	if quick.Matches(password) {
+		return proof{}, nil // there is nothing to remember
+	}
 	if h == nil {
 		return proof{}, l.fail(ctx, from)
-	}
-	p := l.successes.proof(user, h, password)
-	if known && l.successes.recall(p) {
-		return p, nil
 	}
 	right, err := l.checkOnce(ctx, from, p, h, password)
 	switch {
@@ -108,8 +124,10 @@ func (l *login) verify(
 		l.counters.refused.Add(1)
 		return proof{}, err
 	case !right || !known:
+		l.queue.setSpare(l.processors.spareAfter(false))
 		return proof{}, l.fail(ctx, from)
 	}
+	l.queue.setSpare(l.processors.spareAfter(true))
 	l.successes.remember(p)
 	return p, nil
 }
@@ -132,32 +150,57 @@ func (l *login) fail(ctx context.Context, from netip.Addr) error {
 	return ErrWrong
 }
 
+// sharedCheck is the check of all simultaneous logins with one checkKey.
+type sharedCheck struct {
+	done           chan struct{} // closed when the other fields are set
+	checked, right bool
+}
+
+type checkKey struct {
+	proof proof
+	from  netip.Addr
+}
+
 // checkOnce checks a password once for all simultaneous logins with it from the same address. If the one that waits for
 // the check is cancelled, another one takes over.
 func (l *login) checkOnce(
 	ctx context.Context, from netip.Addr, p proof, h *passwords.Hash, password []byte,
 ) (right bool, err error) {
+	key, mine := checkKey{p, from}, &sharedCheck{done: make(chan struct{})}
 	for {
-		leads := false
-		got, err, _ := l.checks.Do(string(p[:])+from.String(), func() (any, error) {
-			leads = true
-			right, err := l.check(ctx, from, p, h, password)
-			return right, err
-		})
-		if err == nil || leads || ctx.Err() != nil {
-			return got.(bool), err
+		stored, follows := l.checks.LoadOrStore(key, mine)
+		if !follows {
+			break
+		}
+		other := stored.(*sharedCheck)
+		select {
+		case <-ctx.Done():
+			return false, ErrBusy
+		case <-other.done:
+		}
+		if other.checked {
+			return other.right, nil
 		}
 	}
+	defer close(mine.done)
+	defer l.checks.Delete(key)
+	right, err = l.check(ctx, from, p, h, password)
+	mine.checked, mine.right = err == nil, right
+	return right, err
 }
 
 // check computes the hash when it is the address's turn.
 func (l *login) check(ctx context.Context, from netip.Addr, p proof, h *passwords.Hash, password []byte) (right bool, err error) {
+	failed := l.failures.count(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
 		return false, err
 	}
 	defer l.queue.leave(from)
 	if l.successes.recall(p) { // checked meanwhile for another address
 		return true, nil
+	}
+	if l.failures.count(from)-failed >= mostFailedAhead {
+		return false, ErrBusy
 	}
 	l.counters.checking.Add(1)
 	defer l.counters.checking.Add(-1)

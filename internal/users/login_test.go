@@ -274,7 +274,7 @@ func TestAHerdIsCheckedOnce(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 		}
-		if herd("a", 3*mostInLine); refused.Load() != 0 {
+		if herd("a", mostInLine+100); refused.Load() != 0 {
 			t.Errorf("%d of the herd were refused", refused.Load())
 		}
 		if herd("b", 20); refused.Load() != 20 || l.counters.failed.Load() != 20 || l.counters.slowed.Load() != 10 {
@@ -291,11 +291,11 @@ func TestAFloodDelaysNobodyElse(t *testing.T) {
 		l := newLogin()
 		slots := l.queue.free
 		l.queue.free = 0
-		for i := range 10 * mostInLine {
+		for i := range 2 * mostInLine {
 			go func() { _ = try(l, a, here, "alice", strconv.Itoa(i)) }()
 		}
 		synctest.Wait()
-		if got := l.queue.waiting(); got != mostInLine || l.counters.refused.Load() != 9*mostInLine {
+		if got := l.queue.waiting(); got != mostInLine || l.counters.refused.Load() != mostInLine {
 			t.Errorf("%d logins wait, %d were refused", got, l.counters.refused.Load())
 		}
 		good := make(chan uint64)

@@ -14,7 +14,8 @@ const maxInside = 8192
 // delay another's by one check.
 type loginQueue struct {
 	mu     sync.Mutex
-	free   int                  // free slots; guarded by mu
+	free   int                  // free slots, below 0 while spare ones are still to be given back; guarded by mu
+	spare  int                  // slots that were added for spare processors; guarded by mu
 	inside int                  // logins that wait or have a slot; guarded by mu
 	lines  map[netip.Addr]*line // of addresses with logins inside; guarded by mu
 	turns  []*line              // lines with waiting logins, the next one first; guarded by mu
@@ -105,6 +106,14 @@ func (r *loginQueue) callNext() {
 		r.free--
 		next <- true
 	}
+}
+
+// setSpare sets how many slots there are beyond those of newLoginQueue.
+func (r *loginQueue) setSpare(n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.free, r.spare = r.free+n-r.spare, n
+	r.callNext()
 }
 
 // leave releases a slot.

@@ -10,9 +10,10 @@ import (
 
 // mistakes collects what is wrong with a file, the first mostNamed.
 type mistakes struct {
-	path string
-	data []byte
-	errs []*tomlfile.Error
+	path  string
+	data  []byte
+	lines map[string]int // nil until the first mistake
+	errs  []*tomlfile.Error
 }
 
 // add adds an error with the file and the line of the key, or of what contains the key if that is missing.
@@ -20,11 +21,13 @@ func (m *mistakes) add(key string, err error) {
 	if len(m.errs) == mostNamed {
 		return
 	}
-	lines := tomlfile.Lines(m.data)
-	for lines[key] == 0 && strings.Contains(key, ".") {
+	if m.lines == nil {
+		m.lines = tomlfile.Lines(m.data)
+	}
+	for m.lines[key] == 0 && strings.Contains(key, ".") {
 		key = key[:strings.LastIndexByte(key, '.')]
 	}
-	m.errs = append(m.errs, &tomlfile.Error{File: m.path, Line: lines[key], Err: err})
+	m.errs = append(m.errs, &tomlfile.Error{File: m.path, Line: m.lines[key], Err: err})
 }
 
 // err returns all errors as one, by line, or nil.

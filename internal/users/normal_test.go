@@ -18,7 +18,7 @@ func TestNamesAndPasswordsInAnySpellingOfUnicode(t *testing.T) {
 	for _, stored := range []string{composed, decomposed} {
 		dir := t.TempDir()
 		path, rules := filepath.Join(dir, "users.toml"), filepath.Join(dir, "permissions.toml")
-		if err := Add(path, stored, Hash([]byte(stored))); err != nil {
+		if err := Add(path, Credential{stored, Hash([]byte(stored))}); err != nil {
 			t.Fatal(err)
 		}
 		entry := "[[permissions.\"" + stored + "\".topic]]\nfilter = \"no\"\n"
@@ -36,7 +36,7 @@ func TestNamesAndPasswordsInAnySpellingOfUnicode(t *testing.T) {
 			if s.MayPublish(typed, "", "no", 0, false) {
 				t.Errorf("the permissions of %+q do not hold for %+q", stored, typed)
 			}
-			if err := Add(path, typed, cheap("x")); err == nil {
+			if err := Add(path, Credential{typed, cheap("x")}); err == nil {
 				t.Errorf("%+q is added beside %+q", typed, stored)
 			}
 		}

@@ -11,20 +11,20 @@ import (
 
 // permissionsFile is the form of permissions.toml.
 type permissionsFile struct {
-	Default     string `toml:"default"`
+	Default     tomlfile.Located[string] `toml:"default"`
 	Permissions map[string]struct {
-		Superuser bool         `toml:"superuser"`
-		Topic     []topicEntry `toml:"topic"`
+		Superuser tomlfile.Located[bool] `toml:"superuser"`
+		Topic     []topicEntry           `toml:"topic"`
 	} `toml:"permissions"`
 }
 
 type topicEntry struct {
-	Filter  string   `toml:"filter"`
-	Exact   bool     `toml:"exact"`
-	Allowed []string `toml:"allowed"`
-	Denied  []string `toml:"denied"`
-	QoS     []int    `toml:"qos"`
-	Retain  *bool    `toml:"retain"`
+	Filter  tomlfile.Located[string] `toml:"filter"`
+	Exact   bool                     `toml:"exact"`
+	Allowed []string                 `toml:"allowed"`
+	Denied  []string                 `toml:"denied"`
+	QoS     []int                    `toml:"qos"`
+	Retain  *bool                    `toml:"retain"`
 }
 
 // permissions is the content of permissions.toml. It is immutable.
@@ -45,15 +45,14 @@ func (p *permissions) of(user string) *Rules {
 
 func parsePermissions(path string, data []byte) (*permissions, error) {
 	var f permissionsFile
-	if err := tomlfile.DecodeEntries(path, data, "permissions", &f); err != nil {
+	if err := tomlfile.Decode(path, data, &f); err != nil {
 		return nil, err
 	}
 	wrong := mistakes{path: path, data: data}
-	if f.Default != "" && f.Default != "allow" && f.Default != "deny" {
+	if d := f.Default.Value; d != "" && d != "allow" && d != "deny" {
 		wrong.add("default", errors.New(`default is "allow" or "deny"`))
 	}
-	lines := tomlfile.Lines(data)
-	otherwise := check{allow: f.Default != "deny", origin: lines["default"]}
+	otherwise := check{allow: f.Default.Value != "deny", origin: f.Default.Line}
 	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
 		name, entry, key := normal(user), f.Permissions[user], "permissions."+user
@@ -61,17 +60,16 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 			p.users[name] = &Rules{otherwise: otherwise}
 		}
 		rules := p.users[name]
-		if entry.Superuser {
-			rules.otherwise = check{allow: true, origin: lines[key+".superuser"]}
+		if entry.Superuser.Value {
+			rules.otherwise = check{allow: true, origin: entry.Superuser.Line}
 			_ = rules.add(&AddressAll, rules.otherwise.origin) // its filter is valid
 			if len(entry.Topic) > 0 {
 				wrong.add(key+".superuser", fmt.Errorf("permissions of %q: a superuser may do everything; remove superuser or the topics", user))
 			}
 		}
 		for i := range entry.Topic {
-			at := fmt.Sprintf("%s.topic[%d].", key, i)
-			if field, err := entry.Topic[i].addTo(rules, lines[at+"filter"]); err != nil {
-				wrong.add(at+field, fmt.Errorf("permissions of %q: %w", user, err))
+			if field, err := entry.Topic[i].addTo(rules); err != nil {
+				wrong.add(fmt.Sprintf("%s.topic[%d].%s", key, i, field), fmt.Errorf("permissions of %q: %w", user, err))
 			}
 		}
 	}
@@ -86,8 +84,8 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 
 // addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry is about some cases only.
 // For an error it returns the key.
-func (e *topicEntry) addTo(rules *Rules, line int) (key string, err error) {
-	r := Rule{Filter: e.Filter, Exact: e.Exact}
+func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
+	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
 		if r.QoS, err = QoSList(e.QoS); err != nil {
 			return "qos", err
@@ -113,7 +111,7 @@ func (e *topicEntry) addTo(rules *Rules, line int) (key string, err error) {
 		}
 		r.Publish, r.Subscribe = action == "publish", action == "subscribe"
 		r.Allow = slices.Contains(e.Allowed, action) && !slices.Contains(e.Denied, action)
-		if err := rules.add(&r, line); err != nil {
+		if err := rules.add(&r, e.Filter.Line); err != nil {
 			return "filter", err
 		}
 	}

@@ -87,7 +87,7 @@ func TestRemoveUndoesAdd(t *testing.T) {
 	path, _ := spelled(t, "one table")
 	before := readFile(t, path)
 	for _, name := range []string{"a.b c", `q"uote\`, "ü"} {
-		if err := Add(path, name, cheap("x")); err != nil {
+		if err := Add(path, Credential{name, cheap("x")}); err != nil {
 			t.Fatal(err)
 		}
 		if err := Remove(path, name); err != nil {

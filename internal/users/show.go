@@ -18,7 +18,7 @@ func (s *Store) Files() Files {
 	a := s.accounts.Load()
 	files := Files{Users: append([]string{}, a.names...), Anonymous: a.allowAnonymous}
 	var content map[string]any
-	if p := s.permissions.Load(); tomlfile.DecodeEntries(p.file, p.text, "permissions", &content) == nil && len(content) > 0 {
+	if p := s.permissions.Load(); tomlfile.Decode(p.file, p.text, &content) == nil && len(content) > 0 {
 		files.Permissions, _ = json.Marshal(content) // texts, numbers and booleans
 	}
 	return files

@@ -86,9 +86,9 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 // Reload makes Run reload the files now.
 func (s *Store) Reload() { s.watcher.Reload() }
 
-// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. It takes some milliseconds;
-// under load it waits for its turn until ctx ends, and for addresses with many failures the answer is delayed. A client
-// without an address has the zero one.
+// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A right generated secret never waits.
+// Any other check takes some milliseconds; under load it waits for its turn until ctx ends, and for addresses with many failures the
+// answer is delayed. A client without an address has the zero one.
 func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (*Login, error) {
 	user = normal(user)
 	h, p, err := s.login.authenticate(ctx, s.accounts.Load(), from, user, password)
@@ -111,12 +111,10 @@ func (s *Store) Verify(
 func (s *Store) Check(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (leave func(), err error) {
-	if known {
+	if known && !h.OfSecret() {
 		s.login.foreign.Store(h)
-	} else if h == nil {
-		h = s.login.foreign.Load()
 	}
-	p, err := s.login.verify(ctx, from, user, h, known, password)
+	p, err := s.login.verify(ctx, s.accounts.Load(), from, user, h, known, password)
 	return func() { s.login.successes.remember(p) }, err
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // mostNamed limits the users or filters that a warning names, and the errors of a file.
@@ -40,6 +42,9 @@ func (p *permissions) hidden() (lines []int) {
 			for i := range list {
 				c := &list[i]
 				hides := func(earlier check) bool {
+					if strings.HasPrefix(c.filter, topic.ReceiptPrefix) && !strings.HasPrefix(earlier.filter, topic.ReceiptPrefix) {
+						return false
+					}
 					return !earlier.exact && earlier.plain == c.plain && earlier.cases&c.cases == c.cases && earlier.covers(verbatim, c.filter)
 				}
 				effect[c.origin] = effect[c.origin] || !slices.ContainsFunc(list[:min(i, mostCompared)], hides)

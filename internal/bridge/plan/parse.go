@@ -44,7 +44,7 @@ type document[T any] struct {
 func Parse(file string, data []byte) ([]*Plan, error) {
 	var typed document[Table]
 	var plain document[map[string]any]
-	if err := cmp.Or(tomlfile.Decode(file, data, &typed), toml.Unmarshal(data, &plain)); err != nil {
+	if err := cmp.Or(tomlfile.Decode(file, data, &typed), tomlfile.Decode(file, data, &plain)); err != nil {
 		return nil, withRemedy(err)
 	}
 	if len(typed.Bridges) > replica.MaxBridges {

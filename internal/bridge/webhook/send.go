@@ -14,12 +14,14 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/logging"
 )
 
 const (
@@ -146,7 +148,7 @@ func (c *conn) outcome(response *http.Response) error {
 	}
 	reason := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
 	if answer = bytes.TrimSpace(answer); len(answer) > 0 {
-		reason += fmt.Sprintf(": %.100q", answer)
+		reason += fmt.Sprintf(": %.100q", logging.Without(string(answer), c.secrets()...))
 	}
 	if status/100 == 4 && !slices.Contains(temporary, status) {
 		return &side.Refusal{Reason: reason}
@@ -155,4 +157,21 @@ func (c *conn) outcome(response *http.Response) error {
 		c.resume.Store(new(time.Now().Add(min(time.Duration(seconds)*time.Second, maxRetryAfter))))
 	}
 	return errors.New(reason)
+}
+
+// secrets returns the credentials in a request. A server's answer may quote them, and it goes to the log, the status and dead letters.
+func (c *conn) secrets() (list []string) {
+	for name := range c.settings.SecretHeaders {
+		list = append(list, strings.Fields(c.header.Get(name))...) // also without a scheme such as Bearer
+	}
+	u, _ := url.Parse(c.settings.URL) // the settings are checked
+	for _, values := range u.Query() {
+		list = append(list, values...)
+	}
+	for level := range strings.SplitSeq(u.Path, "/") {
+		if logging.LooksRandom(level) {
+			list = append(list, level)
+		}
+	}
+	return list
 }

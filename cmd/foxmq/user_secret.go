@@ -1,0 +1,226 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// secretFlags ask for generated secrets instead of a password.
+type secretFlags struct {
+	generate  bool
+	namesFile string // "": one user, who is named by an argument
+}
+
+func (f *secretFlags) addGenerate(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "make a random secret, which is quick to check, and print it once; for devices")
+}
+
+// check refuses what contradicts the flags.
+func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
+	switch {
+	case cmd.Flags().Changed("names-file") && (f.namesFile == "" || len(args) > 0):
+		return usagef("--names-file wants a file, and takes the place of USERNAME and PASSWORD")
+	case f.namesFile == "" && f.generate && len(args) != 1:
+		return usagef("--generate-secret takes the place of PASSWORD: want a USERNAME only")
+	case (f.generate || f.namesFile != "") && cmd.Flags().Changed("hash"):
+		return usagef("--hash is of no use with generated secrets")
+	}
+	return nil
+}
+
+// orOnCluster returns what asks a node as the flags say: to add many users, to send the hash of one secret, or else as withHash does.
+func (f *secretFlags) orOnCluster(hash *string, withHash asking) asking {
+	return func(cmd *cobra.Command, node *adminClient, args []string) error {
+		switch err := f.check(cmd, args); {
+		case err != nil:
+			return err
+		case f.namesFile != "":
+			return addDevicesToCluster(cmd, node, f.namesFile)
+		case !f.generate:
+			return withHash(cmd, node, args)
+		}
+		var secret string
+		secret, *hash = users.NewSecret()
+		if err := withHash(cmd, node, args); err != nil {
+			return err
+		}
+		return printSecret(cmd, secret)
+	}
+}
+
+// hashFor returns the hash of the user's password, or of a new secret, which the caller prints once the hash is stored.
+func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, err error) {
+	if f.generate {
+		secret, hash = users.NewSecret()
+		return secret, hash, nil
+	}
+	password, err := c.passwordFor(args)
+	if err != nil {
+		return "", "", err
+	}
+	return "", users.Hash([]byte(password)), nil
+}
+
+// printSecret prints a secret, if there is one.
+func printSecret(cmd *cobra.Command, secret string) error {
+	if secret == "" {
+		return nil
+	}
+	if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
+		return hint.With(fmt.Errorf("print the secret: %w", err), newSecretHint)
+	}
+	return nil
+}
+
+const newSecretHint = "foxmq user passwd --generate-secret gives a user a new secret"
+
+// readNames returns the names in a file, one on each line, or on standard input for "-".
+func readNames(cmd *cobra.Command, path string) (names []string, err error) {
+	var data []byte
+	if path == "-" {
+		path = "standard input"
+		data, err = textfile.Users.ReadAll(path, cmd.InOrStdin())
+	} else {
+		data, err = textfile.Users.Read(path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read names: %w", err)
+	}
+	lineOf := map[string]int{}
+	for i, name := range strings.Split(strings.TrimPrefix(string(data), "\uFEFF"), "\n") {
+		if name = strings.TrimSpace(name); name == "" {
+			continue
+		}
+		if err := users.CheckNewName(name); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
+		}
+		if first := lineOf[users.Normal(name)]; first > 0 {
+			return nil, fmt.Errorf("%s:%d: user %q is on line %d too", path, i+1, name, first)
+		}
+		names, lineOf[users.Normal(name)] = append(names, name), i+1
+	}
+	if len(names) == 0 {
+		return nil, fmt.Errorf("%s: there is no name; want one on each line", path)
+	}
+	return names, nil
+}
+
+// withoutKnown leaves out the users who exist, so that a command can be repeated, and says how many they are.
+func withoutKnown(cmd *cobra.Command, names []string, known map[string]bool) []string {
+	all := len(names)
+	names = slices.DeleteFunc(names, func(name string) bool { return known[users.Normal(name)] })
+	if len(names) < all {
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out %d of %d names: these users exist already\n", all-len(names), all)
+	}
+	return names
+}
+
+// printSecrets prints rows of NAME,SECRET.
+func printSecrets(out io.Writer, rows ...[]string) error {
+	if err := csv.NewWriter(out).WriteAll(rows); err != nil {
+		return fmt.Errorf("print secrets: %w", err)
+	}
+	return nil
+}
+
+// addDevicesToFile prints the secrets before it writes their hashes, so that a full disk or a closed pipe leaves no users whose
+// secrets nobody has.
+func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool) error {
+	names, err := readNames(cmd, namesFile)
+	if err != nil {
+		return err
+	}
+	if !truncate {
+		list, err := users.List(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		known := map[string]bool{}
+		for _, user := range list {
+			known[user.Name] = true
+		}
+		if names = withoutKnown(cmd, names, known); len(names) == 0 {
+			return nil
+		}
+	}
+	rows, added := make([][]string, len(names)), make([]users.Credential, len(names))
+	for i, name := range names {
+		secret, hash := users.NewSecret()
+		rows[i], added[i] = []string{name, secret}, users.Credential{Name: name, Hash: hash}
+	}
+	if err := printSecrets(cmd.OutOrStdout(), rows...); err != nil {
+		return err
+	}
+	if err := addUsers(path, truncate, added...); err != nil {
+		return hint.With(err, "no user was added; discard the secrets that were printed")
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d users to %s\n", len(added), path)
+	return nil
+}
+
+// addDevicesToCluster prints each secret when the cluster has its user. After an error it sends no more requests, but waits for
+// those under way, whose secrets would otherwise be lost.
+func addDevicesToCluster(cmd *cobra.Command, node *adminClient, namesFile string) error {
+	names, err := readNames(cmd, namesFile)
+	if err != nil {
+		return err
+	}
+	list, err := clusterUsers(cmd.Context(), node)
+	if err != nil {
+		return err
+	}
+	known := map[string]bool{}
+	for i := range list {
+		known[list[i].Name] = true
+	}
+	var (
+		mu     sync.Mutex // guards standard output, added and failed
+		added  int
+		failed []string
+	)
+	group, going := errgroup.WithContext(cmd.Context())
+	group.SetLimit(requestsAtATime)
+	for _, name := range withoutKnown(cmd, names, known) {
+		group.Go(func() error {
+			if going.Err() != nil {
+				return nil
+			}
+			secret, hash := users.NewSecret()
+			_, err := node.ask(context.WithoutCancel(going), http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				added++
+				err = printSecrets(cmd.OutOrStdout(), []string{name, secret})
+			}
+			if err != nil {
+				failed = append(failed, name)
+				return fmt.Errorf("add user %q: %w", name, err)
+			}
+			return nil
+		})
+	}
+	err = cmp.Or(group.Wait(), cmd.Context().Err())
+	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added)
+	if len(failed) > 0 {
+		return hint.With(err, "repeat the command for the rest. These may exist without a printed secret: %q; %s", failed, newSecretHint)
+	}
+	return err
+}

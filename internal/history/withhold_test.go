@@ -1,0 +1,23 @@
+package history
+
+import (
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// The items have their payloads, as those that are stored for a bridge do.
+func TestWhatIsLeftOutOrErasedIsWithheld(t *testing.T) {
+	store := newStream(t).open(Config{Size: 1 << 20, Except: []string{"private/#"}})
+	store.noteErasure(&replica.Entry{Key: Erasure(Place{Index: 2}).Key, Value: []byte{1}, Index: 9})
+	for _, test := range []struct {
+		index uint64
+		topic string
+		want  bool
+	}{{1, "public", false}, {1, "private/1", true}, {2, "public", true}} {
+		if got := store.Withholds(test.index, &ledger.Item{Kind: ledger.Message, Topic: test.topic, Payload: []byte("x")}); got != test.want {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package logging
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+const (
+	// ShortestSecret is the least length in bytes of a secret that Without looks for. Shorter ones occur in any text by chance.
+	ShortestSecret = 6
+	// ShortestToken is the least length of a secret that gets a digest from Alias. A shorter one could be guessed from it.
+	ShortestToken = 16
+
+	blank = "***"
+)
+
+var (
+	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew. The
+	// shortest header, {"alg":"none"}, has 19 characters.
+	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
+	// labelled match a secret after the text that announces it, which is the first group.
+	labelled = []*regexp.Regexp{
+		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
+		regexp.MustCompile(`(?i)([?&][\w.-]*(?:token|key|secret|password|passwd|pwd|sig|signature|auth)=)[^\s&"]+`),
+		regexp.MustCompile(`((?:Bearer|Basic) )[\w.~+/=-]{16,}`),
+	}
+)
+
+// Alias returns what is shown in place of a secret. Long ones can be told apart by it.
+func Alias(secret string) string {
+	if len(secret) < ShortestToken {
+		return blank
+	}
+	return fmt.Sprintf("hidden-%.10x", sha256.Sum256([]byte(secret)))
+}
+
+// Redact hides the credentials that show by their form: JWTs, passwords and keys in URLs, and the values of Authorization headers.
+// Loggers of this package apply it to every field.
+func Redact(text string) string {
+	if strings.Contains(text, ".") {
+		text = webToken.ReplaceAllStringFunc(text, Alias)
+	}
+	if strings.ContainsAny(text, "@= ") {
+		for _, form := range labelled {
+			text = form.ReplaceAllString(text, "${1}"+blank+"${2}")
+		}
+	}
+	return text
+}
+
+// Without hides known secrets in a text, such as a server's answer. It also finds them quoted, or escaped for a URL.
+func Without(text string, secrets ...string) string {
+	for _, secret := range secrets {
+		if len(secret) < ShortestSecret {
+			continue
+		}
+		quoted := strconv.Quote(secret)
+		for _, form := range []string{secret, quoted[1 : len(quoted)-1], url.QueryEscape(secret)} {
+			text = strings.ReplaceAll(text, form, blank)
+		}
+	}
+	return text
+}
+
+// LooksRandom reports whether a name could be a generated token. It could if it has a long run of letters and digits, or changes often
+// between digits, small letters and capitals.
+func LooksRandom(name string) bool {
+	const longRun, manyChanges = 20, 5
+	run, changes, last := 0, 0, ' '
+	for _, r := range name {
+		switch {
+		case r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r):
+			run = -1
+		case run > 0 && (unicode.IsDigit(r) != unicode.IsDigit(last) || unicode.IsUpper(r) && unicode.IsLower(last)):
+			changes++
+		}
+		if run, last = run+1, r; run == longRun {
+			return true
+		}
+	}
+	return len(name) >= ShortestToken && changes >= manyChanges
+}
+
+// redacted returns the field, or if Redact changes its text, a field with the result.
+func redacted(f zapcore.Field) zapcore.Field {
+	var text string
+	switch f.Type {
+	case zapcore.StringType:
+		text = f.String
+	case zapcore.ErrorType, zapcore.ByteStringType, zapcore.StringerType, zapcore.ArrayMarshalerType, zapcore.ObjectMarshalerType,
+		zapcore.ReflectType:
+		text = values(f)[0][1]
+	default:
+		return f
+	}
+	if clean := Redact(text); clean != text {
+		return zap.String(f.Key, clean)
+	}
+	return f
+}

@@ -1,0 +1,128 @@
+package users
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Rights are what the rules of a client say; Rules has the methods' documentation. An anonymous client's user is "". The methods are
+// called for every packet and must not block.
+type Rights interface {
+	MayPublish(user, client, topic string, qos byte, retain bool) bool
+	MayAddress(user, client, topic string, qos byte, retain bool) bool
+	MayRead(user, client, filter string, qos byte) (some, all bool)
+	MayReceive(user, client, topic string) bool
+	MayJoin(user, client, queue, filter string, qos byte) (join, create bool)
+	MayTake(user, client, queue, topic string) bool
+	MayAskReceipt(user, client, request string, qos byte) bool
+}
+
+// Question is what a client wants to do.
+type Question struct {
+	User, Client string // an anonymous client's user is ""
+	Subscribe    bool   // and not publish
+	Topic        string // or a filter, to subscribe
+	QoS          byte
+	Retain       bool
+
+	Empty    bool // the message has no payload
+	Program  bool // the client belongs to a program that embeds the node
+	NewQueue bool // the queue does not exist, so that the subscription would create it
+	// Plain means that $to/, $queue/ and $SYS/receipts/ begin ordinary topics. The first two do below machine level 6, and the last
+	// does in a SUBSCRIBE with several filters.
+	Plain bool
+}
+
+// Check returns what is wrong with the question.
+func (q *Question) Check() error {
+	_, _, valid := topic.Parse(q.Topic)
+	switch {
+	case !q.Subscribe:
+		valid = topic.ValidName(q.Topic)
+	case q.Joins():
+		_, _, valid = topic.ParseQueue(q.Topic)
+	}
+	switch {
+	case !valid && q.Subscribe:
+		return fmt.Errorf("%q is not a topic filter", q.Topic)
+	case !valid:
+		return fmt.Errorf("%q is not a topic name", q.Topic)
+	case q.QoS > 2:
+		return fmt.Errorf("qos %d: want 0, 1 or 2", q.QoS)
+	case q.Subscribe && q.Retain:
+		return errors.New("only publishes have the flag RETAIN")
+	}
+	return nil
+}
+
+// Joins reports whether the question is about joining a queue.
+func (q *Question) Joins() bool { return q.Subscribe && !q.Plain && topic.IsQueue(q.Topic) }
+
+// Verdict is the answer to a Question.
+type Verdict struct {
+	May    bool
+	Partly bool // the subscription is granted, but some of its topics are withheld
+
+	cause string // why the answer is no, if that is not up to a rule
+	note  string // what else there is to know
+}
+
+// Decide answers a valid question. The broker and Explain both call it, so that they cannot differ.
+func (q *Question) Decide(r Rights) Verdict {
+	switch {
+	case !q.Subscribe:
+		return q.decidePublish(r)
+	case q.Joins():
+		return q.decideJoin(r)
+	case !q.Plain && strings.HasPrefix(q.Topic, topic.ReceiptPrefix):
+		if !r.MayAskReceipt(q.User, q.Client, q.Topic, q.QoS) {
+			return Verdict{}
+		}
+		return Verdict{May: true, note: "only for messages that the client has published or may read"}
+	}
+	group, filter, _ := topic.Parse(q.Topic)
+	some, all := r.MayRead(q.User, q.Client, filter, q.QoS)
+	partly := some && !all && group == "" // a group would lose what its member may not read
+	v := Verdict{May: all || partly, Partly: partly}
+	if !q.Plain && topic.IsDirect(filter) {
+		v.note = "a direct message reaches its client without a subscription or a permission"
+	}
+	return v
+}
+
+func (q *Question) decidePublish(r Rights) Verdict {
+	clears := q.Retain && q.Empty // a retained message can be older than the meaning of its topic
+	switch name := q.Topic; {
+	case !strings.HasPrefix(name, "$"): // most topics
+	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):
+		return Verdict{cause: "topics below $SYS are read-only"}
+	case strings.HasPrefix(name, topic.ProgramPrefix) && !q.Program:
+		return Verdict{cause: "topics below $foxmq/ are read-only"}
+	case q.Plain:
+	case topic.IsQueue(name) && !clears:
+		return Verdict{cause: "to fill a queue, publish to a topic that its filter matches"}
+	case topic.IsDirect(name) && topic.Recipient(name) == "" && !clears:
+		return Verdict{cause: "want $to/<client id>, with / + # % written as %2F %2B %23 %25"}
+	case topic.IsDirect(name):
+		return Verdict{May: r.MayAddress(q.User, q.Client, name, q.QoS, q.Retain)}
+	}
+	return Verdict{May: r.MayPublish(q.User, q.Client, q.Topic, q.QoS, q.Retain)}
+}
+
+func (q *Question) decideJoin(r Rights) Verdict {
+	name, filter, _ := topic.ParseQueue(q.Topic)
+	known := filter != ""
+	if !known { // see Store.Settles
+		filter = "#"
+	}
+	switch join, create := r.MayJoin(q.User, q.Client, name, filter, q.QoS); {
+	case !join || create || !known:
+		return Verdict{May: join}
+	case q.NewQueue:
+		return Verdict{cause: "the queue does not exist, and the client may only join it"}
+	}
+	return Verdict{May: true, note: "it may join the queue, but not create it"}
+}

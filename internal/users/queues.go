@@ -1,0 +1,105 @@
+package users
+
+import (
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// A rule names a queue if its filter is $queue/NAME or $queue/NAME/PART, or $queue/#. NAME may be +. PART limits the rule to queues with
+// such filters; without it, or with #, the rule is about the queue whatever it collects.
+
+// MayJoin reports whether the client may join a queue with this filter, and whether it may also create it.
+func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	c, create := r.joining(names{user, client}, queue, filter, caseOf(qos, false))
+	return c.allow, create
+}
+
+// joining returns the check that decides. A rule that denies the queue holds wherever it stands. One that allows it replaces the right
+// to read its topics, unless an earlier rule denies some of them. It does not let the client create the queue with a filter of its own
+// choice, which would be a way to read everything.
+func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
+	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
+		switch {
+		case c.exact:
+			return c.filter == topic.QueuePrefix+queue+"/"+filter
+		case part == "#":
+			return true
+		case c.allow:
+			return who.covers(part, filter)
+		}
+		return who.overlaps(part, filter)
+	})
+	if at >= 0 && !r.subscribe[at].allow {
+		return &r.subscribe[at], false
+	}
+	allowed, denied := r.reading(who, filter, in)
+	switch {
+	case denied == nil:
+		return allowed, true
+	case at < 0:
+		return denied, false
+	}
+	if _, denied = r.before(at).reading(who, filter, in); denied != nil {
+		return denied, false
+	}
+	return &r.subscribe[at], !strings.HasPrefix(part, "#") && !strings.HasPrefix(part, "+")
+}
+
+// MayTake is MayReceive for a message from a queue.
+func (r *Rules) MayTake(user, client, queue, topic string) bool {
+	for qos := range byte(3) {
+		at, _ := r.queueRule(names{user, client}, queue, caseOf(qos, false), func(c *check, who names, part string) bool {
+			return (c.allow || !c.exact) && (part == "#" || who.covers(part, topic))
+		})
+		allowed := at >= 0 && r.subscribe[at].allow
+		if (at < 0 || allowed) && r.MayReceive(user, client, topic) || allowed && r.before(at).MayReceive(user, client, topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// before returns the rules for subscribing that come before one that allows. What none of them matches is allowed.
+func (r *Rules) before(at int) *Rules {
+	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
+}
+
+// queueRule returns the place in r.subscribe and the PART of the first check that names the queue and fits, or -1. Dead letters have
+// the rules of their queue, unless one spells their name.
+func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
+	live := strings.TrimSuffix(queue, topic.DeadSuffix)
+	at = -1
+	for i := range r.subscribe {
+		c := &r.subscribe[i]
+		if c.cases&in == 0 || !topic.IsQueue(c.filter) {
+			continue
+		}
+		filter, who, applies := c.resolve(who)
+		name, rest, limited := strings.Cut(strings.TrimPrefix(filter, topic.QueuePrefix), "/")
+		if !limited {
+			rest = "#"
+		}
+		wild, spelled := name == "+" || name == "#", who.spell(name, queue)
+		if !applies || !wild && !spelled && !who.spell(name, live) || !fits(c, who, rest) {
+			continue
+		}
+		if at < 0 || spelled {
+			at, part = i, rest
+		}
+		if live == queue || spelled || wild && (!c.allow || rest == "#") {
+			break
+		}
+	}
+	return at, part
+}
+
+// MayJoin is Rules.MayJoin with the user's permissions.
+func (s *Store) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	return s.permissions.Load().of(user).MayJoin(user, client, queue, filter, qos)
+}
+
+// MayTake is Rules.MayTake with the user's permissions.
+func (s *Store) MayTake(user, client, queue, topic string) bool {
+	return s.permissions.Load().of(user).MayTake(user, client, queue, topic)
+}
