@@ -24,9 +24,9 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Settings: &i.server.limits, Offloader: &i.server.offloader, Level: levels{i.node}, Found: i.node.Found, Changes: changes{i},
 		Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges, History: keptStream{i},
 		Backup: i.backup,
-		Queues: workQueues{i},
-		Dial:   func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
-		Pages:  func(api *admin.Server) http.Handler { return pages.New(api, &i.server.sessions) },
+		Queues: workQueues{i}, Quotas: quotas{i},
+		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+		Pages: func(api *admin.Server) http.Handler { return pages.New(api, &i.server.sessions) },
 	}
 	cfg.Note = func() string {
 		if i.alone() {

@@ -117,6 +117,10 @@ type Options struct {
 	// Let clients in that give no user name.
 	AllowAnonymousLogin bool `flag:"allow-anonymous-login" help:"let clients in that give no user name"`
 
+	// Refuse a client whose id belongs to another user's session, connected or not, so that it can neither take that session over
+	// nor end it. Set it on all nodes. It has an effect from machine level 7 on.
+	BindClientIDs bool `flag:"bind-client-ids" help:"refuse a client whose id belongs to another user's session"`
+
 	// Close a refused connection without telling the client why.
 	SilentConnectErrors bool `flag:"silent-connect-errors" help:"close a refused connection without saying why"`
 
@@ -202,6 +206,9 @@ type Options struct {
 	// Subscriptions of a client whose session ends with its connection. Of a lasting session there are at most 10,000.
 	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"subscriptions of a client whose session ends with its connection"`
 
+	// The memory of all those subscriptions together, about 1 KiB each. One user may take seven eighths of it.
+	MaxSubscriptionBytes int `flag:"max-subscription-bytes" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all such clients, about 1KiB each"`
+
 	// How many messages a second a client may publish, and how many bytes of topic, properties and payload. One that
 	// publishes more is read more slowly, and one that goes on like that for a minute is closed. 0 is no bound.
 	MaxPublishRate  int `flag:"max-publish-rate" live:"all" from:"0" to:"1073741824" help:"messages a second that a client may publish; 0: no bound; beyond it the client has to wait"`
@@ -219,7 +226,7 @@ type Options struct {
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"the same in bytes; a full queue drops QoS 0 and ends the connection at QoS 1 and 2"`
 
 	// What waits for all clients together, in bytes; a message that waits for several counts once. Near the limit only
-	// those queues have room that hold no more than their fair share, or 64 KiB at most.
+	// users who hold little have room, and queues that hold no more than their fair share, or 64 KiB at most.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"bytes that wait for all clients together; near that only queues with a fair share or less have room"`
 
 	// What this node's clients have published and is not ordered yet, in bytes, each message counting 256 more. At the

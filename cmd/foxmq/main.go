@@ -79,6 +79,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newHistory(),
 		newDrain(),
 		newQueue(),
+		newQuota(),
 		newToken(),
 		newFound(),
 		newBackup(),

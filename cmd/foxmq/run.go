@@ -71,6 +71,7 @@ func newRun() *cobra.Command {
 			}
 			defer reloadOnHangup(server)()
 			go tellSystemd(ctx, server, log)
+			go limitGarbage(ctx)
 			return hintOnAccess(server.Run(ctx))
 		},
 	}

@@ -67,6 +67,7 @@ type Config struct {
 	Bans      Bans                                    // for /v1/bans
 	Bridges   *bridge.Bridges                         // for /v1/bridges
 	Queues    Queues                                  // for /v1/queues
+	Quotas    Quotas                                  // for /v1/quotas
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
 	Members   func() MemberList                       // set with Cluster
 	Changes   Changes                                 // for changing them
@@ -204,7 +205,7 @@ func (s *Server) mount() {
 		{"History", s.historyRoutes()},
 		{"Traces", s.traceRoutes()},
 		{"Queues", s.queueRoutes()},
-		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes())},
+		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes(), s.quotaRoutes())},
 		{"Bans", s.banRoutes()},
 		{"Bridges", s.bridgeRoutes()},
 		{"Cluster", slices.Concat(s.nodeRoutes(), s.problemRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},

@@ -19,6 +19,7 @@ func (h *handshake) announce(p *mqtt.Connect) error {
 	if names := c.broker.config.NamesUsers; names != nil && names() && len(c.shownUser()) <= replica.MaxUser {
 		cmd.User = c.shownUser()
 	}
+	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
 	if p.Will != nil {
 		cmd.Will, cmd.WillDelay = h.will, p.Will.Delay
 		h.will = nil
@@ -26,6 +27,13 @@ func (h *handshake) announce(p *mqtt.Connect) error {
 	h.submitConnect(cmd)
 	return h.awaitAdmission(cmd)
 }
+
+func (b *Broker) hasShares() bool {
+	return b.config.Level != nil && b.config.Level() >= replica.LevelWithShares
+}
+
+// errIDBound refuses a client because of Config.BindClientIDs.
+var errIDBound = &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "the client id belongs to another user's session"}
 
 func (h *handshake) submitConnect(cmd *replica.Connect) {
 	c := h.client
@@ -58,7 +66,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	defer poll.Stop()
 	for {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
-			c.broker.admitUnordered(c)
+			c.broker.admitUnordered(c, cmd)
 		}
 		select {
 		case <-h.admitted:

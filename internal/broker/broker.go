@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // Broker serves MQTT clients. See the package comment.
@@ -31,6 +32,7 @@ type Broker struct {
 	quit       context.Context // ends when the broker stops
 	giveUp     context.CancelFunc
 	userQuotas userQuotas
+	shares     shares
 	queued     queueTotal
 	readers    readers     // of the history
 	turns      *fair.Turns // the readers' turns
@@ -44,10 +46,11 @@ type Broker struct {
 
 	clients sync.WaitGroup // the readers
 
-	mu       sync.Mutex
-	open     map[*client]struct{} // guarded by mu
-	newest   map[string]*client   // by client id; guarded by mu
-	stopping bool                 // guarded by mu
+	mu        sync.Mutex
+	open      map[*client]struct{} // guarded by mu
+	newest    map[string]*client   // by client id; guarded by mu
+	strangers map[*client]int64    // those of open that may be closed for a new one, and from when; guarded by mu
+	stopping  bool                 // guarded by mu
 }
 
 // New returns a Broker. Run starts it.
@@ -58,13 +61,13 @@ func New(config Config) (*Broker, error) {
 	}
 	b := &Broker{
 		config: config, refusals: logging.Limit(config.Log), epoch: time.Now(), bans: newBans(), open: map[*client]struct{}{}, newest: map[string]*client{},
-		arrivals: arrivals{poll: newPoll()}, usersChanged: make(chan struct{}, 1),
+		arrivals: arrivals{poll: newPoll()}, usersChanged: make(chan struct{}, 1), strangers: map[*client]int64{},
 	}
 	b.turns = fair.NewTurns(config.Readers, turnWork)
 	b.calls = newCalls(config.Readers)
-	b.queued.most = int64(config.MaxQueuedBytesTotal)
+	b.queued.most, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*body{}
 	b.limits.Store(&b.config)
-	b.userQuotas = userQuotas{config: b.limits.Load, byUser: map[string]*userQuota{}}
+	b.userQuotas = userQuotas{config: b.limits.Load, byUser: map[replica.Holder]*userQuota{}}
 	b.quit, b.giveUp = context.WithCancel(context.Background())
 	b.initDispatcher(b)
 	return b, nil
@@ -145,7 +148,7 @@ func (b *Broker) Handle(conn net.Conn) {
 func (b *Broker) enter(c *client) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.stopping || len(b.open) >= c.terms.MaxConnections && c.program == nil {
+	if b.stopping || len(b.open) >= c.terms.MaxConnections && c.program == nil && !b.dropStranger() {
 		b.counters.refusedConnections.Add(1)
 		if !b.stopping {
 			c.tellRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.terms.MaxConnections))
@@ -153,6 +156,9 @@ func (b *Broker) enter(c *client) bool {
 		return false
 	}
 	b.open[c] = struct{}{}
+	if c.program == nil {
+		b.strangers[c] = c.since + int64(strangerPatience)
+	}
 	b.clients.Add(1)
 	b.counters.connections.Add(1)
 	return true
@@ -161,6 +167,7 @@ func (b *Broker) enter(c *client) bool {
 func (b *Broker) leave(c *client) {
 	b.mu.Lock()
 	delete(b.open, c)
+	delete(b.strangers, c)
 	if b.newest[c.id] == c {
 		delete(b.newest, c.id)
 	}

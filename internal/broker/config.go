@@ -63,6 +63,8 @@ type Config struct {
 	// IgnoreNames reports whether all clients connect as anonymous ones, whatever user they name, because there are
 	// no users; nil means no.
 	IgnoreNames func() bool
+	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), from replica.LevelWithShares on.
+	BindClientIDs bool
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
 
@@ -121,13 +123,14 @@ type Config struct {
 	// MaxSubscriptions bounds the subscriptions of one local session (else 0x97); those of lasting ones, and shared
 	// ones, are the state machine's to bound. Default 10,000.
 	MaxSubscriptions int
+	// MaxSubscriptionBytes bounds the memory of the subscriptions of all local sessions (else 0x97). Default 2,000 MiB.
+	MaxSubscriptionBytes int
 	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is full, a message at
 	// QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97). Default 65,536 and 32 MiB.
 	MaxQueuedMessages int
 	MaxQueuedBytes    int
-	// MaxQueuedBytesTotal bounds what waits to be sent to all clients together, messages for several counting once. While
-	// half of it is free, a queue may hold as much as is left to the half; the rest is for queues that hold no more than
-	// their fair share of it. Others count as full, but none that holds 64 KiB at most. Default 1 GiB.
+	// MaxQueuedBytesTotal bounds what waits to be sent to all clients together, messages for several counting once. See
+	// queueTotal for who is refused first. Default 1 GiB.
 	MaxQueuedBytesTotal int
 }
 
@@ -148,6 +151,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxTopicLength, math.MaxUint16)
 	orDefault(&c.MaxTopicLevels, math.MaxUint16+1)
 	orDefault(&c.MaxSubscriptions, 10_000)
+	orDefault(&c.MaxSubscriptionBytes, 2000<<20)
 	orDefault(&c.MaxQueuedMessages, 1<<16)
 	orDefault(&c.MaxQueuedBytes, 32<<20)
 	orDefault(&c.MaxQueuedBytesTotal, 1<<30)
@@ -209,6 +213,7 @@ func (c *Config) validate() error {
 		{"maximum topic length", int64(c.MaxTopicLength), math.MaxUint16},
 		{"maximum topic levels", int64(c.MaxTopicLevels), math.MaxUint16 + 1},
 		{"maximum subscriptions", int64(c.MaxSubscriptions), math.MaxInt},
+		{"maximum subscription bytes", int64(c.MaxSubscriptionBytes), math.MaxInt},
 		{"maximum queue messages", int64(c.MaxQueuedMessages), math.MaxInt},
 		{"maximum queue bytes", int64(c.MaxQueuedBytes), math.MaxInt},
 		{"maximum queue bytes in total", int64(c.MaxQueuedBytesTotal), math.MaxInt},

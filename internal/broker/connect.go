@@ -40,6 +40,7 @@ func (h *handshake) run() error {
 	c := h.client
 	p, err := h.readConnect()
 	if err == nil {
+		c.broker.unmarkStranger(c)
 		err = h.check(p)
 	}
 	if err != nil {
@@ -175,6 +176,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 // unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.refusedConnects.Add(1)
+	c.broker.markStranger(c, 0)
 	if !hasGone(err) {
 		c.tellRefusal("connection refused", zap.Error(err))
 	}

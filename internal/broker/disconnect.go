@@ -40,7 +40,8 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	}
 	// A session ends as its client would end it: by a clean start. The End must follow, even if the caller has given up.
 	number := b.numbers.Add(1)
-	err := b.config.Stream.Submit(ctx, fair.Key{}, &replica.Connect{Connection: number, ClientID: clientID, Clean: true}, replica.Token{})
+	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true, Operator: b.hasShares()}
+	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})
 	if err != nil {
 		return err
 	}

@@ -187,9 +187,15 @@ func (d *dispatcher) admit(c *client) {
 	}
 }
 
-// admitUnordered connects a client before its CONNECT is ordered.
-func (b *Broker) admitUnordered(c *client) {
-	_ = b.config.State.Do(func(*replica.Machine) { b.admit(c) }) // fails only if the node has stopped
+// admitUnordered connects a client before its CONNECT is ordered, unless its id is known to be bound to another user.
+func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
+	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.user) {
+			c.refuse(errIDBound)
+			return
+		}
+		b.admit(c)
+	})
 }
 
 // refused answers a publish for which the machine had no room.

@@ -48,9 +48,13 @@ func (h *handshake) awaitGoodbye() {
 }
 
 // streamKey returns the key under which the stream schedules the client's commands. All connections with the same
-// client id and address share it, so their commands stay in order.
+// user, client id and address share it, so their commands stay in order.
 func streamKey(c *client) fair.Key {
-	return fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
+	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
+	if c.user != "" {
+		key.User = maphash.String(idSeed, c.user)
+	}
+	return key
 }
 
 var idSeed = maphash.MakeSeed()

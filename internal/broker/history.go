@@ -121,7 +121,8 @@ func (c *client) lookFor(from *replica.Start, seen string) error {
 	switch {
 	case store == nil || !store.Keeps():
 		return errNotKept
-	case c.broker.readers.count.Load() >= maxReaders:
+	case !c.hasRoom(PoolReaders, 1):
+		c.refusedShare(PoolReaders)
 		return errReaders
 	}
 	if err := followRestore(store, from, seen); err != nil {

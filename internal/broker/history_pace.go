@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// maxReaders is how many clients may read a node's history at a time.
-	maxReaders = 1024
 	// While messages are published, all of them together use one part in usualShare of the processors' time. Readers that would
 	// never catch up with that use one part in laggingShare.
 	usualShare   = 50
@@ -36,8 +34,6 @@ const (
 
 // readers limits what the readers of the history use together.
 type readers struct {
-	count     atomic.Int64
-	bytes     atomic.Int64 // of the messages that they hold or have queued
 	published atomic.Int64 // dispatcher.published as of the last batch
 	progress  progress
 
@@ -81,6 +77,8 @@ func (r *readers) choose(now time.Time, idle bool) (*budget, time.Duration) {
 func (h *historian) pacedScan() {
 	c := h.client
 	r := &c.broker.readers
+	c.userQuota.scanning.Lock()
+	defer c.userQuota.scanning.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var from *budget
@@ -141,14 +139,16 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// awaitEmpty waits until the writer has taken all of the queue, for a time at most, and reports whether it has.
-func (o *outbox) awaitEmpty(within time.Duration) bool {
+// awaitEmpty waits until the writer has taken all of the queue, for a time at most, and reports whether it has. With
+// written, it must also have written it.
+func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	late := false
 	defer time.AfterFunc(within, func() { o.whileConnected(func() { late = true; o.change.Broadcast() }) }).Stop()
-	for o.phase == connected && !o.session.Empty() && !late {
+	empty := func() bool { return o.session.Empty() && !(written && o.writing) }
+	for o.phase == connected && !empty() && !late {
 		o.change.Wait()
 	}
-	return o.phase == connected && o.session.Empty()
+	return o.phase == connected && empty()
 }

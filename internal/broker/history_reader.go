@@ -42,7 +42,8 @@ type historian struct {
 	most   int             // bytes that are delivered at once
 	failed error           // why nothing follows batch
 	lag    lag
-	held   int // its part of readers.bytes
+	held   int // of PoolHistoryBytes
+	wants  int // bytes of a batch for which there was no room; it is read again when there is
 
 	recalled time.Time     // when the last Recall was submitted
 	ordered  chan int      // capacity 1: it was applied, and has sent so many messages
@@ -61,9 +62,13 @@ func (c *client) startHistorian() {
 }
 
 func (h *historian) run() {
-	c, all := h.client, &h.client.broker.readers
-	crowded := all.count.Add(1) > maxReaders
-	defer all.count.Add(-1)
+	c := h.client
+	crowded := !c.take(PoolReaders, 1)
+	if crowded {
+		c.refusedShare(PoolReaders)
+	} else {
+		defer c.charge(PoolReaders, -1)
+	}
 	defer h.hold(0)
 	for began := time.Now(); h.awaitRoom() && h.look(); {
 		var err error
@@ -83,18 +88,32 @@ func (h *historian) run() {
 	}
 }
 
-// hold sets how many bytes the historian counts.
-func (h *historian) hold(bytes int) {
-	h.client.broker.readers.bytes.Add(int64(bytes - h.held))
+// hold sets how many bytes the historian counts, and reports whether its user's share allows that. A small batch is not counted,
+// so that it never waits: the number of readers bounds those. One that exceeds any share counts as the largest share.
+func (h *historian) hold(bytes int) bool {
+	c := h.client
+	if bytes <= largeMessage {
+		bytes = 0
+	}
+	bytes = int(min(int64(bytes), c.broker.PoolSize(PoolHistoryBytes)/8*7))
+	switch more := bytes - h.held; {
+	case more < 0:
+		c.charge(PoolHistoryBytes, more)
+	case more > 0 && !c.take(PoolHistoryBytes, more):
+		return false
+	}
 	h.held = bytes
+	return true
 }
 
-// awaitRoom waits until the client's queue is empty and the readers have memory left. It returns false if the connection has ended.
+// awaitRoom waits until the client's queue is empty, and there is room for what it wants. A batch that is counted must also have left
+// the writer. It returns false if the connection has ended.
 func (h *historian) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
-		if c.outbox.awaitEmpty(time.Second) {
-			if h.hold(0); c.broker.readers.bytes.Load() < c.broker.queued.most/2 {
+		if c.outbox.awaitEmpty(time.Second, h.held > 0) {
+			if h.hold(0); h.hold(h.wants) {
+				h.wants = 0
 				return true
 			}
 			sleep(c.ctx, lookAgain)
@@ -157,7 +176,12 @@ func (h *historian) step() error {
 	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last(): // it is being fetched
 		return nil
 	}
-	if h.hold(h.bytes); h.client.lasting {
+	if !h.hold(h.bytes) {
+		h.wants = h.bytes
+		h.forget()
+		return nil
+	}
+	if h.client.lasting {
 		return h.recall()
 	}
 	h.queue()

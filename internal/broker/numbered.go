@@ -21,7 +21,11 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		e.Message.applied = now
 	}
 	if c.admits(&e, effect.Delivery.Place.Index) {
+		if !e.Free {
+			e.Message.body = d.broker.queued.shareLarge(e.Message.message)
+		}
 		c.outbox.push(&e)
+		d.broker.queued.letGo(e.Message.body)
 		d.work++
 		d.wakeLater(c)
 	}

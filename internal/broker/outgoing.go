@@ -75,22 +75,6 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 	}
 }
 
-// enter is push with mu held.
-func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
-	c := o.client
-	total, counters := &c.broker.queued, &c.broker.counters
-	if !e.Free && !total.hasRoom(o.session.Bytes()+o.leaving, e.Size, &counters.clients) {
-		counters.queueTotalFull.Add(1)
-		return e.Refusal()
-	}
-	verdict := o.session.Push(*e)
-	if verdict == session.Queued {
-		total.take(e)
-		traceQueued(e)
-	}
-	return verdict
-}
-
 // entry makes a queue entry.
 func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}

@@ -42,8 +42,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	c.outbox.sendControl(answer)
 	if err == nil {
 		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
-		c.outbox.push(new(entry(outgoing{message: m, rare: extras(message.SubscriptionIDs, nil)}, 0, 0)))
-		c.outbox.wake()
+		return c.pushFromReader(entry(outgoing{message: m, rare: extras(message.SubscriptionIDs, nil)}, 0, 0))
 	}
 	return nil
 }
@@ -67,7 +66,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 		return nil, mqtt.ImplementationSpecificError, errors.New("this node keeps no history; receipts need --keep-stream")
 	}
 	c.source.pause()
-	switch message.Payload, err = issuer.Issue(c.ctx, q, c.permitReceipt); {
+	switch message.Payload, err = c.issueInTurn(issuer, q); {
 	case errors.Is(err, errReceiptDenied):
 		c.broker.counters.deniedSubscriptions.Add(1)
 		return nil, mqtt.NotAuthorized, err

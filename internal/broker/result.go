@@ -19,6 +19,10 @@ func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 		return
 	}
 	c := h.client
+	if r.Outcome == replica.Refused {
+		c.refuse(errIDBound)
+		return
+	}
 	if r.Outcome != replica.Applied {
 		c.refuse(&mqtt.Error{Code: mqtt.QuotaExceeded})
 		return

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/session"
 )
@@ -8,7 +10,7 @@ import (
 // Limits of one fetch of retained messages: messages, their bytes, and topics looked at.
 const (
 	replayBatch = 64
-	replayBytes = 1 << 20
+	replayBytes = 128 << 10
 	replaySteps = 1024
 )
 
@@ -48,17 +50,28 @@ func (o *outbox) continueReplay(r *replay) error {
 		return nil
 	}
 	c := o.client
-	var batch []session.Entry[outgoing]
-	err := c.broker.config.State.Do(func(m *replica.Machine) { batch = c.broker.fetch(c, r, m) })
-	if err != nil {
-		return err
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.phase == connected {
+	return c.broker.config.State.Do(func(m *replica.Machine) {
+		if refused := o.prependRetained(c.broker.fetch(c, r, m)); refused != nil {
+			c.loseEntry(loss.ClientSlow, refused)
+			c.closeSlow(mqtt.QuotaExceeded)
+		}
+		c.broker.queued.publish()
+	})
+}
+
+// prependRetained puts the batch at the front of the queue, up to an entry for which there is no room. It returns that one, or nil.
+func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
+	c := o.client
+	o.whileConnected(func() {
+		for i := range batch {
+			if !batch[i].Mark && !c.broker.queued.countRetained(c, &batch[i]) {
+				batch, refused = batch[:i], &batch[i]
+				break
+			}
+		}
 		o.session.Prepend(batch)
-	}
-	return nil
+	})
+	return refused
 }
 
 // fetch returns the next messages of a replay.

@@ -147,10 +147,14 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, places []int, inde
 	}
 }
 
-// add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client has too many.
+// add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client, or its user, has too many.
 func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok bool) {
 	old, known := c.routes.subscriptions[filter]
 	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
+		return false, false
+	}
+	if !known && !c.take(PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
+		c.refusedShare(PoolSubscriptionBytes)
 		return false, false
 	}
 	if c.routes.subscriptions == nil {
@@ -207,6 +211,7 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, places []int) 
 func (d *dispatcher) drop(c *client, filter string) {
 	d.trie.Unsubscribe(filter, c)
 	delete(c.routes.subscriptions, filter)
+	c.charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
 
 // forget removes the client from the dispatcher.

@@ -2,11 +2,14 @@ package broker
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // UserLimits limit all connections of a user on this node together. Zero means that the user has no limit of its own.
@@ -18,7 +21,9 @@ type UserLimits struct {
 
 // userQuota is what the connections of one user share.
 type userQuota struct {
-	clients map[string]int // open connections by client id; guarded by userQuotas.mu
+	account
+	open    int            // connections; guarded by userQuotas.mu
+	clients map[string]int // the same by client id, if the user has a name; guarded by userQuotas.mu
 
 	granted UserLimits // by the last login; guarded by userQuotas.mu
 	limits  atomic.Pointer[UserLimits]
@@ -26,11 +31,8 @@ type userQuota struct {
 	pace    pace // guarded by mu
 }
 
-// limitsRate reports whether the user's publishes are limited. A nil userQuota, that of an anonymous client, has no limit.
+// limitsRate reports whether the user's publishes are limited.
 func (a *userQuota) limitsRate() bool {
-	if a == nil {
-		return false
-	}
 	limits := a.limits.Load()
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
@@ -51,12 +53,16 @@ type userQuotas struct {
 	config func() *Config
 
 	mu     sync.Mutex
-	byUser map[string]*userQuota // guarded by mu
+	byUser map[replica.Holder]*userQuota // guarded by mu
 }
 
-// limitsOf returns a user's limits: the first that is set of the login's, the user's and the general ones.
+// limitsOf returns a user's limits: the first that is set of the login's, the user's and the general ones. Clients without a
+// user have none.
 func (t *userQuotas) limitsOf(user string, granted UserLimits) *UserLimits {
 	var said UserLimits
+	if user == "" {
+		return &said
+	}
 	if t.config().UserLimits != nil {
 		said = t.config().UserLimits(user)
 	}
@@ -68,33 +74,36 @@ func (t *userQuotas) limitsOf(user string, granted UserLimits) *UserLimits {
 }
 
 // enter counts a connection, unless its user has too many.
-func (t *userQuotas) enter(user, client string, granted UserLimits) (*userQuota, bool) {
+func (t *userQuotas) enter(user replica.Holder, client string, granted UserLimits) (*userQuota, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.byUser[user]
 	if a == nil {
-		a = &userQuota{clients: map[string]int{}}
+		a = &userQuota{account: account{holder: user, waiting: make(chan struct{}, 1)}, clients: map[string]int{}}
 	}
 	a.granted = granted
-	a.limits.Store(t.limitsOf(user, granted))
+	a.limits.Store(t.limitsOf(user.Name, granted))
 	if most := a.limits.Load().Connections; most > 0 && a.clients[client] == 0 && len(a.clients) >= most {
 		return nil, false
 	}
-	a.clients[client]++
+	if a.open++; user.Name != "" {
+		a.clients[client]++
+	}
 	t.byUser[user] = a
 	return a, true
 }
 
 // leave reverses enter.
-func (t *userQuotas) leave(user, client string) {
+func (t *userQuotas) leave(a *userQuota, client string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	a := t.byUser[user]
-	if a.clients[client]--; a.clients[client] == 0 {
+	if a.clients[client] > 1 {
+		a.clients[client]--
+	} else {
 		delete(a.clients, client)
 	}
-	if len(a.clients) == 0 {
-		delete(t.byUser, user)
+	if a.open--; a.open == 0 {
+		delete(t.byUser, a.holder)
 	}
 }
 
@@ -103,27 +112,53 @@ func (t *userQuotas) refresh() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for user, a := range t.byUser {
-		a.limits.Store(t.limitsOf(user, a.granted))
+		a.limits.Store(t.limitsOf(user.Name, a.granted))
 	}
 }
 
-// openQuota counts the client among its user's connections, unless it is anonymous.
+func (t *userQuotas) all() []*userQuota {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.byUser))
+}
+
+// openQuota counts the client among its user's connections, unless these reach the user's limit or its share of the node.
 func (h *handshake) openQuota() error {
-	c := h.client
-	if c.user == "" {
-		return nil
+	c, b := h.client, h.client.broker
+	user := replica.Holder{Kind: replica.UserHolder, Name: c.user}
+	if c.program != nil {
+		user.Kind = replica.OperatorHolder
 	}
-	userQuota, ok := c.broker.userQuotas.enter(c.user, c.id, h.granted)
-	if !ok {
-		c.broker.counters.crowdedUsers.Add(1)
+	var ok bool
+	if c.userQuota, ok = b.userQuotas.enter(user, c.id, h.granted); !ok {
+		b.counters.crowdedUsers.Add(1)
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}
-	c.userQuota = userQuota
-	return nil
+	if c.take(PoolConnections, 1) {
+		return nil
+	}
+	if c.program != nil || b.replacesOwn(c) {
+		c.charge(PoolConnections, 1)
+		return nil
+	}
+	b.counters.crowdedUsers.Add(1)
+	c.refusedShare(PoolConnections)
+	b.userQuotas.leave(c.userQuota, c.id)
+	c.userQuota = nil
+	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of this node's connections"}
+}
+
+// replacesOwn reports whether the client takes over a connection of its own user to this node.
+func (b *Broker) replacesOwn(c *client) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old := b.newest[c.id]
+	return old != nil && old.userQuota == c.userQuota
 }
 
 func (c *client) leaveQuota() {
 	if c.userQuota != nil {
-		c.broker.userQuotas.leave(c.user, c.id)
+		c.charge(PoolConnections, -1)
+		c.broker.userQuotas.leave(c.userQuota, c.id)
 	}
 }

@@ -76,7 +76,7 @@ func (o *outbox) write() {
 			traceUnsent(out.batch)
 		}
 		clear(out.batch)
-		c.broker.queued.release(&out.cost)
+		c.broker.queued.release(c.userQuota, &out.cost)
 		if err != nil {
 			o.giveUp(err)
 		}
@@ -141,17 +141,20 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.sent.apply(&out.packet, o.fits)
-		out.buf = out.packet.Append(out.buf, c.version)
+		// Of a large payload only the beginning is copied, or each slow client would keep a copy of a message that counts once.
+		payload := out.packet.Payload
+		copied := min(len(payload), writeBuffer)
+		out.buf = append(out.packet.AppendHead(out.buf, c.version), payload[:copied]...)
 		sent++
 		if len(out.buf) >= writeBuffer {
-			if err := o.flush(out); err != nil {
+			if err := o.flush(out, payload[copied:]); err != nil {
 				return err
 			}
 		}
 	}
 	c.broker.counters.delivered.Add(sent)
 	c.sent.add(sent, out.now)
-	if err := o.flush(out); err != nil {
+	if err := o.flush(out, nil); err != nil {
 		return err
 	}
 	o.written(out.batch)
@@ -179,10 +182,19 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 	waits.Flush()
 }
 
-// flush writes the buffer. Each piece that the network accepts restarts the write time-out.
-func (o *outbox) flush(out *output) error {
+// flush writes the buffer and then the rest of its last packet, and empties the buffer.
+func (o *outbox) flush(out *output, rest []byte) error {
+	if err := o.writeAll(out.buf); err != nil {
+		return err
+	}
+	out.buf = out.buf[:0]
+	return o.writeAll(rest)
+}
+
+// writeAll writes in pieces. Each piece that the network accepts restarts the write time-out.
+func (o *outbox) writeAll(rest []byte) error {
 	c := o.client
-	for rest := out.buf; len(rest) > 0; {
+	for len(rest) > 0 {
 		piece := rest[:min(len(rest), 4*writeBuffer)]
 		n, err := o.writePiece(piece)
 		c.broker.counters.bytesSent.Add(uint64(n))
@@ -192,7 +204,6 @@ func (o *outbox) flush(out *output) error {
 		}
 		rest = rest[len(piece):]
 	}
-	out.buf = out.buf[:0]
 	return nil
 }
 

@@ -3,7 +3,7 @@ package fair
 // nowhere is the place of a flow that is not in line.
 const nowhere = -1
 
-// flow is a node of the scheduler's tree: the root, an address, or a client. Its virtual times count the cost served to
+// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its virtual times count the cost served to
 // each flow of the same parent that always had a request waiting.
 type flow[T any] struct {
 	key    Key
@@ -22,9 +22,14 @@ type flow[T any] struct {
 	line     []*flow[T] // heap of the children with waiting requests
 }
 
-// below returns a new child.
-func (f *flow[T]) below(key Key) *flow[T] {
-	return &flow[T]{key: key, parent: f, place: nowhere, credit: f.credit, now: f.credit}
+// child returns the child with the key, and adds it to the flows of its level if it is new.
+func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
+	c := level[key]
+	if c == nil {
+		c = &flow[T]{key: key, parent: f, place: nowhere, credit: f.credit, now: f.credit}
+		level[key] = c
+	}
+	return c
 }
 
 // forgotten advances the parent's time before this flow is dropped.

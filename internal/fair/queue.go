@@ -1,9 +1,6 @@
 package fair
 
-import (
-	"net/netip"
-	"sync"
-)
+import "sync"
 
 // maxIdle is how many clients without requests are remembered.
 const maxIdle = 4096
@@ -14,7 +11,8 @@ const maxIdle = 4096
 // It is not safe for concurrent use.
 type Queue[T any] struct {
 	root      *flow[T]
-	addresses map[netip.Addr]*flow[T]
+	users     map[Key]*flow[T] // by User alone
+	addresses map[Key]*flow[T] // by User and Address
 	clients   map[Key]*flow[T]
 	recent    *flow[T] // the client looked up last, or nil
 	count     int
@@ -25,7 +23,7 @@ type Queue[T any] struct {
 // to wait for the others.
 func NewQueue[T any](credit int64) *Queue[T] {
 	root := &flow[T]{credit: uint64(credit), now: uint64(credit)}
-	return &Queue[T]{root: root, addresses: map[netip.Addr]*flow[T]{}, clients: map[Key]*flow[T]{}}
+	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
 }
 
 // Len returns the number of waiting requests.
@@ -78,12 +76,18 @@ func (q *Queue[T]) Ahead(key Key) bool {
 	if q.count == 0 {
 		return true
 	}
-	address := q.addresses[key.Address]
-	if address == nil || !address.waiting() {
-		return q.root.ahead(address)
+	parent := q.root
+	for _, f := range [...]*flow[T]{q.users[key.user()], q.addresses[key.address()]} {
+		if f == nil || !f.waiting() {
+			return parent.ahead(f)
+		}
+		if parent.line[0] != f {
+			return false
+		}
+		parent = f
 	}
 	client := q.clients[key]
-	return q.root.line[0] == address && (client == nil || !client.waiting()) && address.ahead(client)
+	return (client == nil || !client.waiting()) && parent.ahead(client)
 }
 
 // Charge adds a cost to a client beyond that of its requests. It has no effect while the queue is empty.
@@ -121,13 +125,8 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 		if len(q.clients) >= q.count+maxIdle {
 			q.forget()
 		}
-		address := q.addresses[key.Address]
-		if address == nil {
-			address = q.root.below(Key{Address: key.Address})
-			q.addresses[key.Address] = address
-		}
-		f = address.below(key)
-		q.clients[key], f.requests.spare = f, &q.spare
+		f = q.root.child(q.users, key.user()).child(q.addresses, key.address()).child(q.clients, key)
+		f.requests.spare = &q.spare
 	}
 	q.recent = f
 	return f
@@ -136,16 +135,12 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 // forget drops all clients without requests. It advances the time to where they would have been served, so that they
 // gain nothing by it.
 func (q *Queue[T]) forget() {
-	for key, f := range q.clients {
-		if !f.waiting() {
-			f.forgotten()
-			delete(q.clients, key)
-		}
-	}
-	for key, f := range q.addresses {
-		if !f.waiting() {
-			f.forgotten()
-			delete(q.addresses, key)
+	for _, level := range [...]map[Key]*flow[T]{q.clients, q.addresses, q.users} {
+		for key, f := range level {
+			if !f.waiting() {
+				f.forgotten()
+				delete(level, key)
+			}
 		}
 	}
 	q.recent = nil

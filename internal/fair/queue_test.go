@@ -11,7 +11,7 @@ import (
 
 func host(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}) }
 
-func key(address, client int) Key { return Key{host(address), uint64(client)} }
+func key(address, client int) Key { return Key{Address: host(address), Client: uint64(client)} }
 
 // next removes and returns the next request.
 func next[T any](q *Queue[T]) T {
@@ -178,7 +178,7 @@ func TestManyPassBy(t *testing.T) {
 	served := 0
 	for i := range 10 * maxIdle {
 		address := netip.AddrFrom4([4]byte{11, byte(i >> 16), byte(i >> 8), byte(i)})
-		q.Push(Key{address, 1}, "passes", 100)
+		q.Push(Key{Address: address, Client: 1}, "passes", 100)
 		if next(q) == "waits" {
 			served = i
 			break
@@ -218,5 +218,30 @@ func BenchmarkQueue(b *testing.B) {
 				q.Push(key(i%7, i), i, 100)
 			}
 		})
+	}
+}
+
+// A user gains nothing by many addresses or many clients, and another user at one of its addresses loses nothing.
+func TestUsersTakeTurns(t *testing.T) {
+	q := NewQueue[string](0)
+	for i := range 1000 {
+		q.Push(Key{User: 1, Address: host(i % 50), Client: uint64(i)}, "greedy", 100)
+	}
+	q.Pop()
+	modest := Key{User: 2, Address: host(0), Client: 1}
+	if !q.Ahead(modest) || q.Ahead(Key{User: 1, Address: host(0), Client: 0}) {
+		t.Error("the user who has had nothing is not ahead")
+	}
+	for range 10 {
+		q.Push(modest, "modest", 100)
+	}
+	served := map[string]int{}
+	for range 20 {
+		next, _ := q.Front()
+		served[*next]++
+		q.Pop()
+	}
+	if served["modest"] != 10 {
+		t.Errorf("served: %v", served)
 	}
 }

@@ -39,6 +39,7 @@ var packages = []struct {
 	{"internal/queues", nil},
 	{"internal/latency", nil},
 	{"internal/loss", nil},
+	{"internal/share", nil},
 	{"internal/multisha", nil},
 	{"internal/merkle", []string{"internal/multisha"}},
 	{"internal/ledger", []string{"internal/merkle", "internal/multisha"}},
@@ -66,7 +67,7 @@ var packages = []struct {
 	{"internal/membership", []string{"internal/event"}},
 	{"internal/epoch", []string{"internal/event", "internal/membership"}},
 	{"internal/replica", []string{
-		"internal/ledger", "internal/loss", "internal/merkle",
+		"internal/ledger", "internal/loss", "internal/merkle", "internal/share",
 		"internal/event", "internal/level", "internal/membership", "internal/mqtt", "internal/queues", "internal/topic", "internal/replica/lthash",
 	}},
 	{"internal/replica/lthash", nil},
@@ -136,7 +137,7 @@ var packages = []struct {
 		"internal/filewatch", "internal/store", "internal/textfile", "internal/tomlfile", "internal/membership",
 	}},
 	{"internal/broker", []string{
-		"internal/history", "internal/ledger", "internal/loss",
+		"internal/history", "internal/ledger", "internal/loss", "internal/share",
 		"internal/nowait", "internal/event", "internal/fair", "internal/latency", "internal/logging", "internal/mqtt", "internal/topic", "internal/replica", "internal/session",
 		"internal/trace", "internal/users", "internal/receipt",
 	}},
@@ -152,7 +153,7 @@ var packages = []struct {
 		"internal/loss", "internal/queues", "internal/replica", "internal/topic",
 	}},
 	{"internal/admin", []string{
-		"internal/bridge", "internal/bridge/plan", "internal/replica",
+		"internal/bridge", "internal/broker", "internal/bridge/plan", "internal/replica",
 		"internal/history",
 		"internal/client", "internal/config", "internal/inspect", "internal/mqtt", "internal/offload", "internal/replica", "internal/tokens",
 		"internal/graph", "internal/topic", "internal/trace", "internal/users", "internal/membership", "internal/logging",
@@ -205,7 +206,7 @@ var packages = []struct {
 var pure = []string{
 	"internal/consensus", "internal/consensus/driver", "internal/consensus/literal", "internal/epoch", "internal/level",
 	"internal/membership", "internal/replica", "internal/replica/lthash", "internal/session", "internal/merkle", "internal/ledger",
-	"internal/multisha",
+	"internal/multisha", "internal/share",
 }
 
 var banned = map[string]string{

@@ -13,12 +13,13 @@ const (
 	Client = "client"
 	Group  = "shared subscription"
 	Bridge = "bridge"
+	Pool   = "pool" // of a refusal
 )
 
 // Owner says whose messages were dropped: whom they were for, or else who sent them. Clients choose these names, so they must be
 // escaped wherever they are shown.
 type Owner struct {
-	Kind string `json:"kind" jsonschema:"queue, client, shared subscription or bridge"`
+	Kind string `json:"kind" jsonschema:"queue, client, shared subscription, bridge or pool"`
 	Name string `json:"name" jsonschema:"the name, client id or filter; a long one is cut off"`
 	User string `json:"user,omitzero" jsonschema:"the client's user"`
 }

@@ -26,6 +26,10 @@ const (
 	BridgeGap
 	BridgeRefused
 	HistoryGap
+	ShareFull
+	QuotaFull
+	ShareRefused
+	QuotaRefused
 
 	MessageExpired
 	SessionExpired
@@ -39,11 +43,12 @@ const (
 
 // Description explains a Reason to an operator.
 type Description struct {
-	Name   string // in JSON, metrics and logs
-	Fault  bool   // nobody asked for the loss, so it deserves a warning
-	AtMost bool   // positions of the stream are counted, and not every position has a message for the owner
-	Cause  string // a sentence that says what happened
-	Remedy string // a sentence that says what prevents it
+	Name    string // in JSON, metrics and logs
+	Fault   bool   // nobody asked for the loss, so it deserves a warning
+	Refusal bool   // nothing was lost: requests are counted whose clients were told
+	AtMost  bool   // positions of the stream are counted, and not every position has a message for the owner
+	Cause   string // a sentence that says what happened
+	Remedy  string // a sentence that says what prevents it
 }
 
 var descriptions = [...]Description{
@@ -106,6 +111,22 @@ var descriptions = [...]Description{
 	HistoryGap: {
 		Name: "history_gap", Fault: true, AtMost: true, Cause: "The history no longer had messages that a subscriber was about to read.",
 		Remedy: "Raise --keep-stream, or have the client read faster.",
+	},
+	ShareFull: {
+		Name: "share_full", Fault: true, Cause: "A user held its whole share of the cluster's room, and new messages for it were dropped.",
+		Remedy: "Find who holds most with `foxmq quota list`, and empty or remove its sessions and queues.",
+	},
+	QuotaFull: {
+		Name: "quota_full", Fault: true, Cause: "A user had reached its quota, and new messages for it were dropped.",
+		Remedy: "Have its clients read what waits, or raise the quota with `foxmq quota set`.",
+	},
+	ShareRefused: {
+		Name: "share_reached", Fault: true, Refusal: true, Cause: "A user held its whole share of a pool, and was refused more.",
+		Remedy: "Find who holds most with `foxmq quota list`, and remove what is not needed.",
+	},
+	QuotaRefused: {
+		Name: "quota_reached", Fault: true, Refusal: true, Cause: "A user had reached its quota, and was refused more.",
+		Remedy: "Remove what the user does not need, or raise the quota with `foxmq quota set`.",
 	},
 
 	MessageExpired: {

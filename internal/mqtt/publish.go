@@ -102,6 +102,11 @@ func (d *decoder) publishProperties(p *Publish) {
 
 // Append implements Packet.
 func (p *Publish) Append(dst []byte, v Version) []byte {
+	return append(p.AppendHead(dst, v), p.Payload...)
+}
+
+// AppendHead appends all of the packet that comes before the payload.
+func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 	remaining, properties := p.lengths(v)
 	dst = append(dst, p.first())
 	dst = appendVarint(dst, remaining)
@@ -113,7 +118,7 @@ func (p *Publish) Append(dst []byte, v Version) []byte {
 		dst = appendVarint(dst, properties)
 		dst = p.appendProperties(dst)
 	}
-	return append(dst, p.Payload...)
+	return dst
 }
 
 // first returns the packet's first byte.

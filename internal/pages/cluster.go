@@ -34,7 +34,7 @@ type meter struct {
 }
 
 // Percent is from 0 to 100.
-func (m meter) Percent() float64 { return min(max(100*float64(m.Used)/float64(m.Max), 0), 100) }
+func (m meter) Percent() float64 { return min(max(100*float64(m.Used)/float64(max(m.Max, 1)), 0), 100) }
 
 // Tone is the class that colours the meter.
 func (m meter) Tone() string {

@@ -70,7 +70,7 @@ type Bridges struct {
 type Offset [2]uint64
 
 // BridgeClient returns the client ID under which a bridge publishes. No client on the network can have it.
-func BridgeClient(name string) string { return "$foxmq/bridge/" + name }
+func BridgeClient(name string) string { return topic.ProgramPrefix + "bridge/" + name }
 
 // What bridges set aside is retained below RefusedPrefix. Its first user property named RefusedFrom has the original topic.
 const (
@@ -93,7 +93,7 @@ type bridge struct {
 	mark
 	Bridge
 	offsets   map[string]Offset // the last one that took effect, by source
-	publisher session           // only has a client ID and a node
+	publisher session           // only has a client ID, and during an Import a node and an account
 }
 
 func (s *bridges) add(name string) *bridge {

@@ -175,6 +175,8 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 		return Full
 	}
 	b.publisher.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
+	b.publisher.account = m.accounts.pin(Holder{BridgeHolder, b.Name})
+	defer m.accounts.unpin(b.publisher.account)
 	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) {
 		if c.IfAbsent {
 			return Full

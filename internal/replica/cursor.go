@@ -31,7 +31,7 @@ func (c *cursor) cost() int { return levelOverhead + len(c.after) }
 func (m *Machine) addCursor(c *cursor) {
 	s := c.holding.session
 	c.holding.cursor, s.cursors = c, append(s.cursors, c)
-	m.subscriptionBytes += c.cost()
+	m.chargeSubscription(s, c.cost())
 	m.changes.touch(c)
 }
 
@@ -43,7 +43,7 @@ func (m *Machine) dropCursor(h *holding) {
 	}
 	i, _ := slices.BinarySearchFunc(s.cursors, c, func(a, b *cursor) int { return cmp.Compare(a.end, b.end) })
 	h.cursor, s.cursors = nil, shrunk(slices.Delete(s.cursors, i, i+1))
-	m.subscriptionBytes -= c.cost()
+	m.chargeSubscription(s, -c.cost())
 	m.changes.drop(c)
 }
 

@@ -110,6 +110,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.bridgeCommand(kind)
 	case kindJoin, kindSetQueue, kindRemoveQueue:
 		return d.workCommand(kind)
+	case kindSetQuota:
+		return d.setQuota()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -132,6 +134,10 @@ func (d *decoder) connect() *Connect {
 	c := &Connect{Connection: d.connection()}
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
+	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
+	if (c.Bound || c.Operator) && d.level < LevelWithShares {
+		d.fail("unknown flags")
+	}
 	id := d.block(math.MaxUint16)
 	if !validClientID(id) {
 		d.fail("client id")

@@ -11,13 +11,17 @@ import (
 // The publisher's node sets Message.Direct when it checks the permission for that. So a message or will that was accepted below
 // LevelWithQueues stays an ordinary one, whatever its topic and whenever it is published.
 
-// sendDirect returns false if the recipient's queue is full. There is no Overflow then: the recipient did not ask for the message.
-func (m *Machine) sendDirect(from *session, msg *Message, res *Result) bool {
+// sendDirect returns the recipient and the body if there is no room for the message, and else nil. There is no Overflow then: the
+// recipient did not ask for the message.
+func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.clients[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.place())
+	if m.level >= LevelWithShares {
+		b.sender = from.account
+	}
 	if to != nil && msg.QoS > 0 && !m.fits(to, b, 0) {
 		m.counts.QueueRefused++
-		return false
+		return to, b
 	}
 	if msg.Retain && len(msg.Payload) == 0 { // clears what the topic retained while it was an ordinary one
 		m.retain(from, msg)
@@ -26,12 +30,12 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) bool {
 		m.counts.DirectUnknown++
 		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(one(msg.QoS > 0)))
 		m.published(Undeliverable, from, msg, res)
-		return true
+		return nil, nil
 	}
 	m.counts.Direct++
 	m.published(Direct, from, msg, res)
 	m.send(to, pending{body: b, qos: msg.QoS}, res)
-	return true
+	return nil, nil
 }
 
 // discardDirect removes the direct messages that wait for a session, because another user resumes it.

@@ -11,6 +11,7 @@
 //   - publishing and delivery: publish.go; what waits for a session: queue.go, made of block.go and pending.go
 //   - subscriptions: subscribe.go, and group.go for shared ones
 //   - retained messages: retained.go; sending them to new subscriptions: replay.go, cursor.go
+//   - who holds how much: account*.go; who may have more: pool.go, quota.go
 //   - reports of dropped messages: drops.go
 //   - bans: bans.go
 //   - what operators keep in the state: entries.go

@@ -3,7 +3,8 @@ package replica
 import "github.com/foxmq/foxmq/internal/loss"
 
 // The machine reports the acknowledged messages that it drops in Result.Drops. The reports are not part of the state or of any
-// digest, so they are made at every level. A message that is refused is not reported, since its publisher is told.
+// digest, so they are made at every level. A message that is refused is not lost, since its publisher is told; only
+// refusals at a share or quota are reported (see allows).
 
 // lose reports dropped messages.
 func (m *Machine) lose(reason loss.Reason, owner loss.Owner, count uint64) {
@@ -36,22 +37,33 @@ func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	reason := loss.SessionFull
 	if m.roomInQueue(&s.queue, b, own) {
-		reason = loss.ClusterFull
+		reason = m.shortage(s, b, own)
 	}
 	m.lose(reason, s.owner(), 1)
 }
 
+// shortage says why a delivery does not fit, if the session itself has room.
+func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
+	if e := m.exceedsDelivery(s, b, own); e.found() && m.roomInAll(b, own, m.overhead()) {
+		return e.reason
+	}
+	return loss.ClusterFull
+}
+
 // loseShared reports a message that no member of a group can take, if the group wanted it at QoS 1 or 2.
 func (m *Machine) loseShared(g *group, b *body) {
-	reason := loss.GroupFull
-	if !m.roomInAll(b, ownBytes(g.name, 1), m.overhead()) {
-		reason = loss.ClusterFull
-	}
 	for _, h := range g.members {
-		if min(h.qos, b.message.QoS) > 0 {
-			m.lose(reason, loss.Owner{Kind: loss.Group, Name: g.name}, 1)
-			return
+		if min(h.qos, b.message.QoS) == 0 {
+			continue
 		}
+		reason, owner, own := loss.GroupFull, loss.Owner{Kind: loss.Group, Name: g.name}, ownBytes(g.name, 1)
+		if !m.roomInAll(b, own, m.overhead()) {
+			reason = loss.ClusterFull
+		} else if e := m.exceedsDelivery(h.session, b, own); e.found() {
+			reason, owner.User = e.reason, e.holder.String()
+		}
+		m.lose(reason, owner, 1)
+		return
 	}
 }
 

@@ -123,7 +123,7 @@ const (
 	// Stale: the transaction's connection was superseded or has ended, it suspects an earlier incarnation, or the entry of
 	// a Put has changed.
 	Stale
-	// Full: the transaction would exceed one of Limits. The client may be answered with 0x97.
+	// Full: the transaction would exceed one of Limits, or a share or quota. The client may be answered with 0x97.
 	Full
 	// Invalid: the transaction has the expected number, but cannot be decoded or is inconsistent. A correct node
 	// submits none. If it is the first of a higher incarnation, the connections of the earlier one have ended
@@ -138,7 +138,8 @@ const (
 	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with
 	// PUBCOMP and 0x92.
 	Unknown
-	// Refused: a work queue that refuses has no room for the message of a Publish (work_refuse.go).
+	// Refused: a work queue that refuses has no room for the message of a Publish (work_refuse.go), or the client ID of a
+	// Connect is bound to another user.
 	Refused
 )
 

@@ -31,6 +31,7 @@ const (
 	kindJoin // a Subscribe with QueueTerms
 	kindSetQueue
 	kindRemoveQueue
+	kindSetQuota
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -47,6 +48,8 @@ const (
 	connectClean = 1 << iota
 	connectWill
 	connectUser
+	connectBound
+	connectOperator
 	connectEnd
 )
 
@@ -93,7 +96,8 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser))
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|
+		bit(c.Bound, connectBound)|bit(c.Operator, connectOperator))
 	dst = appendUser(appendString(dst, c.ClientID), c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {

@@ -36,6 +36,7 @@ func (m *Machine) Digest() [sha256.Size]byte {
 	for _, e := range m.retained.topics.All() {
 		d.numbers(e.Index, uint64(e.Time), uint64(e.Gaps), uint64(e.Number))
 		d.text(e.ClientID)
+		d.buffer = appendHolder(d.buffer, e.account)
 		d.message(e.Message)
 		d.body(e.body)
 		d.flush()
@@ -52,6 +53,15 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.numbers(e.Index, uint64(e.Node))
 		d.text(key)
 		d.text(string(e.Value))
+	}
+	var quotas []string
+	for _, a := range m.accounts {
+		if a.quota != nil {
+			quotas = append(quotas, string(a.quota.appendValue(nil)))
+		}
+	}
+	for _, q := range slices.Sorted(slices.Values(quotas)) {
+		d.text(q)
 	}
 	d.flush()
 	var sum [sha256.Size]byte
@@ -114,7 +124,7 @@ func (d *stateDigest) session(s *session) {
 	d.text(s.client)
 	d.text(s.user)
 	d.conn(s.conn)
-	d.bits(s.connected, s.lasting)
+	d.bits(s.connected, s.lasting, s.anonymous)
 	d.conn(s.overtaken)
 	d.numbers(s.epoch, uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at))
 	d.message(s.will)
@@ -154,6 +164,7 @@ func (d *stateDigest) queue(q *queue) {
 		d.text(p.group())
 		d.message(p.body.message)
 		d.body(p.body)
+		d.buffer = appendHolder(d.buffer, p.body.sender)
 	}
 }
 

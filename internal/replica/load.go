@@ -135,6 +135,8 @@ func (l *loader) record(kind byte) record {
 		return l.bridge()
 	case recordEntry:
 		return l.entry()
+	case recordQuota:
+		return l.quota()
 	}
 	l.decoder.fail("unknown kind")
 	return nil
@@ -194,7 +196,11 @@ func (l *loader) bodyID() uint64 {
 }
 
 func (l *loader) body() record {
+	sender := l.holder()
 	b := &body{place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
+	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "sender of a message that is not direct") {
+		b.sender = l.machine.accounts.of(sender)
+	}
 	l.check(b.id > 0, "body 0")
 	l.bodies[b.id] = b
 	l.unused++
@@ -203,15 +209,17 @@ func (l *loader) body() record {
 
 func (l *loader) retained() record {
 	d, s := &l.decoder, &l.machine.retained
+	holder := l.holder()
 	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.past(), Time: l.time()}
 	id := l.bodyID()
 	r.ClientID = l.client()
 	r.Message = l.message()
 	l.check(len(r.Message.Payload) > 0, "empty retained message")
-	if d.err != nil || !l.check(s.put(r), "too many retained messages") {
+	old, _ := s.topics.Get(r.Message.Topic)
+	if d.err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
 		return nil
 	}
-	e, _ := s.topics.Get(r.Message.Topic)
+	e := s.put(old, r, s.accounts.of(holder))
 	if id > 0 {
 		e.body = l.share(id, e)
 	}

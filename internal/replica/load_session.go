@@ -12,6 +12,8 @@ func (l *loader) session() record {
 	willAt, endAt := l.time(), l.time()
 	s.queue.next, s.queue.offered = d.uvarint(), d.uvarint()
 	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
+	s.anonymous = flags&sessionAnonymous != 0
+	l.check(!s.anonymous || s.user == "" && l.machine.level >= LevelWithShares, "unknown flags")
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.uvarint(), Number: d.connection()}
 	}
@@ -49,8 +51,8 @@ func (l *loader) settle(s *session) {
 	m := l.machine
 	l.sessions[s.epoch] = s
 	m.clients[s.client] = s
-	m.counts.Sessions += one(s.lasting)
-	m.counts.SessionBytes += s.cost()
+	s.account = m.accounts.of(holderOf(s.client, s.user))
+	m.chargeSession(s, 1)
 	l.check(m.counts.SessionBytes <= m.limits.SessionBytes, "too much of sessions")
 	l.check(m.counts.Sessions <= m.limits.Sessions, "too many sessions")
 }
@@ -62,7 +64,7 @@ func (l *loader) connect(s *session) {
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
 	n.connections[s.conn.Number] = s
-	m.counts.Connections++
+	m.chargeConnection(s, 1)
 }
 
 func (l *loader) overtake(s *session) {

@@ -26,6 +26,8 @@ type Machine struct {
 	entries  entries
 	tree     tree
 	work     work
+	accounts accounts
+	quotas   int // accounts that have one
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 
@@ -90,7 +92,8 @@ func New(members int, limits Limits) *Machine {
 	}
 	m.found(members)
 	m.replayed = map[version]*body{}
-	m.retained.limits, m.retained.changes = limits, &m.changes
+	m.accounts = accounts{}
+	m.retained.limits, m.retained.changes, m.retained.accounts = limits, &m.changes, m.accounts
 	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
 	m.entries.byKey, m.entries.changes = map[string]*storedEntry{}, &m.changes
 	m.sum = m.hash.Sum()
@@ -226,6 +229,8 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 	case *SetQueue:
 		return c.apply(m)
 	case *RemoveQueue:
+		return c.apply(m)
+	case *SetQuota:
 		return c.apply(m)
 	case *Suspect:
 		return m.suspect(c, res)

@@ -75,7 +75,7 @@ func (o *oracle) send(s *oracleSession, d oracleDelivery) {
 
 func (o *oracle) fits(s *oracleSession) bool {
 	s.forgetExpired(o.now)
-	return len(s.queue)-s.replayed() < scriptLimits.Queue
+	return len(s.queue)-s.replayed() < scriptLimits.Queue && o.mayHave(s.user, replica.PoolWaiting, 1, 1)
 }
 
 func (s *oracleSession) replayed() (count int) {
@@ -221,17 +221,15 @@ func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, plac
 // handOn gives away what a session had from groups at QoS 1.
 func (o *oracle) handOn(s *oracleSession, ends bool) {
 	s.forgetExpired(o.now)
-	var kept []oracleDelivery
-	for _, d := range s.queue {
+	for _, d := range slices.Clone(s.queue) {
 		given := false
 		for _, g := range o.groups {
 			if g.name == d.group && d.QoS == 1 {
 				given = o.shareWith(g, d.Message, d.Time, d.Place, true) || ends && o.shareWith(g, d.Message, d.Time, d.Place, false)
 			}
 		}
-		if !given {
-			kept = append(kept, d)
+		if given {
+			s.acknowledge(&replica.Ack{Done: []uint64{d.Number}})
 		}
 	}
-	s.queue = kept
 }

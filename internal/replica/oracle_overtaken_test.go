@@ -19,7 +19,7 @@ func (o *oracle) publishOvertaken(conn replica.Conn, p *replica.Publish) (outcom
 		case p.Message.QoS > 0:
 			s.overtaken = replica.Conn{}
 		default:
-			return o.publish(&oracleSession{client: s.client, conn: conn}, p)
+			return o.publish(&oracleSession{client: s.client, user: s.user, conn: conn}, p)
 		}
 	}
 	return "stale"

@@ -45,6 +45,11 @@ func (o *oracle) sendBatch(s *oracleSession, r *oracleReplay) bool {
 			Message: kept.message, Number: r.next, Time: kept.since, IDs: appendID(nil, r.id), QoS: min(r.QoS, kept.message.QoS),
 			Retain: true, Order: r.Order, Place: kept.place,
 		}
+		if d.QoS > 0 && !o.mayHave(s.user, replica.PoolWaiting, 1, 1) {
+			o.line("overflow", s, "")
+			o.batch--
+			return false
+		}
 		if d.QoS > 0 {
 			r.next++
 			s.queue = append(s.queue, oracleDelivery{Delivery: d, replayed: true})

@@ -21,18 +21,20 @@ type oracle struct {
 	retained []oracleRetained
 	bans     []*replica.BanEntry // in the order in which they were made
 	entries  []*replica.Entry
-	suspects map[int][]int // suspected member → by whom
-	batch    int           // retained messages that the transaction may still send
-	effects  string        // of the transaction being applied, as show prints them
+	suspects map[int][]int                     // suspected member → by whom
+	quotas   map[string]map[replica.Pool]int64 // by user
+	batch    int                               // retained messages that the transaction may still send
+	effects  string                            // of the transaction being applied, as show prints them
 }
 
 // newOracle returns the oracle of machines of that level.
 func newOracle(level int) *oracle {
-	return &oracle{level: level, counters: map[int][2]uint64{}, suspects: map[int][]int{}}
+	return &oracle{level: level, counters: map[int][2]uint64{}, suspects: map[int][]int{}, quotas: map[string]map[replica.Pool]int64{}}
 }
 
 type oracleSession struct {
 	client    string
+	user      string
 	epoch     uint64
 	conn      replica.Conn // the last one, if not connected
 	connected bool
@@ -75,6 +77,7 @@ type oracleRetained struct {
 	since   int64
 	client  string
 	place   replica.Place
+	user    string
 }
 
 // place returns that of the transaction being applied, which the state knows from level 3 on.
@@ -130,6 +133,8 @@ func (o *oracle) execute(conn replica.Conn, cmd replica.Command) (outcome string
 		return o.disconnect(c)
 	case *replica.Put:
 		return o.put(conn.Node, c)
+	case *replica.SetQuota:
+		return o.setQuota(c)
 	case *replica.Suspect:
 		return o.suspect(conn.Node, c)
 	case *replica.Connect:
@@ -222,14 +227,18 @@ func (o *oracle) connect(conn replica.Conn, c *replica.Connect) (outcome string)
 			lasting++
 		}
 	}
-	present := old != nil && old.expiry > 0 && !c.Clean
-	if len(neighbours) == scriptLimits.Connections ||
-		c.Expiry > 0 && !present && lasting == scriptLimits.Sessions {
+	if c.Bound && old != nil && old.user != "" && old.user != c.User {
+		return "refused"
+	}
+	present := old != nil && old.expiry > 0 && !c.Clean && (old.user == c.User || o.mayHave(c.User, replica.PoolWaiting, len(old.queue), 0))
+	replaces := o.level >= replica.LevelWithShares && slices.Contains(neighbours, old)
+	if len(neighbours) == scriptLimits.Connections && !replaces ||
+		c.Expiry > 0 && !present && lasting == scriptLimits.Sessions || !o.mayConnect(c, old, present || c.Expiry > 0) {
 		return "full"
 	}
 	var overtaken replica.Conn
 	if old != nil {
-		if old.connected && o.level >= 3 {
+		if old.connected && old.user == c.User && o.level >= 3 {
 			overtaken = old.conn
 		}
 		o.takeOver(old, present)
@@ -240,6 +249,7 @@ func (o *oracle) connect(conn replica.Conn, c *replica.Connect) (outcome string)
 		o.sessions = append(o.sessions, s)
 	}
 	s.forgetExpired(o.now)
+	s.user = c.User
 	s.conn, s.connected, s.expiry, s.will, s.delay = conn, true, c.Expiry, c.Will, c.WillDelay
 	o.overtake(s, overtaken)
 	o.line("connected", s, s.bring(present))
@@ -389,10 +399,11 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 		return r.message.Topic == m.Topic
 	})
 	if len(m.Payload) > 0 {
-		if len(others) == scriptLimits.Retained {
+		own := slices.ContainsFunc(o.retained, func(r oracleRetained) bool { return r.message.Topic == m.Topic && r.user == s.user })
+		if len(others) == scriptLimits.Retained || !own && !o.mayHave(s.user, replica.PoolRetained, 1, 0) {
 			return false
 		}
-		others = append(others, oracleRetained{m, o.now, s.client, o.place()})
+		others = append(others, oracleRetained{m, o.now, s.client, o.place(), s.user})
 	}
 	o.retained = others
 	return true

@@ -37,5 +37,5 @@ func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome 
 		m.forgetOvertaken(s)
 		return Stale
 	}
-	return m.publish(&session{client: s.client, user: s.user, conn: s.overtaken}, p, res)
+	return m.publish(&session{client: s.client, user: s.user, account: s.account, conn: s.overtaken}, p, res)
 }

@@ -81,7 +81,10 @@ type body struct {
 	message *Message
 	time    int64 // start of its expiry interval
 	place   Place
-	uses    int // number of pending deliveries
+	uses    int // number of pending deliveries and jobs
+	jobs    int // number of jobs
+	claims  claims
+	sender  *account // of a direct message, from LevelWithShares on; else nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, place Place) *body {

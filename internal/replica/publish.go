@@ -13,7 +13,8 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	}
 	switch msg := &p.Message; {
 	case msg.Direct:
-		if !m.sendDirect(s, msg, res) {
+		if to, b := m.sendDirect(s, msg, res); to != nil {
+			m.allows(m.exceedsDelivery(to, b, 0))
 			return Full
 		}
 	case m.work.refusing.Len() > 0 && m.refuses(msg):
@@ -40,13 +41,20 @@ func (m *Machine) published(kind Kind, from *session, msg *Message, res *Result)
 }
 
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
-// that would exceed a limit.
+// that would exceed a limit or a share.
 func (m *Machine) retain(s *session, msg *Message) bool {
-	if m.retained.put(Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}) {
+	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}
+	old, _ := m.retained.topics.Get(msg.Topic)
+	if len(msg.Payload) == 0 {
+		m.retained.remove(old)
 		return true
 	}
-	m.counts.RetainedRefused++
-	return false
+	if !m.retained.hasRoom(old, &r) || !m.allows(m.exceedsRetained(s.account, old, &r)) {
+		m.counts.RetainedRefused++
+		return false
+	}
+	m.retained.put(old, r, m.owner(s.account))
+	return true
 }
 
 // matching collects the recipients of a message. Its lists are empty between messages.

@@ -16,24 +16,29 @@ type queue struct {
 	// unfinished, so Load finds them. Thus a message changes one record of a sleeping session, not two.
 	implied uint64
 
-	blocks   []*block            // by ascending numbers
-	emptied  int                 // number of those that are empty, until tidy removes them
-	live     int                 // number of unfinished deliveries
-	replayed int                 // number of those that are retained messages for new subscriptions
-	bytes    int                 // size of the others
-	expiring queues.Heap[*block] // those with expiring deliveries from offered on (queue_expiry.go)
+	blocks   []*block                   // by ascending numbers
+	emptied  int                        // number of those that are empty, until tidy removes them
+	live     int                        // number of unfinished deliveries
+	replayed int                        // number of those that are retained messages for new subscriptions
+	direct   struct{ count, bytes int } // those with a body.sender; they have limits of their own, and take no room from the others
+	bytes    int                        // size of the others
+	expiring queues.Heap[*block]        // those with expiring deliveries from offered on (queue_expiry.go)
 }
 
-// fits reports whether the limits allow one more delivery of the message in the session's queue. Own is the result of
+// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the result of
 // pending.own.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
-	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead())
+	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) && !m.exceedsDelivery(s, b, own).found()
 }
 
 // roomInQueue reports whether the limits for one queue allow one more delivery.
 func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
-	return q.live-q.replayed < m.limits.Queue && q.bytes+b.message.size()+own <= m.limits.QueueBytes
+	count, bytes := q.live-q.replayed-q.direct.count, q.bytes
+	if b.sender != nil {
+		count, bytes = q.direct.count, q.direct.bytes
+	}
+	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
 }
 
 // roomInAll reports whether the limits for all queues together allow one more delivery, if each has the given overhead.
@@ -66,7 +71,7 @@ func (m *Machine) enqueue(s *session, number uint64, p pending) {
 // admit adds a delivery to its block, and counts it.
 func (m *Machine) admit(b *block, number uint64, p pending) {
 	b.watch(b.insert(number, p, &m.changes))
-	m.account(&b.session.queue, &p, 1)
+	m.account(b.session, &p, 1)
 	m.use(&p)
 }
 
@@ -83,7 +88,7 @@ func (m *Machine) completeAt(b *block, i int) {
 		q.implied = 0
 		m.changes.touch(b.session)
 	}
-	m.account(q, &b.list[i], -1)
+	m.account(b.session, &b.list[i], -1)
 	m.disuse(&b.list[i])
 	b.remove(i, &m.changes)
 	if b.gone {
@@ -93,14 +98,20 @@ func (m *Machine) completeAt(b *block, i int) {
 }
 
 // account updates the counts for a delivery that is added (sign 1) or removed (sign -1).
-func (m *Machine) account(q *queue, p *pending, sign int) {
+func (m *Machine) account(s *session, p *pending, sign int) {
+	q, own := &s.queue, p.own()
 	q.live += sign
 	m.counts.Queued += sign
-	m.counts.QueuedBytes += sign * p.own()
-	if p.replayed {
+	m.counts.QueuedBytes += sign * own
+	m.chargeWaiting(s.account, p.body, own, sign)
+	switch {
+	case p.replayed:
 		q.replayed += sign
-	} else {
-		q.bytes += sign * (p.body.message.size() + p.own())
+	case p.body.sender != nil:
+		q.direct.count += sign
+		q.direct.bytes += sign * (p.body.message.size() + own)
+	default:
+		q.bytes += sign * (p.body.message.size() + own)
 	}
 }
 

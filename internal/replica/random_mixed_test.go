@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/level"
@@ -49,8 +50,9 @@ func (x *mixture) connect(id string) replica.Command {
 		c.Will, c.WillDelay = x.message(), x.Uint32N(2)
 	}
 	if x.risen() {
-		c.User = oneOf(x, "", "ann", "ann")
+		c.User = oneOf(x, "", "ann", "ann", "ann", "ben", strings.Repeat("é", 200))
 	}
+	c.Bound = x.m.Level() >= replica.LevelWithShares && x.oneIn(8)
 	return c
 }
 
@@ -95,6 +97,8 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 		return &replica.SetQueue{
 			Name: "b", Filter: "t/+", Settings: replica.QueueSettings{Messages: 4}, AtLimit: oneOf(x, replica.DropNew, replica.RefuseNew),
 		}
+	case n < 4 && x.m.Level() >= replica.LevelWithShares && x.oneIn(2):
+		return quotaOf(oneOf(x, oracleUsers...), replica.Pool(x.IntN(int(replica.Pools))), oneOf[int64](x, 2, 2000, replica.NoQuota))
 	case n < 6:
 		return x.subscribe(conn)
 	case n < 8:

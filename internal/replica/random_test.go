@@ -22,7 +22,7 @@ func drawMessage(t *rapid.T) replica.Message {
 	}
 }
 
-func drawConnect(t *rapid.T, connection uint64) replica.Command {
+func drawConnect(t *rapid.T, connection uint64) *replica.Connect {
 	c := &replica.Connect{
 		Connection: connection,
 		ClientID:   rapid.SampledFrom([]string{"alice", "bob", "carol", "dave"}).Draw(t, "client"),
@@ -163,7 +163,9 @@ func drawTransaction(t *rapid.T, o *oracle) (node int, cmd replica.Command) {
 	}
 	node = rapid.IntRange(0, members-1).Draw(t, "node")
 	connection := uint64(rapid.IntRange(1, 5).Draw(t, "connection"))
-	switch rapid.IntRange(0, 11).Draw(t, "operator") {
+	switch rapid.IntRange(0, 12).Draw(t, "operator") {
+	case 12:
+		return node, drawQuota(t)
 	case 10:
 		return node, drawPut(t, o)
 	case 11:
@@ -174,7 +176,11 @@ func drawTransaction(t *rapid.T, o *oracle) (node int, cmd replica.Command) {
 	}
 	live := o.connectedTo(node)
 	if len(live) == 0 || rapid.IntRange(0, 3).Draw(t, "new") == 0 {
-		return node, drawConnect(t, connection)
+		c := drawConnect(t, connection)
+		if o.level >= replica.LevelWithShares {
+			drawLogin(t, c)
+		}
+		return node, c
 	}
 	var s *oracleSession
 	if rapid.IntRange(0, 9).Draw(t, "stray") > 0 {
@@ -203,9 +209,14 @@ func drawHeader(t *rapid.T, last [2]uint64) replica.Header {
 // TestLikeTheOracle feeds random transactions to two machines and the oracle: all say the same, and the machines'
 // digests agree all along. In the end all sessions expire, and nothing is left of them.
 func TestLikeTheOracle(t *testing.T) {
+	t.Run("any level", func(t *testing.T) { likeTheOracle(t, 1) })
+	t.Run("with shares", func(t *testing.T) { likeTheOracle(t, replica.LevelWithShares) })
+}
+
+func likeTheOracle(t *testing.T, least int) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b := replica.New(members, scriptLimits), replica.New(members, scriptLimits)
-		o := newOracle(rapid.IntRange(1, level.Highest).Draw(t, "level"))
+		o := newOracle(rapid.IntRange(least, level.Highest).Draw(t, "level"))
+		a, b := replica.New(members, o.limits()), replica.New(members, o.limits())
 		a.Raise(o.level)
 		b.Raise(o.level)
 		now := int64(1)
@@ -251,6 +262,9 @@ func compare(
 		if got, want := fmt.Sprint(m.Suspected(member)), fmt.Sprint(o.suspects[member]); got != want {
 			t.Fatalf("transaction %d, %T: member %d is suspected by %s, want %s", i, cmd, member, got, want)
 		}
+	}
+	if err := m.Audit(); err != nil {
+		t.Fatalf("transaction %d, %T: %v", i, cmd, err)
 	}
 	got, counts := m.Counts(), o.counts()
 	if got.Connections != counts.Connections || got.Sessions != counts.Sessions || got.Retained != counts.Retained ||

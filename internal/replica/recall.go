@@ -19,7 +19,8 @@ const levelWithHistory = 6
 // MaxRecall is the most messages in a Recall.
 const MaxRecall = 4096
 
-// Limits of the parked messages in bytes, for a session and for all. Beyond them the session's are dropped, and recalled later.
+// Limits of the parked messages in bytes, for a session and for all. Beyond them, or beyond its user's share, the session's are
+// dropped, and recalled later.
 const (
 	maxParked      = 8 << 20
 	maxParkedTotal = 64 << 20
@@ -77,7 +78,7 @@ func (h *holding) behind(from Start) Behind {
 func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
 	if s.subscriptions[want.Filter] == nil {
 		reading, _ := m.Reading(s.client)
-		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.roomForSubscription(s, want.Filter) {
+		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.maySubscribe(s, want.Filter) {
 			m.counts.SubscriptionsRefused++
 			return mqtt.QuotaExceeded
 		}
@@ -197,6 +198,7 @@ func (m *Machine) stopParking(b *bookmark) {
 		m.parking.filters.Unsubscribe(one.Filter, b)
 	}
 	m.parking.bytes -= b.bytes
+	b.session.account.parked -= b.bytes
 	b.parks, b.parked, b.bytes = 0, nil, 0
 	m.changes.touch(b)
 }
@@ -208,7 +210,9 @@ func (m *Machine) park(from *session, msg *Message) {
 	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.epoch, b.session.epoch) })
 	for _, b := range slices.Compact(matched) {
 		msg = msg.Keep()
-		if m.changes.touch(b); !m.parking.add(b, Past{m.place(), m.time, from.client, msg}) {
+		p := Past{m.place(), m.time, from.client, msg}
+		admitted := m.level < LevelWithShares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
+		if m.changes.touch(b); !admitted || !m.parking.add(b, p) {
 			m.stopParking(b)
 		}
 	}
@@ -217,5 +221,6 @@ func (m *Machine) park(from *session, msg *Message) {
 // add parks a message, and reports whether that is within the limits.
 func (g *parking) add(b *bookmark, p Past) bool {
 	b.parked, b.bytes, g.bytes = append(b.parked, p), b.bytes+p.cost(), g.bytes+p.cost()
+	b.session.account.parked += p.cost()
 	return b.bytes <= maxParked && g.bytes <= maxParkedTotal
 }

@@ -31,6 +31,9 @@ import (
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        epoch, name            a session's membership in one
 //	job           name, serial           a message in one, with the ID of its body, its failures and who has it
+//	quota         user                   the limits that an operator has set for the user (quota.go)
+//
+// From level 7 on, a retained message, a work queue and the body of a direct message begin with their holder (account.go).
 //
 // Numbers in keys have eight bytes in big-endian order.
 const (
@@ -59,6 +62,7 @@ const (
 	sessionNoticed // its end is, see timer
 	sessionOvertook
 	sessionUser
+	sessionAnonymous
 	sessionEnd
 )
 
@@ -122,7 +126,7 @@ func (b *body) appendKey(dst []byte) []byte {
 }
 
 func (b *body) appendValue(dst []byte) []byte {
-	return b.message.append(appendPlaced(dst, b.place, b.id, uint64(b.time)))
+	return b.message.append(appendPlaced(appendHolder(dst, b.sender), b.place, b.id, uint64(b.time)))
 }
 
 func (e *retainedEntry) appendKey(dst []byte) []byte {
@@ -134,7 +138,7 @@ func (e *retainedEntry) appendValue(dst []byte) []byte {
 	if e.body != nil {
 		id = e.body.id
 	}
-	dst = appendNumber(dst, e.Number)
+	dst = appendNumber(appendHolder(dst, e.account), e.Number)
 	if e.Gaps > 0 { // no record begins with 0 otherwise
 		dst = appendNumbers(dst, 0, uint64(e.Gaps))
 	}
@@ -149,7 +153,7 @@ func (s *session) appendKey(dst []byte) []byte {
 func (s *session) appendValue(dst []byte) []byte {
 	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.lasting, sessionLasting)|
 		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook)|
-		bit(s.user != "", sessionUser))
+		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous))
 	dst = appendNumbers(dst, s.epoch, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
 		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
 	dst = appendUser(appendString(dst, s.client), s.user)

@@ -33,6 +33,11 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, e := range m.entries.byKey {
 		w.give(e)
 	}
+	for _, a := range m.accounts {
+		if a.quota != nil {
+			w.give(a.quota)
+		}
+	}
 }
 
 // walk is the state of EachRecord.

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -49,6 +50,11 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || r.Tree() != r.twin.Tree() || held(r.Machine) != held(r.twin) ||
 		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
 		r.t.Fatalf("a loaded machine differs after %+v", cmd)
+	}
+	mine, _ := r.ViewAccounts(1000)
+	loaded, _ := r.twin.ViewAccounts(1000)
+	if err := r.Audit(); err != nil || !slices.Equal(mine, loaded) {
+		r.t.Fatalf("after %+v: %v; the accounts are %v, and %v on a loaded machine", cmd, err, mine, loaded)
 	}
 	for i := range res.Effects {
 		if e := &res.Effects[i]; e.Kind == replica.Deliver {

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-
-	"github.com/foxmq/foxmq/internal/loss"
 )
 
 // A new subscription may match a million retained messages. From levelWithCursors on, a transaction sends only one batch
@@ -58,7 +56,7 @@ func (m *Machine) startReplay(h *holding, left *batch, res *Result) {
 	s := h.session
 	c := &cursor{holding: h, options: h.subscription, index: m.index, next: s.queue.next}
 	c.end = c.next + uint64(m.retained.topics.Len())
-	if m.replay(c, left, res) {
+	if m.replay(c, left, res) && m.mayPause(s, c.cost(), res) {
 		m.addCursor(c)
 		m.reserve(s, c.end-s.queue.next)
 	} else if c.next > s.queue.next {
@@ -79,9 +77,9 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 		if done != nil { // a wide gap between numbers would make the node wait for acknowledgements
 			c.next = done.next
 		}
-		m.subscriptionBytes -= c.cost()
-		more := m.replay(c, &left, res)
-		m.subscriptionBytes += c.cost()
+		had := c.cost()
+		more := m.replay(c, &left, res) && m.mayPause(s, c.cost()-had, res)
+		m.chargeSubscription(s, c.cost()-had)
 		if more {
 			m.changes.touch(c)
 			res.effect(Paused, s)
@@ -91,6 +89,16 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 		done = c
 	}
 	return Applied
+}
+
+// mayPause checks the user's share for a cursor that is new or has grown. If it does not fit, the replay ends like a refused one.
+func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
+	e := m.exceedsSubscriptions(s.account, growth)
+	if e.found() {
+		m.lose(e.reason, s.owner(), 1)
+		m.refuse(s, res)
+	}
+	return !e.found()
 }
 
 // replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports
@@ -123,8 +131,8 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	switch {
 	case p.qos == 0:
 		res.send(s, 0, &p)
-	case !m.roomInAll(p.body, p.own(), m.overhead()):
-		m.lose(loss.ClusterFull, s.owner(), 1)
+	case !m.roomInAll(p.body, p.own(), m.overhead()) || m.exceedsDelivery(s, p.body, p.own()).found():
+		m.lose(m.shortage(s, p.body, p.own()), s.owner(), 1)
 		m.refuse(s, res)
 		return false
 	default:

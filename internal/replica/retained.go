@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/foxmq/foxmq/internal/queues"
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -24,6 +26,7 @@ func (r *Retained) size() int { return r.Message.size() + len(r.ClientID) }
 type retained struct {
 	limits   Limits
 	changes  *changes
+	accounts accounts
 	topics   topic.Names[*retainedEntry]
 	expiring queues.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
@@ -33,8 +36,9 @@ type retained struct {
 type retainedEntry struct {
 	mark
 	Retained
-	place int   // in the heap, if the message expires
-	body  *body // see bodyOf; nil unless it was sent to a new subscription below levelWithCursors
+	account *account
+	place   int   // in the heap, if the message expires
+	body    *body // see bodyOf; nil unless it was sent to a new subscription below levelWithCursors
 }
 
 // Before implements queues.Item.
@@ -43,35 +47,57 @@ func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() 
 // Moved implements queues.Item.
 func (e *retainedEntry) Moved(place int) { e.place = place }
 
-// put sets the topic's retained message, or clears it if the payload is empty. If the message would exceed a limit, put
-// keeps the old one and returns false.
-func (s *retained) put(r Retained) bool {
-	old, _ := s.topics.Get(r.Message.Topic)
-	if len(r.Message.Payload) == 0 {
-		s.remove(old)
-		return true
+// growth returns what a message adds to the store in place of old, which may be nil.
+func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
+	if old == nil {
+		return 1, r.size()
 	}
-	count, bytes := s.topics.Len()+1, s.bytes+r.size()
-	if old != nil {
-		count, bytes = count-1, bytes-old.size()
+	return 0, r.size() - old.size()
+}
+
+// hasRoom reports whether the limits allow a message in place of old, which may be nil.
+func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
+	count, bytes := r.growth(old)
+	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
+}
+
+// exceedsRetained checks the account's shares for a message in place of old, which may be nil. A message of an unknown holder may be
+// its own.
+func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) excess {
+	count, bytes := r.growth(old)
+	ownCount, ownBytes := count, bytes
+	if old != nil && old.account != a && old.account.Kind != UnknownHolder {
+		ownCount, ownBytes = r.growth(nil)
 	}
-	if count > s.limits.Retained || bytes > s.limits.RetainedBytes {
-		return false
-	}
-	s.bytes = bytes
+	return cmp.Or(m.exceeds(a, PoolRetained, countPool(m.limits.Retained, m.retained.topics.Len()), count, ownCount),
+		m.exceeds(a, PoolRetainedBytes, bytePool(m.limits.RetainedBytes, m.retained.bytes), bytes, ownBytes))
+}
+
+// charge counts a message that is added (sign 1) or removed (sign -1).
+func (s *retained) charge(a *account, r *Retained, sign int) {
+	s.bytes += sign * r.size()
+	a.add(PoolRetained, sign)
+	a.add(PoolRetainedBytes, sign*r.size())
+	s.accounts.tidy(a)
+}
+
+// put stores a message for an account, in place of the topic's present entry, which may be nil.
+func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntry {
+	s.charge(a, &r, 1)
 	e := old
 	if e == nil {
 		e = &retainedEntry{}
 		s.topics.Set(r.Message.Topic, e)
 	} else {
 		s.forgetExpiry(e)
+		s.charge(e.account, &e.Retained, -1)
 	}
-	e.Retained, e.body = r, nil
+	e.Retained, e.account, e.body = r, a, nil
 	if r.Message.HasExpiry {
 		s.expiring.Push(e)
 	}
 	s.changes.touch(e)
-	return true
+	return e
 }
 
 // remove removes the entry, which may be nil.
@@ -82,7 +108,7 @@ func (s *retained) remove(e *retainedEntry) {
 	s.forgetExpiry(e)
 	s.changes.drop(e)
 	s.topics.Delete(e.Message.Topic)
-	s.bytes -= e.size()
+	s.charge(e.account, &e.Retained, -1)
 }
 
 // forgetExpiry removes the entry from the heap if its message expires.

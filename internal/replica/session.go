@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.
@@ -13,6 +12,8 @@ type session struct {
 	mark
 	client    string
 	user      string // of conn
+	anonymous bool   // conn was made at LevelWithShares, without a user
+	account   *account
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
 	connected bool
@@ -28,6 +29,8 @@ type session struct {
 	cursors       []*cursor      // by ascending numbers
 	duties        *duties        // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
+
+	subscriptionBytes int // its part of Machine.subscriptionBytes
 
 	willAt timer // only without a connection
 	endAt  timer // only without a connection
@@ -45,9 +48,14 @@ func (m *Machine) Connected(client string) bool {
 func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	n := m.nodes[res.Node]
 	old := m.clients[c.ClientID]
-	present := !c.Clean && m.Stored(c.ClientID)
-	if len(n.connections) >= m.limits.Connections || c.Expiry > 0 && !present && !m.roomForSession(old) ||
-		!m.roomForWill(old, c) {
+	if m.Bars(c) {
+		return Refused
+	}
+	a := m.accounts.pin(holderOf(c.ClientID, c.User))
+	defer m.accounts.unpin(a)
+	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
+	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) || !m.roomForWill(old, c) ||
+		!c.Operator && !m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
 		m.counts.ConnectsRefused++
 		return Full
 	}
@@ -63,31 +71,36 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	s := old
 	if !present {
-		s = &session{client: c.ClientID, epoch: m.index, lasting: c.Expiry > 0}
+		s = &session{client: c.ClientID, user: c.User, account: a, epoch: m.index, lasting: c.Expiry > 0}
 		m.clients[c.ClientID] = s
-		m.counts.Sessions += one(s.lasting)
-		m.counts.SessionBytes += s.cost()
+		m.chargeSession(s, 1)
 	}
 	s.conn = Conn{Node: res.Node, Incarnation: n.incarnation, Number: c.Connection}
 	s.connected, s.expiry, s.willDelay = true, c.Expiry, c.WillDelay
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
-	if present && s.user != c.User {
-		m.discardDirect(s)
+	if s.user != c.User {
+		m.changeUser(s, c.User, a)
 	}
-	m.setUser(s, c.User)
+	s.anonymous = c.User == "" && m.level >= LevelWithShares
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
 	m.reviewDuties(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
-	m.counts.Connections++
+	m.chargeConnection(s, 1)
 	res.effect(Connected, s)
 	if s.lasting {
 		res.Effects[len(res.Effects)-1].Session = m.resume(s, present)
 	}
 	return Applied
+}
+
+// roomForConnection reports whether the limits allow a node a new connection in place of that of old, which may be nil.
+func (m *Machine) roomForConnection(old *session, node int) bool {
+	replaces := m.level >= LevelWithShares && old != nil && old.connected && old.conn.Node == node
+	return len(m.nodes[node].connections)-one(replaces) < m.limits.Connections
 }
 
 // roomForSession reports whether the limits allow a new lasting session in place of old, which may be nil.
@@ -107,9 +120,9 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 
 // setWill replaces the session's will. Nil removes it.
 func (m *Machine) setWill(s *session, will *Message) {
-	m.counts.SessionBytes -= s.cost()
+	had := s.cost()
 	s.will = will
-	m.counts.SessionBytes += s.cost()
+	m.chargeWill(s, s.cost()-had)
 }
 
 func one(b bool) int {
@@ -202,7 +215,7 @@ func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
 	m.stopParking(s.bookmark)
-	m.counts.Connections--
+	m.chargeConnection(s, -1)
 	m.reviewDuties(s)
 	res.effect(kind, s)
 }
@@ -260,9 +273,8 @@ func (m *Machine) finish(s *session, res *Result) {
 	}
 	delete(m.clients, s.client)
 	m.changes.drop(s)
-	m.counts.Sessions -= one(s.lasting)
 	m.publishWill(s, res)
-	m.counts.SessionBytes -= s.cost() // the will was removed above
+	m.chargeSession(s, -1)
 }
 
 // publishWill publishes the will, if there is one. If it cannot be retained because of a limit, it is still delivered,
@@ -276,8 +288,8 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	m.setWill(s, nil)
 	m.changes.touch(s)
 	if will.Direct {
-		if !m.sendDirect(s, will, res) {
-			m.loseOverflow(m.clients[topic.Recipient(will.Topic)], &body{message: will}, 0)
+		if to, b := m.sendDirect(s, will, res); to != nil {
+			m.loseOverflow(to, b, 0)
 		}
 		return
 	}

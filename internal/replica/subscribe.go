@@ -68,7 +68,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
 	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
-	if !known && !m.roomForSubscription(s, want.Filter) || replays && !mayReplay {
+	if !known && !m.maySubscribe(s, want.Filter) || replays && !mayReplay {
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}
@@ -99,6 +99,11 @@ func (m *Machine) roomForSubscription(s *session, filter string) bool {
 		m.subscriptionBytes+subscriptionCost(filter) <= m.limits.SubscriptionBytes
 }
 
+// maySubscribe checks the limits and the user's share for a new subscription.
+func (m *Machine) maySubscribe(s *session, filter string) bool {
+	return m.roomForSubscription(s, filter) && m.allows(m.exceedsSubscriptions(s.account, subscriptionCost(filter)))
+}
+
 // set creates or replaces a subscription [MQTT-3.8.4-3].
 func (m *Machine) set(s *session, filter string, sub subscription) {
 	h := s.subscriptions[filter]
@@ -119,7 +124,7 @@ func (m *Machine) set(s *session, filter string, sub subscription) {
 // obtain adds a new subscription to its session and, if it is shared, to the group.
 func (m *Machine) obtain(h *holding) {
 	m.counts.Subscriptions++
-	m.subscriptionBytes += subscriptionCost(h.filter)
+	m.chargeSubscription(h.session, subscriptionCost(h.filter))
 	if h.session.subscriptions == nil {
 		h.session.subscriptions = map[string]*holding{}
 	}
@@ -132,7 +137,7 @@ func (m *Machine) obtain(h *holding) {
 // drop removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
 func (m *Machine) drop(s *session, filter string) {
 	m.counts.Subscriptions--
-	m.subscriptionBytes -= subscriptionCost(filter)
+	m.chargeSubscription(s, -subscriptionCost(filter))
 	h := s.subscriptions[filter]
 	m.dropCursor(h)
 	m.stopReading(h)

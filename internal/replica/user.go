@@ -31,9 +31,3 @@ func (d *decoder) user(present bool) string {
 
 // userCost returns what a user name counts against Limits.SessionBytes.
 func userCost(user string) int { return max(0, len(user)-freeClientID) }
-
-// setUser names the user of the session's connection.
-func (m *Machine) setUser(s *session, user string) {
-	m.counts.SessionBytes += userCost(user) - userCost(s.user)
-	s.user = user
-}

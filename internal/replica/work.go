@@ -55,6 +55,8 @@ type work struct {
 	idle     queues.Heap[*workQueue]          // those without members that expire
 	expiring queues.Heap[*jobExpiry]          // of the waiting jobs
 
+	bytes int64 // of all jobs, as they count towards Limits.QueuedBytes
+
 	matched []*workQueue // empty between messages
 	due     []*lane      // where assignJobs may have something to do; empty between transactions
 }
@@ -63,6 +65,7 @@ type workQueue struct {
 	mark
 	heapIndex // in work.idle
 	QueueSettings
+	account    *account // of whoever created it
 	policy     QueuePolicy
 	filter     string
 	live, dead lane
@@ -122,8 +125,8 @@ func (m *Machine) roomForQueue(filter string) bool {
 	return len(m.work.byName) < m.limits.WorkQueues && m.subscriptionBytes+subscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
 }
 
-func (m *Machine) addQueue(name, filter string, settings QueueSettings) *workQueue {
-	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), policy: DropNew, filter: filter}
+func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *account) *workQueue {
+	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), account: a, policy: DropNew, filter: filter}
 	for i, name := range []string{name, name + topic.DeadSuffix} {
 		*q.lanes()[i] = lane{queue: q, name: name, assigned: map[*job]struct{}{}, workers: map[*session]*worker{}}
 	}
@@ -132,7 +135,7 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings) *workQue
 	}
 	m.work.byName[name] = q
 	m.work.filtersOf(q).Subscribe(filter, q, struct{}{})
-	m.subscriptionBytes += subscriptionCost(filter)
+	m.chargeQueue(q, 1)
 	return q
 }
 
@@ -156,7 +159,7 @@ func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 	pull(&m.work.idle, q.heapIndex)
 	delete(m.work.byName, q.live.name)
 	m.work.filtersOf(q).Unsubscribe(q.filter, q)
-	m.subscriptionBytes -= subscriptionCost(q.filter)
+	m.chargeQueue(q, -1)
 	m.changes.drop(q)
 }
 
@@ -179,6 +182,7 @@ type QueueView struct {
 	Dropped      uint64 // messages for which it had no room
 	Ends         int64  // on the clock of Result.Time; MaxInt64: it has members, or never expires
 	AtLimit      QueuePolicy
+	Owner        Holder
 	Refusing     bool // it is full, and refuses publishers
 }
 
@@ -196,7 +200,7 @@ func (m *Machine) ViewWorkQueue(name string) (v QueueView, ok bool) {
 		return v, false
 	}
 	q := l.queue
-	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64, q.policy, q.refusing}
+	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64, q.policy, q.account.Holder, q.refusing}
 	if q.heapIndex > 0 {
 		v.Ends = q.ends()
 	}

@@ -32,16 +32,22 @@ func (*SetQueue) connection() uint64    { return 0 }
 func (*RemoveQueue) connection() uint64 { return 0 }
 
 func (c *SetQueue) apply(m *Machine) Outcome {
-	q := m.work.byName[c.Name]
+	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{Kind: OperatorHolder})
+	defer m.accounts.unpin(operator)
 	switch {
 	case q == nil && c.Filter == "":
 		return Unknown
-	case q == nil && !m.roomForQueue(c.Filter):
+	case q == nil && (!m.roomForQueue(c.Filter) || !m.mayCreateQueue(operator, c.Filter)):
 		return Full
 	case q == nil:
-		q = m.addQueue(c.Name, c.Filter, c.Settings)
+		q = m.addQueue(c.Name, c.Filter, c.Settings, m.owner(operator))
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
+	}
+	if c.AtLimit == RefuseNew && q.account != operator { // or its creator could stop all publishers by using up its own share
+		m.chargeQueue(q, -1)
+		q.account = operator
+		m.chargeQueue(q, 1)
 	}
 	pull(&m.work.idle, q.heapIndex) // before its order changes
 	q.QueueSettings = c.Settings.or(q.QueueSettings)

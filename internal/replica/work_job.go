@@ -58,6 +58,10 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
+	var over excess
+	if l == &q.live { // a dead letter only replaces a job
+		over = m.exceedsJobs(q.account, b, 1)
+	}
 	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
 	case full && l == &q.dead:
 		m.dropJob(q, loss.DeadLettersFull)
@@ -65,6 +69,8 @@ func (m *Machine) offerJob(l *lane, b *body) {
 		m.dropJob(q, loss.QueueFull)
 	case !m.roomInAll(b, jobOverhead, m.overhead()):
 		m.dropJob(q, loss.ClusterFull)
+	case over.found():
+		m.dropJob(q, over.reason)
 	default:
 		q.serial++
 		m.shelve(m.newJob(l, q.serial, b))
@@ -80,7 +86,11 @@ func (l *lane) hasRoom(size int) bool {
 func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
 	q.dropped++
 	m.counts.WorkDropped++
-	m.lose(why, q.live.owner(), 1)
+	owner := q.live.owner()
+	if why == loss.ShareFull || why == loss.QuotaFull {
+		owner.User = q.account.String()
+	}
+	m.lose(why, owner, 1)
 }
 
 // newJob returns a job, which the caller passes to shelve or entrust.
@@ -114,6 +124,7 @@ func (m *Machine) accountJob(j *job, sign int) {
 	m.reviewRoom(j.lane.queue)
 	m.counts.Queued += sign
 	m.counts.QueuedBytes += sign * jobOverhead
+	m.chargeJob(j, sign)
 	if j.lane == &j.lane.queue.dead {
 		m.counts.WorkDead += sign
 	} else {

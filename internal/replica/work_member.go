@@ -61,11 +61,12 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	switch {
 	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
 		return mqtt.TopicFilterInvalid
-	case l == nil && !m.roomForQueue(filter), w == nil && m.subscriptionBytes+workerCost > m.limits.SubscriptionBytes:
+	case l == nil && !m.roomForQueue(filter), w == nil && m.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
+		l == nil && !m.mayCreateQueue(s.account, filter), w == nil && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	case l == nil:
-		l = &m.addQueue(name, filter, c.Queues.Settings).live
+		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
 	}
 	if s.subscriptions[want.Filter] != nil { // an ordinary one from below LevelWithQueues is replaced [MQTT-3.8.4-3]
 		m.drop(s, want.Filter)
@@ -96,7 +97,7 @@ func (m *Machine) workerOf(s *session, subscribed string) *worker {
 func (m *Machine) addWorker(w *worker) {
 	w.lane.workers[w.session], w.session.employ().workers[w.lane] = w, w
 	m.counts.Subscriptions++
-	m.subscriptionBytes += workerCost
+	m.chargeSubscription(w.session, workerCost)
 	m.watchIdle(w.lane.queue, m.time)
 }
 
@@ -105,7 +106,7 @@ func (m *Machine) removeWorker(w *worker) {
 	delete(w.lane.workers, w.session)
 	delete(w.session.duties.workers, w.lane)
 	m.counts.Subscriptions--
-	m.subscriptionBytes -= workerCost
+	m.chargeSubscription(w.session, -workerCost)
 	m.watchIdle(w.lane.queue, m.time)
 	m.changes.drop(w)
 }

@@ -14,7 +14,7 @@ func (q *workQueue) appendKey(dst []byte) []byte {
 }
 
 func (q *workQueue) appendValue(dst []byte) []byte {
-	dst = q.append(appendString(appendString(dst, q.live.name), q.filter))
+	dst = q.append(appendString(appendString(appendHolder(dst, q.account), q.live.name), q.filter))
 	dst = appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
 	if q.policy == RefuseNew {
 		dst = append(dst, byte(q.policy))
@@ -24,15 +24,16 @@ func (q *workQueue) appendValue(dst []byte) []byte {
 
 func (l *loader) workQueue() record {
 	d, m := &l.decoder, l.machine
-	c := d.setQueue()
+	holder, c := l.holder(), d.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
 	if !l.check(m.level >= LevelWithQueues && c.Filter != "" && m.work.byName[c.Name] == nil, "a queue that cannot be") {
 		return nil
 	}
-	q := m.addQueue(c.Name, c.Filter, c.Settings)
+	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
 	q.serial, q.dropped = d.uvarint(), d.uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, d.policy())
+	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue that refuses and is not the operator's")
 	return q
 }
 
@@ -81,7 +82,7 @@ func (j *job) appendValue(dst []byte) []byte {
 func (l *loader) job() record {
 	d, m := &l.decoder, l.machine
 	in, serial, b := l.lane(), d.uvarint(), l.bodies[d.uvarint()]
-	if !l.check(b != nil && b.recorded, "no such body") || !l.check(serial <= in.queue.serial, "number of a job") ||
+	if !l.check(b != nil && b.recorded && b.sender == nil, "no such body") || !l.check(serial <= in.queue.serial, "number of a job") ||
 		!l.check(m.roomInAll(b, jobOverhead, 0), "too much in queues") {
 		return nil
 	}

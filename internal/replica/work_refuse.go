@@ -73,13 +73,15 @@ func (m *Machine) reviewRoom(q *workQueue) {
 
 // refuses reports whether a queue that refuses has no room for the message, or the cluster has none for all its jobs.
 func (m *Machine) refuses(msg *Message) bool {
+	var owner *account // the operator, for all that refuse
 	jobs, full := 0, false
 	m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
-		jobs++
+		jobs, owner = jobs+1, q.account
 		full = full || !q.live.hasRoom(msg.size()) || q.dead.full()
 	})
 	queued, bytes := m.counts.Queued+jobs, m.counts.QueuedBytes+msg.size()+jobs*jobOverhead
-	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead())
+	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead() ||
+		!m.allows(m.exceedsJobs(owner, &body{message: msg}, jobs)))
 }
 
 // QueueRefuses reports whether a queue that would take messages on the topic is full, and refuses them.

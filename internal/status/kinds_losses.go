@@ -16,7 +16,7 @@ var lossMetrics = []metric{
 }
 
 // lossKinds returns a kind for each reason to drop an acknowledged message. Its name begins with dropped_ if nobody asked for the
-// loss, and with discarded_ if somebody did, as by an expiry.
+// loss, and with discarded_ if somebody did, as by an expiry. The name of a refusal has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()
@@ -26,6 +26,9 @@ func lossKinds() (all []kind) {
 		}
 		if d.Fault {
 			k.name, k.alert, k.severity = "dropped_"+d.Name, "FoxMQMessagesDropped", inspect.Warning
+		}
+		if d.Refusal {
+			k.name, k.alert = d.Name, "FoxMQLimitReached"
 		}
 		all = append(all, k)
 	}
@@ -44,6 +47,10 @@ func (l *look) losses(d loss.Description) {
 		return
 	}
 	report := func(owner string, count uint64) {
+		if d.Refusal {
+			l.report(true, owner, "%s: %s (%s, refusals: %d)", owner, l.kind.title, d.Name, count)
+			return
+		}
 		amount := fmt.Sprintf("%d messages", count)
 		switch {
 		case count == 1:

@@ -103,6 +103,9 @@ func faults() map[string]func(*scene) {
 	}
 	for _, r := range loss.Reasons() {
 		prefix := map[bool]string{true: "dropped_", false: "discarded_"}[r.Describe().Fault]
+		if r.Describe().Refusal {
+			prefix = ""
+		}
 		all[prefix+r.String()] = func(s *scene) {
 			s.ledger.Add(loss.Drop{Reason: r, Owner: loss.Owner{Kind: loss.Client, Name: "truck-7"}, Count: 42}, s.now)
 		}

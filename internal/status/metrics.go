@@ -87,7 +87,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)
 	}
 	for _, t := range s.Losses {
-		collect(to, c.losses, reflect.ValueOf(t), t.Reason)
+		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal { // the machine_…_refused_total count those
+			collect(to, c.losses, reflect.ValueOf(t), t.Reason)
+		}
 	}
 	for _, b := range s.Bridges {
 		collect(to, c.bridge, reflect.ValueOf(b), b.Name)

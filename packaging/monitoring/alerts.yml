@@ -214,7 +214,7 @@ groups:
       - alert: FoxMQLimitReached
         expr: |
           increase(label_replace({__name__=~"foxmq_.+_refused_total", __name__!="foxmq_source_refused_total"}, "metric", "$1", "__name__", "(.+)")[10m:1m]) > 0
-          or on (job, instance) foxmq_problems{kind=~"cluster_limit_reached|node_limit_reached"} > 0
+          or on (job, instance) foxmq_problems{kind=~"cluster_limit_reached|node_limit_reached|share_reached|quota_reached"} > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached a limit"

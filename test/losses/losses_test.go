@@ -21,7 +21,7 @@ import (
 
 func TestEveryReasonHasAWay(t *testing.T) {
 	for _, r := range loss.Reasons() {
-		if !slices.ContainsFunc(ways, func(w way) bool { return w.reason == r }) {
+		if !r.Describe().Refusal && !slices.ContainsFunc(ways, func(w way) bool { return w.reason == r }) {
 			t.Errorf("no row of ways drops a message for the reason %s", r)
 		}
 	}

@@ -35,6 +35,7 @@ import (
 // Limits in messages.
 const (
 	sessionHolds = 4
+	queuesHold   = 11 // all together
 	clusterHolds = 12
 	clientHolds  = 5
 )

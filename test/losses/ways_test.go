@@ -86,8 +86,23 @@ var ways = []way{
 		member.leave()
 	}},
 	{"a queue in a full cluster", loss.ClusterFull, jobs, 2, func(n *node) {
+		n.fillCluster()
 		n.queue(admin.QueueSettings{})
-		n.publish(clusterHolds+2, message("t"))
+		n.publish(2, message("t"))
+	}},
+	{"a queue at its owner's share", loss.ShareFull, loss.Owner{Kind: loss.Queue, Name: "jobs", User: "(operator)"}, 2, func(n *node) {
+		n.queue(admin.QueueSettings{})
+		n.publish(queuesHold+2, message("t"))
+	}},
+	{"a session at its user's quota", loss.QuotaFull, truck, 2, func(n *node) {
+		n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, Quota: map[string]int64{"waiting": 1}})
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(3, message("t"))
+	}},
+	{"a shared subscription at its user's quota", loss.QuotaFull, loss.Owner{Kind: loss.Group, Name: workers.Name, User: truck.User}, 2, func(n *node) {
+		n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, Quota: map[string]int64{"waiting": 1}})
+		n.connect(persistent).subscribe(workers.Name, 1).leave()
+		n.publish(3, message("t"))
 	}},
 	{"a session in a full cluster", loss.ClusterFull, truck, 2, func(n *node) {
 		n.fillCluster()
@@ -250,7 +265,9 @@ func keepHistory(o *foxmq.Options) { o.KeepStream = "1h" }
 
 func (n *node) fillCluster() {
 	n.ask("PUT", "/v1/queues/ballast", admin.QueueSettings{Filter: "ballast"})
-	n.publish(clusterHolds, message("ballast"))
+	n.publish(queuesHold, message("ballast"))
+	n.connect(mqtt.Connect{ClientID: "ballast", SessionExpiry: 600}).subscribe("rest", 1).leave()
+	n.publish(clusterHolds-queuesHold, message("rest"))
 }
 
 func (n *node) retain(size int) {

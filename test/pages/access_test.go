@@ -65,15 +65,15 @@ func (b tour) roles() {
 
 	paths := []string{
 		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup",
-		"/queues", "/users", "/history", "/console",
+		"/queues", "/users", "/quotas", "/history", "/console",
 	}
 	var forms []string
 	for _, path := range paths {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 15 { // two bans can be lifted, and a queue and a user removed
-		b.t.Errorf("an administrator has the forms %q, want 15", forms)
+	if len(forms) != 16 { // two bans can be lifted, and a queue and a user removed
+		b.t.Errorf("an administrator has the forms %q, want 16", forms)
 	}
 
 	b.logIn(publisher)
@@ -88,7 +88,7 @@ func (b tour) roles() {
 		b.await(`!$("#failure, main form[method=post]") && !/firmware|payload"/.test(document.body.textContent)`)
 	}
 	for _, action := range forms {
-		const fields = "kind=user&type=topic&value=x&seconds=60&topic=x&qos=1&name=x&place=1"
+		const fields = "kind=user&type=topic&value=x&seconds=60&topic=x&qos=1&name=x&place=1&pool=queues&quota=1"
 		if got := b.eval(`fetch(%s, {method: "POST", body: new URLSearchParams(%s)}).then(r => r.status)`, action, fields); got != "403" {
 			b.t.Errorf("a viewer's POST %s: status %s, want 403", action, got)
 		}

@@ -51,6 +51,7 @@ func TestFourNodes(t *testing.T) {
 	b.step("markup", b.markup)
 	b.step("queues", b.queues, "400")
 	b.step("users", b.users, "409")
+	b.step("quotas", b.quotas, "400")
 	b.step("history", b.history, "400")
 	b.step("colours", b.colours)
 	b.step("odd names", b.oddNames)

@@ -44,6 +44,18 @@ func (b tour) queues() {
 	b.await(`$("#notes")?.innerText.includes('Queue "mail" lost 1 message')`)
 }
 
+func (b tour) quotas() {
+	b.open("/quotas", "(anonymous)", "(operator)", "queues")
+	b.fill("name", name, "pool", "retained_bytes", "quota", "much")
+	b.click("Save")
+	b.await(`$("output.bad")`)
+	b.fill("name", name, "pool", "retained_bytes", "quota", "2MiB")
+	b.click("Save")
+	b.sees("Saved the quota.", name, "0 B of 2")
+	b.inspect("quotas")
+	b.open("/quotas?user=nobody", "Nothing")
+}
+
 // users leaves one user.
 func (b tour) users() {
 	const secret = "a secret of carol"

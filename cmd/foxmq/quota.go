@@ -1,0 +1,135 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin"
+)
+
+func newQuota() *cobra.Command {
+	return newGroup("quota", "See who holds how much of the cluster, and limit users", newQuotaList(), newQuotaSet(), newQuotaRemove())
+}
+
+func newQuotaList() *cobra.Command {
+	var asJSON bool
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "list [USER]",
+		Short: "List what users hold, the largest first, with their quotas",
+		Args:  arguments(0, 1),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/quotas?"+url.Values{"user": args}.Encode(), nil)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			_, err := cmd.OutOrStdout().Write(answer)
+			return err
+		}
+		var list admin.AccountList
+		if err := json.Unmarshal(answer, &list); err != nil {
+			return fmt.Errorf("read the answer: %w", err)
+		}
+		if !list.Enforced {
+			cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
+		}
+		if more := list.Count - len(list.Accounts); more > 0 {
+			cmd.PrintErrf("%d smaller users are left out; name one to see it.\n", more)
+		}
+		return writeAccounts(cmd.OutOrStdout(), &list)
+	})
+	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
+	return cmd
+}
+
+// writeAccounts writes a row for each pool of which a user holds something or has a quota.
+func writeAccounts(w io.Writer, list *admin.AccountList) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
+	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
+		for _, p := range slices.Concat(list.Pools, list.NodePools) {
+			show := func(n int64) string { return strconv.FormatInt(n, 10) }
+			if p.Bytes {
+				show = size
+			}
+			quota := "-"
+			if limit, ok := a.Quota[p.Name]; ok {
+				quota = show(limit)
+			} else if a.Held[p.Name] == 0 {
+				continue
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", printable(a.Label), printable(p.Name), show(a.Held[p.Name]), quota, show(p.Size))
+		}
+	}
+	return t.Flush()
+}
+
+// quotaHelp says what each pool counts.
+var quotaHelp = map[string]string{
+	"connections":        "connections to all nodes",
+	"sessions":           "persistent sessions",
+	"will_bytes":         "size of its wills",
+	"subscription_bytes": "size of its persistent and shared subscriptions, about 1KiB each",
+	"retained":           "retained messages",
+	"retained_bytes":     "size of its retained messages",
+	"queues":             "queues that its clients have created",
+	"waiting":            "messages that wait in its sessions and queues",
+	"waiting_bytes":      "size of those messages",
+	"direct":             "its messages to $to that wait for their recipients",
+	"direct_bytes":       "size of its messages to $to",
+}
+
+func poolFlag(p admin.Pool) string { return strings.ReplaceAll(p.Name, "_", "-") }
+
+func newQuotaSet() *cobra.Command {
+	cmd := newQuotaChange("set", "Limit what a user may hold in the whole cluster; the value none removes a quota",
+		func(cmd *cobra.Command, p admin.Pool) (string, bool) {
+			flag := cmd.Flags().Lookup(poolFlag(p))
+			return flag.Value.String(), flag.Changed
+		})
+	for _, p := range admin.Pools() {
+		cmd.Flags().String(poolFlag(p), "", quotaHelp[p.Name])
+	}
+	return cmd
+}
+
+func newQuotaRemove() *cobra.Command {
+	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
+}
+
+// newQuotaChange returns a command that changes each quota for which wanted has a value.
+func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
+	change := admin.QuotaChange{Quota: map[string]int64{}}
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   name + " [USER]",
+		Short: short,
+		Args:  arguments(0, 1),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
+		if change.User = append(args, "")[0]; change.Anonymous == (change.User != "") {
+			return usagef("give either a user or --anonymous")
+		}
+		for _, p := range admin.Pools() {
+			if value, ok := wanted(cmd, p); ok {
+				if change.Quota[p.Name], err = p.ParseQuota(value); err != nil {
+					return usagef("--%s: %v", poolFlag(p), err)
+				}
+			}
+		}
+		if len(change.Quota) == 0 {
+			return usagef("give at least one quota, such as --sessions 100")
+		}
+		_, err = node.ask(cmd.Context(), http.MethodPut, "/v1/quotas", change)
+		return err
+	})
+	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false, "instead of a user: all anonymous clients together")
+	return cmd
+}

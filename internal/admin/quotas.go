@@ -1,0 +1,190 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/tokens"
+)
+
+// Quotas manages what users may hold in the cluster. Its methods must be safe for concurrent use.
+type Quotas interface {
+	// View calls look with this node's state, which look must not change.
+	View(look func(*replica.Machine)) error
+	// Holdings and PoolSize are those of this node's broker.
+	Holdings() ([]broker.Holding, error)
+	PoolSize(broker.Pool) int64
+	// Set returns the outcome of the command when it is applied, or ErrLevel.
+	Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error)
+}
+
+// listedAccounts is the most accounts in an answer.
+const listedAccounts = 1000
+
+// NoQuota removes a quota in a QuotaChange.
+const NoQuota = -1
+
+// Pool is a bounded part of the cluster's state that clients fill.
+type Pool struct {
+	Name  string `json:"name"`
+	Size  int64  `json:"size" jsonschema:"for all users together; that of connections is for each node"`
+	Bytes bool   `json:"bytes" jsonschema:"whether it counts bytes"`
+}
+
+// Pools lists the pools, in the order of their numbers.
+func Pools() (all []Pool) {
+	for p := range replica.Pools {
+		all = append(all, Pool{p.String(), replica.DefaultLimits.Size(p), strings.HasSuffix(p.String(), "_bytes")})
+	}
+	return all
+}
+
+// Account says what somebody holds of each pool.
+type Account struct {
+	Kind  string           `json:"kind" jsonschema:"user, operator, bridge, or unknown for what was stored below machine level 7"`
+	Name  string           `json:"name" jsonschema:"of the user or bridge; empty for anonymous clients"`
+	Label string           `json:"label" jsonschema:"kind and name as the list of problems shows them"`
+	Held  map[string]int64 `json:"held" jsonschema:"by pool; those of which it holds nothing are left out"`
+	Quota map[string]int64 `json:"quota" jsonschema:"by pool; those without a quota are left out"`
+}
+
+// AccountList says who holds what.
+type AccountList struct {
+	Enforced bool      `json:"enforced" jsonschema:"whether shares and quotas apply, as they do from machine level 7 on"`
+	Pools    []Pool    `json:"pools"`
+	Accounts []Account `json:"accounts" jsonschema:"at most 1000; first those that hold the largest part of a pool or quota"`
+	Count    int       `json:"count" jsonschema:"accounts, listed or not"`
+
+	NodePools    []Pool    `json:"node_pools" jsonschema:"those that the answering node keeps for itself; they have shares at any machine level, and no quotas"`
+	NodeAccounts []Account `json:"node_accounts" jsonschema:"what users hold of these; at most 1000, the largest first"`
+}
+
+// QuotaChange sets or removes some quotas of a user.
+type QuotaChange struct {
+	User      string           `json:"user,omitzero" jsonschema:"from whatever source; it need not exist yet"`
+	Anonymous bool             `json:"anonymous,omitzero" jsonschema:"instead of a user: all anonymous clients together"`
+	Quota     map[string]int64 `json:"quota" jsonschema:"by pool; -1 removes a quota, and those that are left out stay"`
+}
+
+type accountQuery struct {
+	User string `query:"user" jsonschema:"list only this user"`
+}
+
+type quotaChange struct {
+	Body QuotaChange `to:"131072"`
+}
+
+func (s *Server) quotaRoutes() []route {
+	return when(s.cfg.Quotas != nil,
+		operation("GET /v1/quotas", tokens.Viewer, "List who holds how much of the cluster, with their quotas", s.listAccounts),
+		operation("PUT /v1/quotas", tokens.Administrator, "Set or remove quotas of a user", ordered(s.setQuota)),
+	)
+}
+
+func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList, error) {
+	list := AccountList{Pools: Pools(), Accounts: []Account{}}
+	var views []replica.AccountView
+	err := s.cfg.Quotas.View(func(m *replica.Machine) {
+		list.Enforced = m.Level() >= replica.LevelWithShares
+		if in.User == "" {
+			views, list.Count = m.ViewAccounts(listedAccounts)
+		} else {
+			views, list.Count = append(views, m.ViewAccount(replica.UserNamed(in.User))), 1
+		}
+	})
+	for i := range views {
+		list.Accounts = append(list.Accounts, describeAccount(&views[i]))
+	}
+	if err == nil {
+		err = s.addNodeAccounts(&list, in.User)
+	}
+	return list, err
+}
+
+// addNodeAccounts adds what one user, or with "" everybody, holds on this node.
+func (s *Server) addNodeAccounts(list *AccountList, user string) error {
+	for p := range broker.Pools {
+		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Quotas.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
+	}
+	holdings, err := s.cfg.Quotas.Holdings()
+	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
+	list.NodeAccounts = []Account{}
+	for _, h := range holdings[:min(len(holdings), listedAccounts)] {
+		a := describeAccount(&replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
+		for p := range broker.Pools {
+			if h.Held[p] != 0 {
+				a.Held[p.String()] = h.Held[p]
+			}
+		}
+		list.NodeAccounts = append(list.NodeAccounts, a)
+	}
+	return err
+}
+
+func describeAccount(v *replica.AccountView) Account {
+	kinds := [...]string{replica.UnknownHolder: "unknown", replica.UserHolder: "user", replica.OperatorHolder: "operator", replica.BridgeHolder: "bridge"}
+	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}}
+	for p := range replica.Pools {
+		if v.Held[p] != 0 {
+			a.Held[p.String()] = v.Held[p]
+		}
+		if v.Quota[p] != replica.NoQuota {
+			a.Quota[p.String()] = v.Quota[p]
+		}
+	}
+	return a
+}
+
+func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
+	b, pools := &in.Body, Pools()
+	switch {
+	case b.Anonymous == (b.User != ""):
+		return none{}, badRequest("want either user or anonymous")
+	case len(b.Quota) == 0:
+		return none{}, badRequest("quota: want at least one pool, such as sessions")
+	}
+	holder := replica.UserNamed(b.User)
+	cmd := &replica.SetQuota{User: holder.Name, Limits: replica.AllAmounts(replica.SameQuota)}
+	for name, limit := range b.Quota {
+		switch p := slices.IndexFunc(pools, func(p Pool) bool { return p.Name == name }); {
+		case p < 0:
+			return none{}, badRequest("quota: there is no pool %.40q; GET /v1/quotas lists them", name)
+		case limit < NoQuota:
+			return none{}, badRequest("quota: %s: want 0 or more, or -1 for none", name)
+		case limit == NoQuota:
+			cmd.Limits[p] = replica.NoQuota
+		default:
+			cmd.Limits[p] = limit
+		}
+	}
+	note(ctx, "user", holder.String())
+	note(ctx, "quota", fmt.Sprint(b.Quota))
+	outcome, err := s.cfg.Quotas.Set(ctx, cmd)
+	if outcome == replica.Full {
+		return none{}, conflict("too many users have quotas; remove those of another user first")
+	}
+	return none{}, err
+}
+
+// ParseQuota reads a quota as operators type it: a number, for a pool of bytes also with a unit, or "none".
+func (p Pool) ParseQuota(text string) (int64, error) {
+	if text == "none" {
+		return NoQuota, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	want := "a whole number"
+	if p.Bytes {
+		n, err = config.ParseSize(text)
+		want = "a size such as 64MiB"
+	}
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("want %s, or none", want)
+	}
+	return n, nil
+}

@@ -1,0 +1,182 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/share"
+)
+
+// Pool is something bounded that the clients of one node fill. Users share it by the rule of package share.
+type Pool uint8
+
+// The pools (docs/limits.md, "Shares of one node").
+const (
+	PoolConnections Pool = iota
+	PoolSubscriptionBytes
+	PoolQueuedBytes // counted by queueTotal, which needs no lock
+	PoolReaders
+	PoolHistoryBytes
+	PoolReceipts
+
+	Pools // how many there are
+)
+
+var poolNames = [Pools]string{
+	"node_connections", "node_subscription_bytes", "node_queued_bytes", "node_history_readers", "node_history_bytes", "node_receipts",
+}
+
+// String returns the name that operators know.
+func (p Pool) String() string { return poolNames[p] }
+
+const (
+	// readerSlots lets one user have 1,024 clients that read the history; the rest is the reserve.
+	readerSlots = 1170
+	// receiptSlots is how many receipts are issued at a time.
+	receiptSlots = 32
+	// lookForRoom is how often the first of a user's clients that wait for room looks for it.
+	lookForRoom = 2 * time.Millisecond
+)
+
+// PoolSize returns the limit of a pool.
+func (b *Broker) PoolSize(p Pool) int64 {
+	l := b.limits.Load()
+	return int64([Pools]int{l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, readerSlots, l.MaxQueuedBytesTotal / 2, receiptSlots}[p])
+}
+
+// account has what one user holds of the pools. All anonymous clients have one account, and so have all embedding programs.
+type account struct {
+	holder replica.Holder
+	held   [Pools]atomic.Int64 // changed under Broker.shares.mu; zero for PoolQueuedBytes, see queued
+
+	dequeued atomic.Int64 // bytes that have ever left its clients' queues
+
+	// A user's clients wait for each other here, so that other users wait for one of them and not for all.
+	scanning sync.Mutex    // held by the one that scans the history, or is next to
+	waiting  chan struct{} // capacity 1; filled by the one that is next in client.await
+
+	_        [64]byte // keeps the writers' counter out of the cache line of the next one
+	enqueued int64    // bytes that have ever entered its clients' queues; the apply goroutine's
+}
+
+// queued returns the length in bytes of the user's queues together. Only the apply goroutine calls it.
+func (a *account) queued() int64 { return a.enqueued - a.dequeued.Load() }
+
+// admits reports whether the user, who holds so much of the pool, may take so much more.
+func (a *account) admits(p share.Pool, held, wants int64) bool {
+	if a.holder.Kind == replica.OperatorHolder {
+		return p.AdmitsOperator(held, wants)
+	}
+	return p.Admits(held, wants)
+}
+
+// shares has what all accounts hold together.
+type shares struct {
+	mu   sync.Mutex
+	used [Pools]int64 // guarded by mu
+}
+
+// pool returns the state of a pool. The caller holds shares.mu.
+func (b *Broker) pool(p Pool) share.Pool {
+	state := share.Of(b.PoolSize(p), b.shares.used[p])
+	if p == PoolConnections {
+		state.Reserve = b.reservedConnections(state.Size)
+	}
+	return state
+}
+
+// reservedConnections is small, because operators size a node by its limit and expect one user to reach it.
+func (b *Broker) reservedConnections(limit int64) int64 {
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // the latter: there is no second user
+		return 0
+	}
+	return (limit + 63) / 64
+}
+
+// hasRoom reports whether take would succeed now.
+func (c *client) hasRoom(p Pool, n int) bool {
+	b, a := c.broker, &c.userQuota.account
+	b.shares.mu.Lock()
+	defer b.shares.mu.Unlock()
+	return a.admits(b.pool(p), a.held[p].Load(), int64(n))
+}
+
+// take charges the client's user for so much of a pool, unless that exceeds its share.
+func (c *client) take(p Pool, n int) bool {
+	b, a := c.broker, &c.userQuota.account
+	b.shares.mu.Lock()
+	defer b.shares.mu.Unlock()
+	if !a.admits(b.pool(p), a.held[p].Load(), int64(n)) {
+		return false
+	}
+	b.shares.used[p] += int64(n)
+	a.held[p].Add(int64(n))
+	return true
+}
+
+// charge is take without a limit. A negative n returns what was taken.
+func (c *client) charge(p Pool, n int) {
+	s := &c.broker.shares
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.used[p] += int64(n)
+	c.userQuota.held[p].Add(int64(n))
+}
+
+// await takes one of a pool as soon as that is possible, and reports whether that was before ctx ended.
+func (c *client) await(ctx context.Context, p Pool) bool {
+	select {
+	case c.userQuota.waiting <- struct{}{}:
+		defer func() { <-c.userQuota.waiting }()
+	case <-ctx.Done():
+	}
+	for ; ctx.Err() == nil; sleep(ctx, lookForRoom) {
+		if c.take(p, 1) {
+			return true
+		}
+	}
+	return false
+}
+
+// refusedShare records that the client is refused something because its user has its whole share of a pool.
+func (c *client) refusedShare(p Pool) {
+	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.userQuota.holder.String()}
+	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
+}
+
+// Holding says what a user holds on this node.
+type Holding struct {
+	replica.Holder
+	Held    [Pools]int64
+	fullest float64 // the largest part of a pool that it holds
+}
+
+// Holdings returns what the users hold that have clients here, first those with the largest part of a pool.
+func (b *Broker) Holdings() ([]Holding, error) {
+	accounts := b.userQuotas.all()
+	list := make([]Holding, len(accounts))
+	err := b.config.State.Do(func(*replica.Machine) {
+		for i, a := range accounts {
+			list[i].Held[PoolQueuedBytes] = a.queued()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, a := range accounts {
+		h := &list[i]
+		h.Holder = a.holder
+		for p := range Pools {
+			h.Held[p] += a.held[p].Load()
+			h.fullest = max(h.fullest, float64(h.Held[p])/float64(b.PoolSize(p)))
+		}
+	}
+	slices.SortFunc(list, func(a, b Holding) int { return cmp.Or(cmp.Compare(b.fullest, a.fullest), cmp.Compare(a.Name, b.Name)) })
+	return list, nil
+}

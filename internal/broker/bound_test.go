@@ -1,0 +1,36 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+func TestAnotherUserCannotTakeABoundClientID(t *testing.T) {
+	config := newTown("bob", "b", "eve", "e").config()
+	config.BindClientIDs, config.NamesUsers, config.Level = true, func() bool { return true }, func() uint64 { return level.Highest }
+	play(t, config, func(k *kit) {
+		k.stream.rise(k.t)
+		intrude := func(id string) {
+			eve := k.dial(id, mqtt.V5)
+			eve.connect(as("eve", "e"))
+			eve.gets("CONNACK 85", "closed")
+		}
+		sleeper := k.begin("sleeper", mqtt.V5, as("bob", "b"))
+		sleeper.hangUp()
+		ordered := k.join("ordered", mqtt.V5, as("bob", "b"))
+		intrude("sleeper")
+		intrude("ordered")
+
+		k.stream.stall()
+		unordered := k.join("unordered", mqtt.V5, as("bob", "b"))
+		for _, id := range []string{"sleeper", "ordered", "unordered"} {
+			intrude(id)
+		}
+		k.stream.resume()
+		ordered.gets()
+		unordered.gets()
+		k.come("sleeper", mqtt.V5, as("bob", "b")).gets(present)
+	})
+}

@@ -1,0 +1,36 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/session"
+)
+
+// receiptWait is how long a request for a receipt waits while its user has its whole share of them.
+const receiptWait = 20 * time.Second
+
+// issueInTurn issues a receipt as soon as the user's share allows it.
+func (c *client) issueInTurn(issuer *receipt.Issuer, q receipt.Request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, receiptWait)
+	defer cancel()
+	if !c.await(ctx, PoolReceipts) {
+		if c.ctx.Err() == nil {
+			c.refusedShare(PoolReceipts)
+		}
+		return nil, receipt.ErrTimeout
+	}
+	defer c.charge(PoolReceipts, -1)
+	return issuer.Issue(c.ctx, q, c.permitReceipt)
+}
+
+// pushFromReader queues an entry by way of the apply goroutine, which alone may count it.
+func (c *client) pushFromReader(e session.Entry[outgoing]) error {
+	return c.broker.config.State.Do(func(*replica.Machine) {
+		c.outbox.push(&e)
+		c.broker.queued.publish()
+		c.outbox.wake()
+	})
+}

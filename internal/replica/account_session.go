@@ -1,0 +1,87 @@
+package replica
+
+import "cmp"
+
+// A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.
+
+// heldBy reports whether the account would only replace what it holds by taking the session's place. That is assumed if the session
+// has no user and is from below LevelWithShares, since it may be from a level that did not know users.
+func (s *session) heldBy(a *account) bool {
+	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
+}
+
+// BarredBy reports whether the CONNECT must leave a user's session with its client ID alone. Anonymous clients cannot reserve an ID:
+// anybody could keep a user out that way.
+func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
+
+// Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
+func (m *Machine) Bars(c *Connect) bool {
+	old := m.clients[c.ClientID]
+	return old != nil && c.BarredBy(old.user)
+}
+
+// exceedsConnect checks the shares for a CONNECT that takes the place of old, which may be nil.
+func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, lasting bool) excess {
+	var here, connected, lasted, had int
+	if old != nil {
+		here, connected, lasted, had = one(old.connected && old.conn.Node == node), one(old.connected), one(old.lasting), old.cost()
+	}
+	own, wants := one(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
+	return cmp.Or(
+		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.nodes[node].connections)), 1-here, 1-own*connected),
+		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), one(lasting)-lasted, one(lasting)-own*lasted),
+		m.exceeds(a, PoolWillBytes, bytePool(m.limits.SessionBytes, m.counts.SessionBytes), wants-had, wants-own*had))
+}
+
+// exceedsResume checks the shares for what comes with another user's session. If that does not fit, the client gets a new session.
+// Otherwise two users could pass sessions to each other until the pools are full, and one could burden the other beyond its quota.
+func (m *Machine) exceedsResume(a *account, s *session) excess {
+	if s.heldBy(a) {
+		return excess{}
+	}
+	var waiting, size int
+	for _, p := range s.queue.from(0) {
+		if !p.body.message.Direct { // see discardDirect
+			waiting++
+			size += p.own() + deliveryOverhead + one(!p.body.claims.has(a))*p.body.message.size()
+		}
+	}
+	count, bytes := m.waitingPools()
+	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceeds(a, PoolWaitingBytes, bytes, 0, size),
+		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), 0, s.subscriptionBytes))
+}
+
+// chargeSession counts a session with all that it has but its connection (sign 1), or takes it off (sign -1).
+func (m *Machine) chargeSession(s *session, sign int) {
+	for _, p := range s.queue.from(0) {
+		if p.body.sender == nil {
+			m.chargeWaiting(s.account, p.body, p.own(), sign)
+		}
+	}
+	m.counts.Sessions += sign * one(s.lasting)
+	s.account.add(PoolSessions, sign*one(s.lasting))
+	s.account.add(PoolSubscriptionBytes, sign*s.subscriptionBytes)
+	m.chargeWill(s, sign*s.cost())
+	s.account.pins += sign
+	m.accounts.tidy(s.account)
+}
+
+// chargeWill counts bytes towards Limits.SessionBytes.
+func (m *Machine) chargeWill(s *session, bytes int) {
+	m.counts.SessionBytes += bytes
+	s.account.add(PoolWillBytes, bytes)
+}
+
+// chargeConnection counts a connection that begins (sign 1) or ends (sign -1).
+func (m *Machine) chargeConnection(s *session, sign int) {
+	m.counts.Connections += sign
+	s.account.add(PoolConnections, sign)
+}
+
+// changeUser passes a session to another user, before its new connection is counted.
+func (m *Machine) changeUser(s *session, user string, a *account) {
+	m.discardDirect(s)
+	m.chargeSession(s, -1)
+	s.user, s.account = user, a
+	m.chargeSession(s, 1)
+}

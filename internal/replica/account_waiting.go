@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/foxmq/foxmq/internal/share"
+)
+
+// A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. Each counts
+// its overhead, and the message counts once for each holder, however many of its sessions and queues wait for it.
+
+// claims counts the deliveries and jobs of one message by account. Most messages have only one account, which needs no map.
+type claims struct {
+	first  *account // nil if count is 0
+	others map[*account]int32
+	count  int32 // of first
+	peak   int32 // the largest size that others has had
+}
+
+func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
+
+// add counts one more (sign 1) or one fewer (sign -1), and reports whether that was the account's first or last one.
+func (c *claims) add(a *account, sign int) (only bool) {
+	if c.first == nil && c.others[a] == 0 {
+		c.first = a
+	}
+	if c.first == a {
+		if c.count += int32(sign); c.count == 0 {
+			c.first = nil
+		}
+		return int(c.count) == max(sign, 0)
+	}
+	if c.others == nil {
+		c.others = map[*account]int32{}
+	}
+	if c.others[a] += int32(sign); sign > 0 {
+		c.peak = max(c.peak, int32(len(c.others)))
+		return c.others[a] == 1
+	}
+	if c.others[a] > 0 {
+		return false
+	}
+	delete(c.others, a)
+	if left := int32(len(c.others)); left == 0 {
+		c.others, c.peak = nil, 0
+	} else if c.peak > 8 && 3*left < c.peak { // a map keeps its memory, and one sleeping session may keep the message for days
+		c.others, c.peak = maps.Collect(maps.All(c.others)), left
+	}
+	return true
+}
+
+// payer returns who is charged for a delivery of the body to a session of the account, and in which pool. That of its bytes is the next.
+func (b *body) payer(recipient *account) (*account, Pool) {
+	if b.sender != nil {
+		return b.sender, PoolDirect
+	}
+	return recipient, PoolWaiting
+}
+
+// chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). Own is its size without the message.
+func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
+	a, p := b.payer(recipient)
+	if b.claims.add(a, sign) {
+		own += b.message.size()
+	}
+	a.add(p, sign)
+	a.add(p+1, sign*(own+deliveryOverhead))
+	if b.sender != nil {
+		m.accounts.tidy(a)
+	}
+}
+
+// waitingPools returns the state of Limits.Queued and Limits.QueuedBytes.
+func (m *Machine) waitingPools() (count, bytes share.Pool) {
+	bytes = bytePool(m.limits.QueuedBytes, m.counts.QueuedBytes)
+	bytes.Used += int64(m.counts.Queued) * deliveryOverhead
+	return countPool(m.limits.Queued, m.counts.Queued), bytes
+}
+
+// exceedsWaiting checks so many more deliveries or jobs of a message. Own is the size of each without the message.
+func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
+	a, p := b.payer(recipient)
+	count, bytes := m.waitingPools()
+	size, own := b.message.size(), n*(own+deliveryOverhead)
+	if a.quota == nil && count.Plenty(int64(n)) && bytes.Plenty(int64(size+own)) {
+		return excess{}
+	}
+	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+one(b.uses == 0)*size, own+one(!b.claims.has(a))*size))
+}
+
+// exceedsDelivery checks one more delivery to a session. Senders also share the session's room for direct messages.
+func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
+	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
+		return e
+	}
+	direct, size := &s.queue.direct, b.message.size()
+	return cmp.Or(m.exceeds(b.sender, PoolDirect, countPool(m.limits.Queue, direct.count), 1, 1),
+		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
+}
+
+// exceedsJobs checks so many more jobs of a message. All queues together have a pool within that of the deliveries, without its reserve,
+// so sessions keep room that queues cannot take, also those of the same user.
+func (m *Machine) exceedsJobs(a *account, b *body, n int) excess {
+	count, bytes := m.waitingPools()
+	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
+	bytes = share.Of(bytes.Size-bytes.Reserve, m.work.bytes)
+	size, own := b.message.size(), n*(jobOverhead+deliveryOverhead)
+	return cmp.Or(m.exceedsWaiting(a, b, n, jobOverhead), m.exceeds(a, PoolWaiting, count, n, n),
+		m.exceeds(a, PoolWaitingBytes, bytes, own+one(b.jobs == 0)*size, own+one(!b.claims.has(a))*size))
+}
+
+// chargeJob counts a job that is added (sign 1) or removed (sign -1).
+func (m *Machine) chargeJob(j *job, sign int) {
+	b := j.body
+	m.chargeWaiting(j.lane.queue.account, b, jobOverhead, sign)
+	b.jobs += sign
+	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + one(b.jobs == max(sign, 0))*b.message.size()))
+}
+
+// chargeQueue counts a work queue with its jobs for its owner (sign 1), or takes them off (sign -1).
+func (m *Machine) chargeQueue(q *workQueue, sign int) {
+	for _, l := range q.lanes() {
+		for _, j := range l.waiting {
+			m.chargeJob(j, sign)
+		}
+		for j := range l.assigned {
+			m.chargeJob(j, sign)
+		}
+	}
+	m.subscriptionBytes += sign * subscriptionCost(q.filter)
+	q.account.add(PoolSubscriptionBytes, sign*subscriptionCost(q.filter))
+	q.account.add(PoolQueues, sign)
+	m.accounts.tidy(q.account)
+}
+
+// mayCreateQueue checks the account's shares for a new queue and its first member.
+func (m *Machine) mayCreateQueue(a *account, filter string) bool {
+	return m.allows(cmp.Or(m.exceeds(a, PoolQueues, countPool(m.limits.WorkQueues, len(m.work.byName)), 1, 1),
+		m.exceedsSubscriptions(a, subscriptionCost(filter)+workerCost)))
+}

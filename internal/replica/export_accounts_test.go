@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+)
+
+// Audit counts slowly what each holder holds, and returns an error if the accounts say anything else.
+func (m *Machine) Audit() error {
+	want, jobs := map[Holder]Amounts{}, map[*body]bool{}
+	add := func(h Holder, p Pool, n int) {
+		amounts := want[h]
+		amounts[p] += int64(n)
+		want[h] = amounts
+	}
+	charged := map[[2]any]bool{}
+	wait := func(h Holder, b *body, own int) {
+		count, bytes := PoolWaiting, PoolWaitingBytes
+		if b.sender != nil {
+			h, count, bytes = b.sender.Holder, PoolDirect, PoolDirectBytes
+		}
+		add(h, count, 1)
+		add(h, bytes, own+deliveryOverhead+one(!charged[[2]any{h, b}])*b.message.size())
+		charged[[2]any{h, b}] = true
+	}
+	parked := map[Holder]int{}
+	for _, s := range m.clients {
+		h := holderOf(s.client, s.user)
+		if s.bookmark != nil {
+			parked[h] += s.bookmark.bytes
+		}
+		add(h, PoolConnections, one(s.connected))
+		add(h, PoolSessions, one(s.lasting))
+		add(h, PoolWillBytes, s.cost())
+		add(h, PoolSubscriptionBytes, len(s.workers())*workerCost)
+		for filter := range s.subscriptions {
+			add(h, PoolSubscriptionBytes, subscriptionCost(filter))
+		}
+		for _, c := range s.cursors {
+			add(h, PoolSubscriptionBytes, c.cost())
+		}
+		for _, p := range s.queue.from(0) {
+			wait(h, p.body, p.own())
+		}
+	}
+	for _, e := range m.retained.topics.All() {
+		add(e.account.Holder, PoolRetained, 1)
+		add(e.account.Holder, PoolRetainedBytes, e.size())
+	}
+	jobBytes := 0
+	for _, q := range m.work.byName {
+		add(q.account.Holder, PoolQueues, 1)
+		add(q.account.Holder, PoolSubscriptionBytes, subscriptionCost(q.filter))
+		for _, l := range q.lanes() {
+			all := maps.Clone(l.assigned)
+			for _, j := range l.waiting {
+				all[j] = struct{}{}
+			}
+			for j := range all {
+				wait(q.account.Holder, j.body, jobOverhead)
+				jobBytes += jobOverhead + deliveryOverhead + one(!jobs[j.body])*j.body.message.size()
+				jobs[j.body] = true
+			}
+		}
+	}
+	got, quotas := map[Holder]Amounts{}, 0
+	for h, a := range m.accounts {
+		if a.parked != parked[h] {
+			return fmt.Errorf("%v has parked %d bytes, want %d", h, a.parked, parked[h])
+		}
+		if got[h] = a.held; a.quota != nil {
+			add(h, 0, 0)
+			quotas++
+		}
+	}
+	if !maps.Equal(got, want) || m.work.bytes != int64(jobBytes) || m.quotas != quotas {
+		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d", got, want, m.work.bytes, jobBytes, m.quotas, quotas)
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/share"
+)
+
+// LevelWithShares is the first level at which users have shares of the pools and quotas (docs/decisions/0012-shares.md).
+const LevelWithShares = 7
+
+// Pool is a bounded part of the state that clients fill. The numbers are stored.
+type Pool uint8
+
+// The pools. See Limits for what counts.
+const (
+	PoolConnections Pool = iota
+	PoolSessions
+	PoolWillBytes
+	PoolSubscriptionBytes
+	PoolRetained
+	PoolRetainedBytes
+	PoolQueues
+	PoolWaiting // deliveries and jobs
+	PoolWaitingBytes
+	PoolDirect // direct messages, which their senders hold; they take their room from that of PoolWaiting
+	PoolDirectBytes
+
+	Pools // how many there are
+)
+
+var poolNames = [Pools]string{
+	"connections", "sessions", "will_bytes", "subscription_bytes", "retained", "retained_bytes", "queues",
+	"waiting", "waiting_bytes", "direct", "direct_bytes",
+}
+
+// String returns the name that operators know.
+func (p Pool) String() string { return poolNames[p] }
+
+// Size returns the limit of a pool. That of PoolConnections is for each node.
+func (l *Limits) Size(p Pool) int64 {
+	return int64([Pools]int{
+		l.Connections, l.Sessions, l.SessionBytes, l.SubscriptionBytes, l.Retained, l.RetainedBytes, l.WorkQueues,
+		l.Queued, l.QueuedBytes, l.Queued, l.QueuedBytes,
+	}[p])
+}
+
+// maxCountReserve bounds the reserve of the pools that count things, so that a user alone can have a million of 2²⁰.
+const maxCountReserve = 1 << 15
+
+func countPool(size, used int) share.Pool {
+	p := share.Of(int64(size), int64(used))
+	p.Reserve = min(p.Reserve, maxCountReserve)
+	return p
+}
+
+func bytePool(size, used int) share.Pool { return share.Of(int64(size), int64(used)) }
+
+// excess says why a holder may not have something. The zero value means that it may.
+type excess struct {
+	reason loss.Reason // ShareFull or QuotaFull
+	pool   Pool
+	holder *account
+}
+
+func (e excess) found() bool { return e.holder != nil }
+
+// exceeds checks whether the account may hold own more of a pool, of which more is new to the pool. The two differ if something
+// changes hands or is shared. What adds to neither is always allowed.
+func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
+	if m.level < LevelWithShares || more <= 0 && own <= 0 {
+		return excess{}
+	}
+	after := a.held[p] + int64(own)
+	if a.quota != nil && own > 0 && after > a.quota.limits[p] {
+		return excess{loss.QuotaFull, p, a}
+	}
+	admits := room.Admits
+	if a.Kind == OperatorHolder {
+		admits = room.AdmitsOperator
+	}
+	if !admits(after-int64(more), int64(more)) {
+		return excess{loss.ShareFull, p, a}
+	}
+	return excess{}
+}
+
+// allows reports whether there is no excess. If there is one, it records the refusal, of which the caller tells the client.
+func (m *Machine) allows(e excess) bool {
+	if e.found() {
+		reason := loss.ShareRefused
+		if e.reason == loss.QuotaFull {
+			reason = loss.QuotaRefused
+		}
+		m.lose(reason, loss.Owner{Kind: loss.Pool, Name: e.pool.String(), User: e.holder.String()}, 1)
+	}
+	return !e.found()
+}
+
+// exceedsSubscriptions checks whether the account may have so many more bytes of subscriptions.
+func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
+	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), cost, cost)
+}
+
+// chargeSubscription counts a subscription, cursor or membership of a session. The cost is negative for one that ends.
+func (m *Machine) chargeSubscription(s *session, cost int) {
+	m.subscriptionBytes += cost
+	s.subscriptionBytes += cost
+	s.account.add(PoolSubscriptionBytes, cost)
+}

@@ -1,0 +1,577 @@
+package replica_test
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// town is a machine with small pools, and clients of several users.
+type town struct {
+	*reloaded
+	drops []loss.Drop
+}
+
+func newTown(t *testing.T, level int, change func(*replica.Limits)) *town {
+	limits := replica.DefaultLimits
+	change(&limits)
+	w := &town{reloaded: newReloaded(t, level, limits)}
+	w.every = 37
+	return w
+}
+
+func (w *town) do(cmd replica.Command) *replica.Result {
+	w.t.Helper()
+	res := w.apply(0, cmd)
+	w.drops = append(w.drops, res.Drops...)
+	return res
+}
+
+// lost returns how much was dropped or refused for a reason, of owners whose description has the text.
+func (w *town) lost(reason loss.Reason, owner string) (n uint64) {
+	for _, d := range w.drops {
+		if d.Reason == reason && strings.Contains(d.Owner.String(), owner) {
+			n += d.Count
+		}
+	}
+	return n
+}
+
+func (w *town) holds(user string, p replica.Pool) int64 {
+	return w.ViewAccount(replica.UserNamed(user)).Held[p]
+}
+
+// visitor is a connection of a town.
+type visitor struct {
+	*town
+	id       string
+	number   uint64
+	admitted bool
+	session  *replica.Session
+}
+
+// enter connects a user. The client ID is a new one unless c has one.
+func (w *town) enter(user string, c replica.Connect) visitor {
+	c.Connection, c.User = w.Index()+1, user
+	if c.ClientID == "" {
+		c.ClientID = fmt.Sprint(user, "-", c.Connection)
+	}
+	res := w.do(&c)
+	v := visitor{town: w, id: c.ClientID, number: c.Connection, admitted: res.Outcome == replica.Applied}
+	for _, e := range res.Effects {
+		if e.Kind == replica.Connected {
+			v.session = e.Session
+		}
+	}
+	return v
+}
+
+func (w *town) guest(user string) visitor    { return w.enter(user, replica.Connect{}) }
+func (w *town) resident(user string) visitor { return w.enter(user, replica.Connect{Expiry: 1000}) }
+
+func (v visitor) leave() visitor {
+	v.do(&replica.End{Connection: v.number, PublishWill: true})
+	return v
+}
+
+func (v visitor) ask(c replica.Subscribe, filter string) bool {
+	c.Connection, c.Subscriptions = v.number, []replica.Subscription{{Filter: filter, QoS: 1}}
+	return slices.ContainsFunc(v.do(&c).Effects, func(e replica.Effect) bool { return e.Kind == replica.Subscribed && e.Codes[0] == mqtt.ReasonCode(1) })
+}
+
+func (v visitor) subscribe(filter string) bool {
+	return v.ask(replica.Subscribe{Queues: &replica.QueueTerms{Window: 1000, Settings: replica.QueueSettings{Attempts: 1}}}, filter)
+}
+
+func letter(name string, size int, retain bool) *replica.Message {
+	return &replica.Message{Topic: name, Payload: make([]byte, size), QoS: 1, Retain: retain, Direct: strings.HasPrefix(name, "$to/")}
+}
+
+func (v visitor) send(m *replica.Message) bool {
+	return v.do(&replica.Publish{Connection: v.number, Message: *m}).Outcome == replica.Applied
+}
+
+func (v visitor) publish(name string, size int) bool { return v.send(letter(name, size, false)) }
+func (v visitor) retain(name string, size int) bool  { return v.send(letter(name, size, true)) }
+
+// flood calls f often enough to fill any pool of a town, with sizes that get smaller so that no room is left over.
+func flood(f func(i, size int)) {
+	for i := range 80 {
+		f(i, []int{4000, 4000, 500, 1}[i/20])
+	}
+}
+
+// way is a way in which a user fills a pool.
+type way func(w *town, user string)
+
+func bySubscribing(filter string, sleeps bool) way {
+	return func(w *town, user string) {
+		v := w.resident(user)
+		if v.subscribe(strings.ReplaceAll(filter, "%u", user)); sleeps {
+			v.leave()
+		}
+		publisher := w.guest(user)
+		flood(func(_, size int) { publisher.publish(user+"/t", size) })
+	}
+}
+
+var waysToWait = map[string]way{
+	"a sleeping session":               bySubscribing("%u/#", true),
+	"a client that never acknowledges": bySubscribing("%u/#", false),
+	"a shared subscription":            bySubscribing("$share/g/%u/#", true),
+	"a queue":                          bySubscribing("$queue/%u/%u/#", true),
+	"a worker that never acknowledges": bySubscribing("$queue/%u/%u/#", false),
+	"dead letters": func(w *town, user string) {
+		v := w.guest(user)
+		v.subscribe("$queue/" + user + "/" + user)
+		flood(func(i, size int) {
+			for _, e := range w.do(&replica.Publish{Connection: v.number, Message: *letter(user, size, false)}).Effects {
+				if e.Kind == replica.Assign {
+					w.do(&replica.Ack{Connection: v.number, Done: []uint64{e.Delivery.Number}, Refused: []uint64{e.Delivery.Number}})
+				}
+			}
+		})
+	},
+	"messages to itself": func(w *town, user string) {
+		to, v := w.resident(user).leave(), w.guest(user)
+		flood(func(_, size int) { v.publish("$to/"+to.id, size) })
+	},
+	"messages to the modest user": func(w *town, user string) {
+		v := w.guest(user)
+		flood(func(_, size int) { v.publish("$to/sleeper", size) })
+	},
+	"wills": func(w *town, user string) {
+		v := w.resident(user)
+		v.subscribe(user)
+		v.leave()
+		flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter(user, size, false)}).leave() })
+	},
+	"retained messages for new subscriptions": func(w *town, user string) {
+		v := w.resident(user)
+		flood(func(i, size int) {
+			v.retain(fmt.Sprint(user, "/", i), size)
+			v.subscribe(fmt.Sprint(user, "/", i))
+		})
+	},
+	"the history": func(w *town, user string) {
+		v := w.resident(user)
+		v.ask(replica.Subscribe{From: &replica.Start{}}, user)
+		flood(func(_, size int) {
+			w.do(&replica.Tick{})
+			_, version := w.Reading(v.id)
+			past := replica.Past{Place: replica.Place{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false)}
+			w.do(&replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Messages: []replica.Past{past}})
+		})
+	},
+}
+
+var waysToRetain = map[string]way{
+	"publishes": func(w *town, user string) {
+		v := w.guest(user)
+		flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
+	},
+	"messages that grow": func(w *town, user string) {
+		v := w.guest(user)
+		flood(func(i, _ int) { v.retain(fmt.Sprint(user, "/", i), 1) })
+		flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
+	},
+	"wills": func(w *town, user string) {
+		flood(func(i, size int) {
+			w.enter(user, replica.Connect{Will: letter(fmt.Sprint(user, "/", i), size, true)}).leave()
+		})
+	},
+	"a bridge": func(w *town, user string) {
+		w.do(&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: user}}})
+		w.do(&replica.SteerBridge{Name: user, Action: replica.Claim})
+		term := w.Index()
+		flood(func(i, size int) {
+			w.do(&replica.Import{Name: user, Term: term, Message: *letter(fmt.Sprint(user, "/", i), size, true)})
+		})
+	},
+	"an accomplice that takes them over": func(w *town, user string) {
+		v, accomplice := w.guest(user), w.guest("accomplice")
+		flood(func(i, size int) {
+			if name := fmt.Sprint(user, "/", i); v.retain(name, size) {
+				accomplice.retain(name, size)
+			}
+		})
+	},
+}
+
+func byConnecting(c func(user string, i, size int) replica.Connect, leaves bool) way {
+	return func(w *town, user string) {
+		flood(func(i, size int) {
+			if v := w.enter(user, c(user, i, size)); leaves {
+				v.leave()
+			}
+		})
+	}
+}
+
+func byFilters(c replica.Subscribe, format string) way {
+	return func(w *town, user string) {
+		flood(func(i, size int) {
+			w.resident(user).ask(c, strings.NewReplacer("%u", user, "%i", fmt.Sprint(i), "%x", strings.Repeat("x", size/2+1)).Replace(format))
+		})
+	}
+}
+
+var asWorker = replica.Subscribe{Queues: &replica.QueueTerms{Window: 1}}
+
+// waits is the modest use of the pool of deliveries: a message each for a sleeping session, a queue and the operator's queue.
+func waits(w *town) bool {
+	sent := w.guest("bob").publish("bob/1", 1)
+	mine, _ := w.ViewWorkQueue("bobs")
+	operators, _ := w.ViewWorkQueue("operators")
+	return sent && mine.Live.Waiting == 1 && operators.Live.Waiting == 1 &&
+		slices.ContainsFunc(w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 9}).session.Unfinished,
+			func(u replica.Unfinished) bool { return u.Message.Topic == "bob/1" })
+}
+
+func retains(w *town) bool {
+	return w.guest("bob").retain("bob/1", 1) && w.enter("", replica.Connect{ClientID: "$foxmq/admin"}).retain("notice", 1)
+}
+
+// Two greedy users fill a pool, one after the other. The first gets most of it, and a modest user goes on.
+func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
+	lasting := func(string, int, int) replica.Connect { return replica.Connect{Expiry: 1000} }
+	for _, c := range []struct {
+		pool   replica.Pool
+		limit  func(*replica.Limits)
+		ways   map[string]way
+		modest func(*town) bool
+	}{
+		{replica.PoolWaiting, func(l *replica.Limits) { l.Queued = 80 }, waysToWait, waits},
+		{replica.PoolWaitingBytes, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 }, waysToWait, waits},
+		{replica.PoolRetained, func(l *replica.Limits) { l.Retained = 64 }, waysToRetain, retains},
+		{replica.PoolRetainedBytes, func(l *replica.Limits) { l.RetainedBytes = 128 << 10 }, waysToRetain, retains},
+		{replica.PoolConnections, func(l *replica.Limits) { l.Connections = 64 }, map[string]way{
+			"local sessions":   byConnecting(func(string, int, int) replica.Connect { return replica.Connect{} }, false),
+			"lasting sessions": byConnecting(lasting, false),
+		}, func(w *town) bool { return w.guest("bob").admitted }},
+		{replica.PoolSessions, func(l *replica.Limits) { l.Sessions = 64 }, map[string]way{
+			"connected": byConnecting(lasting, false),
+			"sleeping":  byConnecting(lasting, true),
+		}, func(w *town) bool { return w.resident("bob").admitted }},
+		{replica.PoolSessions, func(l *replica.Limits) { l.Sessions = 160 }, map[string]way{
+			"an accomplice that resumes them": func(w *town, user string) {
+				for range 200 {
+					if v := w.resident(user); v.admitted {
+						w.enter("", replica.Connect{ClientID: v.id, Expiry: 1000})
+					}
+				}
+			},
+		}, func(w *town) bool { return w.resident("bob").admitted }},
+		{replica.PoolWillBytes, func(l *replica.Limits) { l.SessionBytes = 128 << 10 }, map[string]way{
+			"wills": byConnecting(func(user string, _, size int) replica.Connect {
+				return replica.Connect{Will: letter(user, size, false)}
+			}, false),
+			"delayed wills": byConnecting(func(user string, _, size int) replica.Connect {
+				return replica.Connect{Will: letter(user, size, false), WillDelay: 1000, Expiry: 1000}
+			}, true),
+			"long client ids": byConnecting(func(user string, i, size int) replica.Connect {
+				return replica.Connect{ClientID: fmt.Sprint(user, i, strings.Repeat("x", 256+size))}
+			}, false),
+		}, func(w *town) bool { return w.enter("bob", replica.Connect{Will: letter("bob/1", 1, false)}).admitted }},
+		{replica.PoolSubscriptionBytes, func(l *replica.Limits) { l.SubscriptionBytes, l.Replay = 128<<10, 1 }, map[string]way{
+			"filters":              byFilters(replica.Subscribe{}, "%u/%x"),
+			"shared subscriptions": byFilters(replica.Subscribe{}, "$share/g/%u/%x"),
+			"the history":          byFilters(replica.Subscribe{From: &replica.Start{}}, "%u/%x"),
+			"queues":               byFilters(asWorker, "$queue/%u%i/%x"),
+			"members of a queue": func(w *town, user string) {
+				for range 2 {
+					byFilters(asWorker, "$queue/%u/%u")(w, user)
+				}
+			},
+			"paused replays": func(w *town, user string) {
+				var all []visitor
+				for range 60 {
+					all = append(all, w.resident(user))
+					all[len(all)-1].subscribe(user + "/#")
+				}
+				all[0].retain(user+"/"+strings.Repeat("x", 2000), 1)
+				all[0].retain(user+"/y", 1)
+				for _, v := range all {
+					v.subscribe(user + "/#")
+				}
+			},
+		}, func(w *town) bool { return w.resident("bob").subscribe("bob") }},
+		{replica.PoolQueues, func(l *replica.Limits) { l.WorkQueues = 64 }, map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
+			func(w *town) bool {
+				return w.guest("bob").subscribe("$queue/more/bob") && w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome == replica.Applied
+			}},
+	} {
+		for name, fill := range c.ways {
+			t.Run(fmt.Sprint(c.pool, " by ", name), func(t *testing.T) {
+				w := newTown(t, replica.LevelWithShares, c.limit)
+				sleeper := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
+				sleeper.subscribe("bob/#")
+				sleeper.subscribe("$queue/bobs/bob/#")
+				sleeper.leave()
+				w.do(&replica.SetQueue{Name: "operators", Filter: "bob/#"})
+				before := w.ViewAccount(replica.UserNamed("bob"))
+				fill(w, "eve")
+				if first, _ := w.ViewAccounts(1); first[0].Fullest < 700_000 {
+					t.Errorf("the first greedy user gets only %+v", first)
+				}
+				fill(w, "mallory")
+				if after := w.ViewAccount(replica.UserNamed("bob")); after != before {
+					t.Errorf("the modest user held %v, and now %v", before.Held, after.Held)
+				}
+				if w.lost(loss.ShareFull, "")+w.lost(loss.ShareRefused, "") == 0 && name != "the history" { // which only waits
+					t.Errorf("nothing says that a share was reached: %v", w.drops)
+				}
+				if w.drops = nil; !c.modest(w) || len(w.drops) > 0 {
+					t.Errorf("the modest user or the operator is refused, or loses %v", w.drops)
+				}
+			})
+		}
+	}
+}
+
+func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	for _, user := range []string{"eve", "a", "b", "c", "d", "e", "f", "g", "h"} {
+		waysToWait["a queue"](w, user)
+	}
+	w.do(&replica.SetQueue{Name: "operators", Filter: "jobs"})
+	eve := w.resident("eve")
+	flood(func(_, size int) { eve.publish("jobs", size) })
+	if used := w.Counts().QueuedBytes; used > 112<<10 || used < 100<<10 {
+		t.Errorf("queues hold %d bytes; want nearly seven eighths", used)
+	}
+
+	w = newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	waysToWait["a queue"](w, "")
+	v := w.resident("")
+	v.subscribe("t")
+	if w.drops = nil; !v.publish("t", 8000) || len(w.drops) > 0 {
+		t.Errorf("the user's own queue leaves its session no room: %v", w.drops)
+	}
+}
+
+func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	var all []visitor
+	for i := range 60 {
+		all = append(all, w.resident(fmt.Sprint("user", i%20)))
+		all[i].subscribe("t")
+	}
+	w.guest("bob").publish("t", 10_000)
+	for i, v := range all {
+		user, left := fmt.Sprint("user", i%20), int64(3-i/20)
+		if got, want := w.holds(user, replica.PoolWaitingBytes), 10_000+1+256+left*replica.DeliveryOverhead; got != want {
+			t.Fatalf("%s holds %d bytes with %d deliveries, want %d", user, got, left, want)
+		}
+		w.do(&replica.Ack{Connection: v.number, Done: []uint64{0}})
+	}
+}
+
+// One sleeping session must not keep the accounts of all other recipients in memory.
+func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
+	const users, messages = 500, 200
+	m := newBencher()
+	m.Raise(replica.LevelWithShares)
+	for c := uint64(1); c <= users; c++ {
+		m.do(&replica.Connect{Connection: c, ClientID: fmt.Sprint(c), User: fmt.Sprint(c), Expiry: 10})
+		m.do(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
+	}
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heap()
+	for number := range uint64(messages) {
+		m.do(&replica.Publish{Connection: 1, Message: *letter("t", 1000, false)})
+		for c := uint64(1); c < users; c++ {
+			m.do(&replica.Ack{Connection: c, Done: []uint64{number}})
+		}
+	}
+	if grown := heap() - before; grown > 3*int64(m.Counts().QueuedBytes) {
+		t.Errorf("%d bytes of memory for %d that are counted", grown, m.Counts().QueuedBytes)
+	}
+}
+
+func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Queue = 32 })
+	bob := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
+	bob.subscribe("t")
+	bob.leave()
+	waysToWait["messages to the modest user"](w, "eve")
+	carol := w.guest("carol")
+	if !carol.publish("$to/sleeper", 1) {
+		t.Error("another sender is refused")
+	}
+	for range 32 {
+		carol.publish("t", 1)
+	}
+	if got := w.holds("bob", replica.PoolWaiting); got != 32 || w.holds("eve", replica.PoolDirect) != 28 {
+		t.Errorf("the recipient has %d messages of its subscription, and the sender holds %d", got, w.holds("eve", replica.PoolDirect))
+	}
+
+	// A client that never reads its replies uses up the sender's quota for those, but not for its sessions.
+	w.do(quotaOf("eve", replica.PoolWaiting, 1))
+	eve := w.resident("eve")
+	if eve.subscribe("eve"); !eve.publish("eve", 1) || w.holds("eve", replica.PoolWaiting) != 1 {
+		t.Error("what the sender has sent keeps a message from its session")
+	}
+}
+
+func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
+	all := func(w *town) (ok bool) {
+		v := w.enter("eve", replica.Connect{ClientID: "eve", Expiry: 1000, Will: letter("will", 9, false)})
+		return v.admitted && v.subscribe("t") && v.subscribe("$queue/q/jobs") && v.retain("state", 9)
+	}
+	for p := range replica.Pools {
+		t.Run(p.String(), func(t *testing.T) {
+			w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+			w.do(quotaOf("eve", p, 0))
+			if all(w) {
+				v := w.guest("eve")
+				v.publish("t", 1)
+				v.publish("$to/eve", 1)
+			}
+			if w.holds("eve", p) > 0 || w.lost(loss.QuotaRefused, fmt.Sprintf(`pool %q of user "eve"`, p))+w.lost(loss.QuotaFull, `of user "eve"`) == 0 {
+				t.Errorf("the user holds %d, and this is reported: %v", w.holds("eve", p), w.drops)
+			}
+			if w.do(quotaOf("eve", p, replica.NoQuota)); !all(w) {
+				t.Fatal("the quota cannot be removed")
+			}
+			held := w.ViewAccount(replica.UserNamed("eve")).Held
+			w.do(&replica.SetQuota{User: "eve"})
+			if w.drops = nil; !all(w) || w.ViewAccount(replica.UserNamed("eve")).Held != held || len(w.drops) > 0 {
+				t.Errorf("above its quotas the user cannot replace what it holds: %v", w.drops)
+			}
+			if v := w.enter("eve", replica.Connect{ClientID: "eve", Clean: true}); !v.retain("state", 0) || w.holds("eve", replica.PoolRetained) > 0 {
+				t.Error("above its quotas the user cannot delete what it holds")
+			}
+		})
+	}
+}
+
+func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares-1, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
+	old := w.enter("", replica.Connect{ClientID: "old", Expiry: 1000}) // as from a level without users
+	old.subscribe("eve/#")
+	old.subscribe("$queue/q/jobs")
+	waysToRetain["publishes"](w, "eve")
+	if w.do(quotaOf("eve", replica.PoolRetained, 1)).Outcome != replica.Invalid || w.enter("", replica.Connect{Bound: true}).admitted {
+		t.Error("a command of the next level has an effect")
+	}
+	w.raise(replica.LevelWithShares)
+	w.reload()
+	if unknown := w.ViewAccount(replica.Holder{}).Held; unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
+		t.Fatalf("the unknown holder has %v", unknown)
+	}
+	eve := w.enter("eve", replica.Connect{ClientID: "old", Expiry: 1000, Bound: true})
+	if !eve.admitted || len(eve.session.Unfinished) != 64 {
+		t.Fatalf("the session cannot be resumed by its user: %+v", eve.session)
+	}
+	for i := range 64 {
+		if !eve.retain(fmt.Sprint("eve/", i), 1) {
+			t.Fatalf("message %d cannot be replaced", i)
+		}
+	}
+	if w.holds("eve", replica.PoolRetained) != 64 || eve.retain("eve/more", 1) {
+		t.Errorf("the user holds %d, or can retain more", w.holds("eve", replica.PoolRetained))
+	}
+}
+
+func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w.every = 1000 // the state is large
+	near := func(v visitor) {
+		_, version := w.Reading(v.id)
+		w.do(&replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Near: true})
+	}
+	read := func(user string) visitor {
+		v := w.resident(user)
+		v.ask(replica.Subscribe{From: &replica.Start{}}, user)
+		near(v)
+		return v
+	}
+	for range 64 {
+		read("eve")
+	}
+	publisher := w.guest("eve")
+	publisher.publish("eve", 1<<20-1000)
+	bob := read("bob")
+	publisher.publish("bob", 100_000)
+	near(bob)
+	if behind, _ := w.Reading(bob.id); len(behind) > 0 {
+		t.Error("the modest reader has not caught up")
+	}
+}
+
+func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w.do(quotaOf("bob", replica.PoolWaiting, 10))
+	eve := w.enter("eve", replica.Connect{ClientID: "bobs", Expiry: 1000})
+	eve.subscribe("eve")
+	flood(func(_, size int) { eve.publish("eve", size) })
+	if bob := w.enter("bob", replica.Connect{ClientID: "bobs", Expiry: 1000}); !bob.admitted || bob.session.Present {
+		t.Errorf("want a new session, got %+v", bob.session)
+	}
+}
+
+func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Queued = 64 })
+	eve := w.guest("eve")
+	eve.subscribe("$queue/q/jobs")
+	eve.publish("jobs", 1)
+	w.do(quotaOf("eve", replica.PoolWaiting, 1))
+	w.do(&replica.SetQueue{Name: "q", AtLimit: replica.RefuseNew})
+	taken := 1
+	for eve.publish("jobs", 1) {
+		taken++
+	}
+	if q, _ := w.ViewWorkQueue("q"); taken < 48 || q.Live.Waiting+q.Live.Assigned != taken || w.holds("eve", replica.PoolQueues) > 0 {
+		t.Errorf("%d messages were acknowledged: %+v", taken, q)
+	}
+}
+
+func TestABoundClientIDStaysWithItsUser(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	login := replica.Connect{ClientID: "truck", Expiry: 1000, Bound: true, Will: letter("will", 1, false)}
+	bob := w.enter("bob", login)
+	bob.subscribe("t")
+	bob.publish("t", 1)
+	for range 2 {
+		for _, c := range []replica.Connect{{User: "eve", Expiry: 9}, {User: "eve", Clean: true}, {Clean: true}} {
+			c.Connection, c.ClientID, c.Bound = w.Index()+1, "truck", true
+			if res := w.do(&c); res.Outcome != replica.Refused || len(res.Effects) > 0 {
+				t.Fatalf("%+v: %+v", c, res)
+			}
+		}
+		bob.leave()
+	}
+	if bob = w.enter("bob", login); !bob.admitted || len(bob.session.Unfinished) != 1 {
+		t.Fatalf("the session's own user gets %+v", bob.session)
+	}
+	w.do(quotaOf("", replica.PoolConnections, 0))
+	w.enter("", replica.Connect{ClientID: "truck", Clean: true, Operator: true}).leave()
+	if !w.enter("eve", login).admitted {
+		t.Error("the id is still bound after an operator has ended the session")
+	}
+}
+
+func TestTheFullestAccountsComeFirst(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Sessions = 1000 })
+	for i := range 20 {
+		for range i + 1 {
+			w.resident(fmt.Sprint("user", i))
+		}
+	}
+	w.do(quotaOf("user0", replica.PoolSessions, 2))
+	if list, all := w.ViewAccounts(3); all != 20 || fmt.Sprint(list[0].Holder, list[1].Holder, list[2:][0].Holder, len(list)) != "user0 user19 user18 3" {
+		t.Errorf("%d accounts: %v", all, list)
+	}
+}

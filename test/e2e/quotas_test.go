@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"net/http"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+func TestQuotasHoldOnAllNodes(t *testing.T) {
+	c := cluster.Start(t, 4)
+	kit.Await(t, "the level that has shares", func() bool {
+		s, err := c.Status(0)
+		return err == nil && s.Node.Level.Level >= replica.LevelWithShares
+	})
+	says := func(node int, line, want string) {
+		t.Helper()
+		var out []byte
+		if !kit.Comes(kit.Patience, func() bool {
+			args := append(strings.Fields(line), "--admin-addr", c.Nodes[node].Admin)
+			out, _ = exec.CommandContext(kit.Context(t), cluster.Binary(t), args...).CombinedOutput()
+			return strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) && (want != "" || len(out) == 0)
+		}) {
+			t.Fatalf("foxmq %s: %s; want %q", line, out, want)
+		}
+	}
+	retained := func(topic string) mqtt.Packet {
+		return &mqtt.Publish{Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true}
+	}
+	says(0, "quota set --anonymous --retained 1 --waiting-bytes 2MiB", "")
+	says(0, "quota set --anonymous --queues 0", "")
+	says(0, "quota set eve/1 --sessions 5", "")
+	talk(t, c.Nodes[1], "first", 0).gets("PUBACK", retained("a"))
+	second := talk(t, c.Nodes[2], "second", 0)
+	second.gets("PUBACK 97", retained("b"))
+	second.gets("PUBACK", retained("a"))
+	second.gets("SUBACK 97", subscriptionTo("$queue/q/jobs"))
+	says(3, "status", `ool "retained" of user "(anonymous)"`)
+	if log := strings.Join(c.Nodes[3].Log(), "\n"); strings.Contains(log, "lost 1 message") {
+		t.Errorf("a refusal is reported as a loss: %s", log)
+	}
+
+	c.Kill(3)
+	c.Restart(3)
+	says(3, "quota list", "(anonymous) retained 1 1 1048576")
+	says(3, "quota list eve/1", "POOL SIZE eve/1 sessions 0 5 1048576")
+	says(0, "quota set --anonymous --retained none", "")
+	second.gets("PUBACK", retained("b"))
+	second.gets("SUBACK 97", subscriptionTo("$queue/q/jobs"))
+	says(0, "quota remove --anonymous", "")
+	second.gets("SUBACK 01", subscriptionTo("$queue/q/jobs"))
+
+	says(0, "quota set --sessions 1", "either a user or --anonymous")
+	says(0, "quota set eve", "at least one quota")
+	says(0, "quota set eve --sessions 1KiB", "--sessions: want a whole number")
+	for _, body := range []map[string]any{
+		{"quota": map[string]int{"sessions": 1}}, {"user": "eve"},
+		{"user": "eve", "quota": map[string]int{"session": 1}}, {"user": "eve", "quota": map[string]int{"sessions": -2}},
+	} {
+		if code, answer := c.Nodes[0].Request(c.Nodes[0].Token(), http.MethodPut, "/v1/quotas", body); code != http.StatusBadRequest {
+			t.Errorf("%v: %d %s", body, code, answer)
+		}
+	}
+}
