@@ -37,11 +37,13 @@ type owner struct {
 	renewed atomic.Pointer[time.Time] // when the last command that kept the term was submitted
 	window  *window
 	problem trouble // why messages do not pass
+	partial troubles
 	aside   aside
 
 	// These belong to the goroutine that connects and sends.
 	redial    backoff
 	batchSize int
+	notBefore time.Time // the other side has asked for no traffic until then
 }
 
 func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
@@ -49,6 +51,7 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
 		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
+		partial: troubles{causes: map[string]string{}},
 	}
 	o.renewed.Store(&claimed)
 	return o
@@ -114,7 +117,7 @@ func (o *owner) farApart(ordered, reached uint64) bool {
 
 // connect keeps a connection to the other side. It returns an error if this node has lost a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
-	for await(ctx, func() bool { return o.leased() && !o.state().Paused }) {
+	for await(ctx, func() bool { return o.leased() && !o.state().Paused && time.Now().After(o.notBefore) }) {
 		dial, err := o.plan.Load(o.cfg.Cluster, o.cfg.SecretsDir, note{o})
 		if err != nil {
 			return err
@@ -126,6 +129,7 @@ func (o *owner) connect(ctx, alive context.Context) error {
 		}
 		if ctx.Err() == nil && !errors.Is(err, errPaused) {
 			o.report(err)
+			o.heed(err)
 			due := time.Now().Add(o.redial.next())
 			await(ctx, func() bool { return time.Now().After(due) || o.state().Paused })
 		}

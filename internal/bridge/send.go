@@ -22,6 +22,10 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 		if s.Paused {
 			return errPaused
 		}
+		if left := time.Until(o.notBefore); left > 0 {
+			sleep(ctx, min(tick, left))
+			continue
+		}
 		o.window.skip(side.Place{Index: s.Place})
 		batch := o.window.take(time.Now(), o.batchSize)
 		if len(batch) == 0 {
@@ -38,6 +42,13 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// heed holds all traffic back if the other side asks for that.
+func (o *owner) heed(err error) {
+	if w, ok := errors.AsType[*side.Wait](err); ok && w.For > time.Until(o.notBefore) {
+		o.notBefore = time.Now().Add(w.For)
+	}
 }
 
 // resume skips what the other side has committed. Its place counts only if it lies in this stream: indexes are given anew after
@@ -66,6 +77,7 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 	var refused []int
 	var failure error
 	for i, at := range positions {
+		o.heed(answers[i])
 		switch outcomes[at] = answers[i]; {
 		case answers[i] == nil:
 			o.sent.Add(1)

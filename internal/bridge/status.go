@@ -71,7 +71,7 @@ func (r *runner) status() Status {
 
 func (o *owner) describe(s *Status) {
 	if !s.Paused {
-		s.Problem = o.problem.get()
+		s.Problem = o.partial.after(o.problem.get())
 	}
 	if !o.leased() {
 		s.Problem = "the owner's lease has expired, because its commands are not ordered"

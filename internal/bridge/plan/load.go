@@ -15,13 +15,21 @@ import (
 // serversFile lies among a node's secrets. If it exists, the node's bridges connect only to the servers that it lists.
 const serversFile = "allowed-servers"
 
-// Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge. Only dialling needs cluster and note.
-func (p *Plan) Load(cluster, dir string, note side.Note) (side.Dial, error) {
+// Owner is what a side reaches of the node that runs its bridge.
+type Owner interface {
+	side.Note
+	Tell(subject string, cause error)
+}
+
+// Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge. Only dialling needs cluster and owner.
+func (p *Plan) Load(cluster, dir string, owner Owner) (side.Dial, error) {
 	if err := p.checkServers(filepath.Join(dir, serversFile)); err != nil {
 		return nil, err
 	}
 	b := p.bridge()
-	b.Cluster, b.Dir, b.Note = cluster, dir, note
+	if b.Cluster, b.Dir = cluster, dir; owner != nil {
+		b.Note, b.Troubles = owner, owner.Tell
+	}
 	dial, err := p.Side.Load(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s.%w", p.Kind, err)

@@ -26,6 +26,16 @@ type Bridge struct {
 	Cluster string // the same on all nodes and for ever; hexadecimal
 	Dir     string // has this node's secrets and certificates
 	Note    Note
+	// Troubles may be nil. Sides call Tell.
+	Troubles func(subject string, cause error)
+}
+
+// Tell reports a lasting trouble with one subject, such as "filter a/#" or "topic orders", while the rest goes on. A nil cause ends
+// it; a new connection does not. Meanwhile the bridge counts as failing. Any goroutine may call it, also with nothing new to say.
+func (b Bridge) Tell(subject string, cause error) {
+	if b.Troubles != nil {
+		b.Troubles(subject, cause)
+	}
 }
 
 // Note is a short text in the replicated state, which a side leaves for its next connection on any node.
@@ -104,6 +114,19 @@ var (
 	// ErrLease says that a write was prevented because the lease had expired.
 	ErrLease = errors.New("this node's lease on the bridge has expired")
 )
+
+// Wait is an outcome, or an error of Dial or Send, after which the bridge sends nothing for a time. Send returns as soon as it
+// can, with ErrUnsent for what it has not begun.
+type Wait struct {
+	Cause error
+	For   time.Duration // the side bounds it
+}
+
+// Error implements error.
+func (w *Wait) Error() string { return w.Cause.Error() }
+
+// Unwrap returns the cause.
+func (w *Wait) Unwrap() error { return w.Cause }
 
 // Refusal is the outcome of a record that the other side will never take.
 type Refusal struct{ Reason string }
