@@ -238,6 +238,8 @@ type slowVotes struct{ receipt.History }
 
 func (slowVotes) Reach(context.Context, uint64) error { return nil }
 
+func (slowVotes) Withholds(uint64, *ledger.Item) bool { return false }
+
 func (slowVotes) Entry(index uint64) (*ledger.Entry, error) {
 	user := []string{1: "eve", 2: "bob"}[index]
 	return &ledger.Entry{Items: []ledger.Item{{Kind: ledger.Message, User: user, Topic: user}}}, nil
