@@ -1,0 +1,45 @@
+package bridge
+
+import (
+	"maps"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
+)
+
+// ahead has, for targets that have passed one that waits, the last record that the other side has committed.
+type ahead map[string]side.Place
+
+// aheadOf returns the places of a connection that lie in this stream.
+func (o *owner) aheadOf(conn side.Conn) (places ahead) {
+	if passer, ok := conn.(side.Passer); ok {
+		places = passer.Ahead()
+	}
+	maps.DeleteFunc(places, func(_ string, p side.Place) bool {
+		e, err := o.cfg.History.Entry(p.Index)
+		return err != nil || e.Event != p.Event
+	})
+	return places
+}
+
+// has reports whether the other side has the record already.
+func (a ahead) has(r *side.Record) bool {
+	last, ok := a[r.Target]
+	return ok && !before(last, r.Place)
+}
+
+// through returns the latest place of a batch, or zero if an earlier record waits outside the batch.
+func (w *window) through(batch []side.Record) (last side.Place) {
+	for i := range batch {
+		if before(last, batch[i].Place) {
+			last = batch[i].Place
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.lanes {
+		if len(l.records) > 0 && before(l.records[0].Place, last) {
+			return side.Place{}
+		}
+	}
+	return last
+}
