@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -28,6 +27,7 @@ type Relay struct {
 
 	t          testing.TB
 	delay      atomic.Int64
+	fault      atomic.Pointer[Fault]
 	encryption atomic.Pointer[tls.Config]
 	stop       context.CancelFunc
 	group      sync.WaitGroup
@@ -79,14 +79,26 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 		return
 	}
 	defer context.AfterFunc(ctx, func() { bridge.Close(); server.Close() })()
+	l := &link{bridge: bridge}
 	r.group.Go(func() {
-		_, _ = io.Copy(server, bridge)
-		server.Close()
+		defer server.Close()
+		for buffer := make([]byte, 64<<10); ; {
+			n, err := bridge.Read(buffer)
+			if err != nil {
+				return
+			}
+			if _, err := server.Write(l.request(r.fault.Load(), buffer[:n])); err != nil {
+				return
+			}
+		}
 	})
 	for buffer := make([]byte, 64<<10); ; {
 		n, err := server.Read(buffer)
 		if err != nil {
 			return
+		}
+		if !l.passesAnswer(r.fault.Load()) {
+			continue
 		}
 		select {
 		case <-time.After(time.Duration(r.delay.Load())):

@@ -1,0 +1,209 @@
+package bridges_test
+
+import (
+	"encoding/base64"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/sides"
+)
+
+// misbehaviour is a row of the table.
+type misbehaviour struct {
+	name   string
+	kinds  string        // those of otherSides to which it applies
+	hits   func(*rowRun) // whom it hits, and so what is expected
+	fault  rowFault
+	cause  string // a regular expression for what `foxmq bridge list` says
+	target string // of the one message; default: "odd"
+}
+
+// rowFault begins a fault.
+type rowFault func(*rowRun) (end func())
+
+const (
+	brokerKinds  = "mqtt5 mqtt3 "
+	kafkaKinds   = "kafka plain-kafka "
+	redisKinds   = "streams channels requests "
+	webhookKinds = "webhook batch-webhook "
+	allKinds     = brokerKinds + kafkaKinds + redisKinds + webhookKinds
+
+	nonsense = "SSH-2.0-OpenSSH_9.6\r\n"
+
+	saysClosed   = "closed|closes|EOF|reset|broken pipe"
+	saysSilent   = "no answer|timeout|timed out|keep.alive"
+	saysNonsense = "malformed|invalid|can't parse"
+)
+
+var misbehaviours = []misbehaviour{
+	{name: "all/is away", kinds: allKinds, hits: hitsAll, fault: goesAway, cause: "connection refused"},
+	{name: "all/closes", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{}), cause: saysClosed},
+	{name: "all/closes at each message", kinds: allKinds, hits: hitsAllSent, fault: relays(sides.Fault{At: anyMessage}), cause: saysClosed},
+	{name: "all/hangs", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{Hang: true}), cause: saysSilent},
+	{name: "all/answers nonsense", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{Answer: nonsense, Hang: true}), cause: saysNonsense},
+	{name: "all/changes the password", kinds: allKinds, hits: hitsAll, fault: changesPassword, cause: "password|SASL_AUTHENTICATION_FAILED|401"},
+	{name: "all/refuses", kinds: brokerKinds, hits: hitsAll, fault: refusesConnect, cause: "server unavailable"},
+	{name: "all/refuses", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("", kerr.NotEnoughReplicas), cause: "NOT_ENOUGH_REPLICAS"},
+	{name: "all/refuses", kinds: "streams requests", hits: hitsAllSent, fault: runsOutOfMemory, cause: "OOM"},
+	{name: "all/refuses", kinds: webhookKinds, hits: hitsAll, fault: answersHTTP(anyMessage, "503 Service Unavailable"), cause: "503"},
+	{name: "all/is over quota", kinds: "mqtt5", hits: hitsAllSent, fault: refusesPublish(anyMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
+	{name: "all/forbids", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
+	{name: "all/forbids", kinds: redisKinds, hits: hitsAllSent, fault: forbids("-xadd", "-publish"), cause: "NOPERM"},
+	{name: "all/forbids", kinds: webhookKinds, hits: hitsAllSent, fault: answersHTTP(anyMessage, "403 Forbidden"), cause: "403"},
+	{name: "all/loses the session", kinds: brokerKinds, hits: hitsSession, fault: losesSession},
+	{name: "all/loses the session", kinds: kafkaKinds, hits: hitsSession, fault: losesProducer},
+	{name: "all/loses the session", kinds: redisKinds, hits: hitsSession, fault: losesRedisState},
+
+	{name: "one/refuses", kinds: "mqtt5 streams " + kafkaKinds + webhookKinds, hits: hitsOne, fault: noFault, target: sides.Refused,
+		cause: "not authorized|WRONGTYPE|INVALID_RECORD|422"},
+	{name: "one/refuses for now", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
+	{name: "one/refuses for now", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "500 Internal Server Error"), cause: "500"},
+	{name: "one/is too large", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.PacketTooLarge), cause: "too large"},
+	{name: "one/forbids", kinds: "mqtt5", hits: hitsOne, fault: disconnects(mqtt.NotAuthorized), cause: "not authorized"},
+	{name: "one/forbids", kinds: kafkaKinds, hits: hitsOne, fault: failsProduce("odd", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
+	{name: "one/forbids", kinds: "streams", hits: hitsOne, fault: forbids("resetkeys", "%R~*", "~out", "~foxmq-*"), cause: "NOPERM"},
+	{name: "one/forbids", kinds: "channels", hits: hitsOne, fault: forbids("resetchannels", "&out", "&both"), cause: "NOPERM"},
+	{name: "one/forbids", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "403 Forbidden"), cause: "403"},
+	{name: "one/lacks the topic", kinds: kafkaKinds, hits: hitsOne, fault: hidesTopic("odd"), cause: "UNKNOWN_TOPIC"},
+	{name: "one/closes", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage}), cause: saysClosed},
+	{name: "one/hangs", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage, Hang: true}), cause: saysSilent},
+	{name: "one/answers nonsense", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage, Answer: nonsense, Hang: true}), cause: saysNonsense},
+	{name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes"},
+
+	{name: "source/refuses", kinds: brokerKinds, hits: hitsSource, fault: refusesFilter, cause: oneSource},
+	{name: "source/refuses", kinds: kafkaKinds, hits: hitsSource, fault: hidesTopic(oneSource), cause: oneSource},
+	{name: "source/refuses", kinds: "streams", hits: hitsSource, fault: forbids("resetkeys", "~out", "~both", "~foxmq-*"), cause: oneSource},
+	{name: "source/refuses", kinds: "channels", hits: hitsSource, fault: forbids("resetchannels", "&out", "&both"), cause: oneSource},
+}
+
+// TestMisbehavingSides runs every kind of bridge against a side that misbehaves for all messages, for one, or for one source. All
+// other messages arrive in order, and `foxmq bridge list` names the cause.
+func TestMisbehavingSides(t *testing.T) {
+	t.Parallel()
+	var rows errgroup.Group
+	rows.SetLimit(24)                                    // more than t.Parallel allows, since rows wait for timeouts
+	for _, row := range slices.Backward(misbehaviours) { // the slow ones first
+		for _, kind := range slices.Sorted(maps.Keys(otherSides)) {
+			if slices.Contains(strings.Fields(row.kinds), kind) {
+				rows.Go(func() error {
+					t.Run(kind+"/"+row.name, func(t *testing.T) { runRow(t, kind, row) })
+					return nil
+				})
+			}
+		}
+	}
+	_ = rows.Wait()
+}
+
+func noFault(*rowRun) func() { return func() {} }
+
+func relays(f sides.Fault) rowFault {
+	return func(r *rowRun) func() {
+		if r.replies && f.At != "" { // requests have their payloads in Base64, where a multiple of three bytes always looks the same
+			f := f
+			f.At = base64.StdEncoding.EncodeToString([]byte(f.At[:len(f.At)/3*3]))
+			return r.relay.Misbehave(f)
+		}
+		return r.relay.Misbehave(f)
+	}
+}
+
+func goesAway(r *rowRun) func() {
+	r.relay.Stop()
+	return r.relay.Start
+}
+
+// changesPassword ends when the node has the new one.
+func changesPassword(r *rowRun) func() {
+	r.revoke()
+	goesAway(r)()
+	return func() { r.write("secrets/password", newPassword) }
+}
+
+func answersHTTP(at, status string) rowFault {
+	return relays(sides.Fault{At: at, Answer: httpAnswer(status)})
+}
+
+func refusesConnect(r *rowRun) func() {
+	defer goesAway(r)()
+	return r.relay.Misbehave(sides.Fault{At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version))})
+}
+
+func refusesPublish(at string, code mqtt.ReasonCode) rowFault {
+	return relays(sides.AnswerMQTT(mqtt.V5, at, func(p mqtt.Packet) mqtt.Packet {
+		return &mqtt.Puback{PacketID: p.(*mqtt.Publish).PacketID, Code: code}
+	}))
+}
+
+func refusesFilter(r *rowRun) func() {
+	return r.relay.Misbehave(sides.AnswerMQTT(r.version, oneSource, func(p mqtt.Packet) mqtt.Packet {
+		return &mqtt.Suback{PacketID: p.(*mqtt.Subscribe).PacketID, Codes: []mqtt.ReasonCode{mqtt.NotAuthorized}}
+	}))
+}
+
+func disconnects(code mqtt.ReasonCode) rowFault {
+	return relays(sides.Fault{At: oneMessage, Answer: string((&mqtt.Disconnect{Code: code}).Append(nil, mqtt.V5))})
+}
+
+// losesSession connects with the bridge's client ID and a clean start.
+func losesSession(r *rowRun) func() {
+	end := goesAway(r)
+	kit.Dial(r.t, r.relay.Direct, client.Options{ClientID: "both"}).Disconnect()
+	return end
+}
+
+func failsProduce(topic string, err *kerr.Error) rowFault {
+	return func(r *rowRun) func() {
+		return r.kafka.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: err, Count: -1}).Remove
+	}
+}
+
+func hidesTopic(topic string) rowFault {
+	return func(r *rowRun) func() { return r.kafka.Hide(topic).Remove }
+}
+
+// losesProducer has Kafka forget the bridge's producer, its transactional ID and its fetch session.
+func losesProducer(r *rowRun) func() {
+	r.kafka.Cluster.Fault(
+		kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "out", Err: kerr.UnknownProducerID},
+		kfake.Fault{Keys: []kmsg.Key{kmsg.AddPartitionsToTxn}, Err: kerr.InvalidProducerIDMapping},
+		kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, TopLevel: true, Err: kerr.FetchSessionIDNotFound},
+	)
+	return func() {}
+}
+
+func forbids(rules ...string) rowFault {
+	return func(r *rowRun) func() {
+		r.allow(rules...)
+		return func() { r.allow("+@all", "allkeys", "allchannels") }
+	}
+}
+
+func runsOutOfMemory(r *rowRun) func() {
+	limit := func(bytes string) { r.check(r.redis.Client.ConfigSet(r.t.Context(), "maxmemory", bytes).Err()) }
+	r.lossy = true // the test cannot add entries either
+	limit("1")
+	return func() { limit("0") }
+}
+
+// losesRedisState removes the bridge's hash and its subscriptions, as a restart without persistence does.
+func losesRedisState(r *rowRun) func() {
+	c, ctx := r.redis.Client, r.t.Context()
+	keys, err := c.Keys(ctx, "foxmq-*").Result()
+	r.check(err)
+	for _, key := range keys {
+		r.check(c.Del(ctx, key).Err())
+	}
+	r.check(c.ClientKillByFilter(ctx, "USER", "bridge", "TYPE", "pubsub").Err())
+	return func() {}
+}

@@ -1,0 +1,89 @@
+package sides
+
+import (
+	"bufio"
+	"bytes"
+	"net"
+	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Fault is how a Relay misbehaves. The server does not get the data that sets it off.
+type Fault struct {
+	At     string // the text in a bridge's data that sets it off; "": any data, in either direction
+	Answer string // what the bridge gets instead
+	Hang   bool   // the connection then stays open and passes nothing any more; otherwise it is closed
+
+	// Reply replaces Answer and Hang, and keeps the connection. It returns the answer and the data that the server still gets.
+	Reply func(data []byte) (answer, rest []byte)
+}
+
+// Misbehave applies a fault to all connections until end is called.
+func (r *Relay) Misbehave(f Fault) (end func()) {
+	r.fault.Store(&f)
+	return func() { r.fault.Store(nil) }
+}
+
+// AnswerMQTT returns a fault that answers the packets with a text in them in the broker's place.
+func AnswerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) Fault {
+	return Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
+		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
+			p, err := packets.Next()
+			if err != nil {
+				return answers, rest
+			}
+			if encoded := p.Append(nil, v); bytes.Contains(encoded, []byte(at)) {
+				answers = answer(p).Append(answers, v)
+			} else {
+				rest = append(rest, encoded...)
+			}
+		}
+	}}
+}
+
+// link is one connection through a Relay.
+type link struct {
+	bridge net.Conn
+	broken atomic.Bool
+	tail   []byte // the end of the bridge's last data, since a text may be split between two reads
+}
+
+// request returns the part of the bridge's data that the server gets. A nil fault is none.
+func (l *link) request(f *Fault, data []byte) []byte {
+	if l.broken.Load() {
+		return nil
+	}
+	if f == nil {
+		return data
+	}
+	seen := append(l.tail, data...)
+	l.tail = seen[max(0, len(seen)-max(0, len(f.At)-1)):]
+	switch {
+	case !bytes.Contains(seen, []byte(f.At)):
+		return data
+	case f.Reply != nil:
+		answer, rest := f.Reply(data)
+		_, _ = l.bridge.Write(answer) // the next read notices a failure
+		return rest
+	}
+	l.fail(f)
+	return nil
+}
+
+// passesAnswer reports whether the bridge gets what the server has just sent.
+func (l *link) passesAnswer(f *Fault) bool {
+	if f != nil && f.At == "" {
+		l.fail(f)
+	}
+	return !l.broken.Load()
+}
+
+func (l *link) fail(f *Fault) {
+	if l.broken.Swap(true) {
+		return
+	}
+	if _, err := l.bridge.Write([]byte(f.Answer)); err != nil || !f.Hang {
+		l.bridge.Close()
+	}
+}
