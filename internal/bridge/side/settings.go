@@ -2,10 +2,13 @@ package side
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -74,6 +77,42 @@ func (s *Secret) Read(dir, key string) (string, error) {
 		return "", fmt.Errorf("%s: %s is not a single line of text", key, origin)
 	}
 	return text, nil
+}
+
+// Fingerprint returns a hash of the secrets and certificates that settings name.
+func Fingerprint(dir string, s Settings) [sha256.Size]byte {
+	var all []byte
+	for _, name := range slices.Sorted(slices.Values(files(reflect.ValueOf(s)))) {
+		if name != "" {
+			data, _ := textfile.ReadPEM(filepath.Join(dir, name)) // Load says what is wrong
+			all = fmt.Appendf(all, "%q", data)
+		}
+	}
+	return sha256.Sum256(all)
+}
+
+// files searches settings for the names of files, so that no kind of side can forget one.
+func files(v reflect.Value) (names []string) {
+	if v = reflect.Indirect(v); !v.IsValid() || !v.CanInterface() {
+		return nil
+	}
+	switch s := v.Interface().(type) {
+	case Secret:
+		return []string{s.File}
+	case Network:
+		return []string{s.CAFile, s.CertFile, s.KeyFile}
+	}
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			names = append(names, files(v.Field(i))...)
+		}
+	case reflect.Map:
+		for _, value := range v.Seq2() {
+			names = append(names, files(value)...)
+		}
+	}
+	return names
 }
 
 // Login has the keys of sides that ask for a user.
