@@ -42,7 +42,7 @@ const (
 
 	saysClosed   = "closed|closes|EOF|reset|broken pipe"
 	saysSilent   = "no answer|timeout|timed out|keep.alive"
-	saysNonsense = "malformed|invalid|can't parse"
+	saysNonsense = "not MQTT|malformed|invalid|can't parse"
 )
 
 var misbehaviours = []misbehaviour{
@@ -53,11 +53,11 @@ var misbehaviours = []misbehaviour{
 	{name: "all/answers nonsense", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{Answer: nonsense, Hang: true}), cause: saysNonsense},
 	{name: "all/changes the password", kinds: allKinds, hits: hitsAll, fault: changesPassword, cause: "password|SASL_AUTHENTICATION_FAILED|401"},
 	{name: "all/refuses", kinds: brokerKinds, hits: hitsAll, fault: refusesConnect, cause: "server unavailable"},
-	{name: "all/refuses", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("", kerr.NotEnoughReplicas), cause: "NOT_ENOUGH_REPLICAS"},
+	{name: "all/refuses", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("out", kerr.NotEnoughReplicas), cause: "NOT_ENOUGH_REPLICAS"},
 	{name: "all/refuses", kinds: "streams requests", hits: hitsAllSent, fault: runsOutOfMemory, cause: "OOM"},
 	{name: "all/refuses", kinds: webhookKinds, hits: hitsAll, fault: answersHTTP(anyMessage, "503 Service Unavailable"), cause: "503"},
 	{name: "all/is over quota", kinds: "mqtt5", hits: hitsAllSent, fault: refusesPublish(anyMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
-	{name: "all/forbids", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
+	{name: "all/forbids", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("out", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
 	{name: "all/forbids", kinds: redisKinds, hits: hitsAllSent, fault: forbids("-xadd", "-publish"), cause: "NOPERM"},
 	{name: "all/forbids", kinds: webhookKinds, hits: hitsAllSent, fault: answersHTTP(anyMessage, "403 Forbidden"), cause: "403"},
 	{name: "all/loses the session", kinds: brokerKinds, hits: hitsSession, fault: losesSession},
