@@ -22,6 +22,7 @@ type UserLimits struct {
 // userQuota is what the connections of one user share.
 type userQuota struct {
 	account
+	user    replica.Holder // its key; account.holder has the name that operators may see
 	open    int            // connections; guarded by userQuotas.mu
 	clients map[string]int // the same by client id, if the user has a name; guarded by userQuotas.mu
 
@@ -74,12 +75,12 @@ func (t *userQuotas) limitsOf(user string, granted UserLimits) *UserLimits {
 }
 
 // enter counts a connection, unless its user has too many.
-func (t *userQuotas) enter(user replica.Holder, client string, granted UserLimits) (*userQuota, bool) {
+func (t *userQuotas) enter(user replica.Holder, shown, client string, granted UserLimits) (*userQuota, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.byUser[user]
 	if a == nil {
-		a = &userQuota{account: account{holder: user, waiting: make(chan struct{}, 1)}, clients: map[string]int{}}
+		a = &userQuota{user: user, account: account{holder: replica.Holder{Kind: user.Kind, Name: shown}, waiting: make(chan struct{}, 1)}, clients: map[string]int{}}
 	}
 	a.granted = granted
 	a.limits.Store(t.limitsOf(user.Name, granted))
@@ -103,7 +104,7 @@ func (t *userQuotas) leave(a *userQuota, client string) {
 		delete(a.clients, client)
 	}
 	if a.open--; a.open == 0 {
-		delete(t.byUser, a.holder)
+		delete(t.byUser, a.user)
 	}
 }
 
@@ -130,7 +131,7 @@ func (h *handshake) openQuota() error {
 		user.Kind = replica.OperatorHolder
 	}
 	var ok bool
-	if c.userQuota, ok = b.userQuotas.enter(user, c.id, h.granted); !ok {
+	if c.userQuota, ok = b.userQuotas.enter(user, c.shownUser(), c.id, h.granted); !ok {
 		b.counters.crowdedUsers.Add(1)
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}
