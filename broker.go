@@ -27,6 +27,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Redirect:           i.server.offloader.Redirect,
 		Admits:             i.node.Admits,
 		Admit:              i.admit,
+		Greet:              i.greet,
 		System:             i.system,
 		Tracer:             i.tracer,
 		Receipts:           i.issuer(),

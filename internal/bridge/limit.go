@@ -15,14 +15,26 @@ import (
 
 // Admit decides about a client's message before it is ordered. If it is not to be ordered, the code is the client's answer.
 func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
-	switch {
-	case len(*b.runners.Load()) == 0:
-	case side.Passed(m.Properties, b.cfg.Cluster): // another cluster's bridge brings back what has left here
+	if len(*b.runners.Load()) == 0 {
+		return mqtt.Success, true
+	}
+	switch via := side.Route(m.Properties, side.ViaMark); {
+	case slices.Contains(via, b.cfg.Cluster): // another cluster's bridge brings back what has left here
 		return mqtt.Success, false
+	case len(via) >= side.MaxRoute: // the bridge that brings it sets it aside
+		return mqtt.NotAuthorized, false
 	case b.refuses(m.Topic, nil):
 		return mqtt.QuotaExceeded, false
 	}
 	return mqtt.Success, true
+}
+
+// Greet tells the bridges of other clusters which cluster this is, so that they can mark what they fetch from here.
+func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
+	if side.ClusterOf(clientID) == "" {
+		return nil
+	}
+	return mqtt.UserProperties(nil).Add(side.ClusterProperty, b.cfg.Cluster)
 }
 
 // refuses reports whether a bridge that would send a message has no room for it.

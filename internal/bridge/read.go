@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/plan"
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // cursor reads the history, and seeks only if it is not where it is wanted.
@@ -97,7 +100,20 @@ func (o *owner) wants(item *ledger.Item) (*plan.Out, bool) {
 		return nil, false
 	}
 	rule := o.plan.Match(item.Topic)
-	return rule, rule != nil
+	return rule, rule != nil && !refusedTwice(item)
+}
+
+// refusedTwice reports whether a message is the set-aside copy of a set-aside copy. Two bridges could refuse each other's for ever.
+func refusedTwice(item *ledger.Item) bool {
+	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
+		return false
+	}
+	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the bridge's come first
+		if name == replica.RefusedFrom {
+			return strings.HasPrefix(value, replica.RefusedPrefix)
+		}
+	}
+	return false
 }
 
 // appendRecords appends what the bridge sends of an index, by ascending numbers.
@@ -119,6 +135,7 @@ func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.En
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = outward(history.Message(item))
+			r.Properties = side.Fetched(r.Properties, side.ClusterOf(item.ClientID)) // a bridge in MQTT 3.1.1 could not mark it
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(plan.Fields{Topic: item.Topic, Client: item.ClientID})
 			if o.plan.Key == plan.ByTopic {
 				r.Key = item.Topic

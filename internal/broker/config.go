@@ -34,6 +34,8 @@ type Config struct {
 	Hooks Hooks
 	// Admit is asked about each publish after the hooks. If it is not to be ordered, the code is the answer. Nil orders all.
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
+	// Greet returns the user properties for a client's CONNACK. It may be nil.
+	Greet func(clientID string) mqtt.UserProperties
 	// Admits is asked about each new client, with whether it belongs to an embedding program. It must not block. Nil admits all.
 	Admits func(embedded bool) bool
 	// Redirect is asked about each client that has logged in; nil sends none elsewhere.

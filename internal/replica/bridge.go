@@ -41,6 +41,8 @@ type Bridge struct {
 	Lost   uint64 // how many indexes it has skipped in all
 	Losses []Loss // the latest ones, oldest first
 	Note   string // from one owner to the next
+
+	InStepAt uint64 // the last index at which it was known to have the other side's retained messages; 0: never
 }
 
 // Loss is a range of indexes that a bridge has skipped.
@@ -92,15 +94,17 @@ type bridges struct {
 type bridge struct {
 	mark
 	Bridge
-	offsets   map[string]Offset // the last one that took effect, by source
-	publisher session           // only has a client ID, and during an Import a node and an account
+	offsets   map[string]Offset   // the last one that took effect, by source
+	inStep    bool                // InStepAt moves on with each Advance
+	replaced  map[uint64]replaced // by the shortHash of the topic
+	publisher session             // only has a client ID, and during an Import a node and an account
 }
 
 func (s *bridges) add(name string) *bridge {
 	if s.byName == nil {
 		s.byName = map[string]*bridge{}
 	}
-	b := &bridge{offsets: map[string]Offset{}, publisher: session{client: BridgeClient(name)}}
+	b := &bridge{offsets: map[string]Offset{}, replaced: map[uint64]replaced{}, publisher: session{client: BridgeClient(name)}}
 	s.byName[name] = b
 	return b
 }

@@ -40,6 +40,11 @@ const (
 	Discard
 	// Remember is an Advance that also sets the bridge's note.
 	Remember
+	// InStep is an Advance that says that the bridge has the other side's retained messages and gets their changes. It needs
+	// LevelWithRefresh.
+	InStep
+	// OutOfStep is an Advance that ends this, as a Claim does.
+	OutOfStep
 	bridgeActions
 )
 
@@ -47,7 +52,7 @@ const (
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
-	Term   uint64 // for Advance, Yield and Remember
+	Term   uint64 // for all kinds of Advance
 	Index  uint64
 	Cause  LossCause // for Skip
 	Note   string    // for Remember
@@ -65,7 +70,10 @@ type Import struct {
 	// With IfAbsent, it takes effect only if its topic has no retained message, and is Full if it cannot be retained. Any other
 	// message is delivered even then, since nobody could be told.
 	IfAbsent bool
-	Message  Message
+	// With a Refresh, it takes effect under those conditions, and is also Full if it cannot be retained.
+	Refresh Refresh
+	Since   uint64 // an index
+	Message Message
 }
 
 func (*SetBridges) connection() uint64  { return 0 }
@@ -114,10 +122,13 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 		if b.Term != 0 || to > b.Place {
 			return Stale
 		}
-		b.Term, b.Owner = m.index, res.Node
-	case Advance, Yield, Remember:
+		b.Term, b.Owner, b.inStep = m.index, res.Node, false
+	case Advance, Yield, Remember, InStep, OutOfStep:
 		if !b.OwnedBy(res.Node) || c.Term != b.Term {
 			return Stale
+		}
+		if b.inStep || c.Action == InStep {
+			b.InStepAt, b.inStep = m.index, c.Action != OutOfStep
 		}
 		switch b.Place = max(b.Place, to); c.Action {
 		case Yield:
@@ -173,15 +184,19 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 		return Repeated
 	case !known && c.Source != "" && len(b.offsets) == MaxBridgeSources:
 		return Full
+	case c.Refresh != 0 && !m.refreshes(b, c):
+		return Repeated
 	}
 	b.publisher.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
 	b.publisher.account = m.accounts.pin(Holder{BridgeHolder, b.Name})
 	defer m.accounts.unpin(b.publisher.account)
 	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) {
-		if c.IfAbsent {
+		if c.IfAbsent || c.Refresh != 0 {
 			return Full
 		}
 		m.lose(loss.RetainedFull, b.owner(), 1)
+	} else if c.Message.Retain {
+		m.forget(b, c.Message.Topic)
 	}
 	if strings.HasPrefix(c.Message.Topic, RefusedPrefix) {
 		m.lose(loss.BridgeRefused, b.owner(), 1)

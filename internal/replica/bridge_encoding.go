@@ -41,7 +41,10 @@ func (c *SteerBridge) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Import) Append(dst []byte) []byte {
 	dst = appendNumbers(appendString(append(dst, kindImport), c.Name), c.Term)
-	return c.Message.append(append(appendOffset(dst, c.Source, c.Offset), bit(c.IfAbsent, 1)))
+	if dst = append(appendOffset(dst, c.Source, c.Offset), bit(c.IfAbsent, 1)|byte(c.Refresh)<<1); c.Refresh != 0 {
+		dst = appendNumbers(dst, c.Since)
+	}
+	return c.Message.append(dst)
 }
 
 func appendOffset(dst []byte, source string, o Offset) []byte {
@@ -52,18 +55,25 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 	if d.level < levelWithBridges {
 		d.fail("unknown kind")
 	}
+	actions, conditions := bridgeActions, byte(OwnOnly+1)<<1
+	if d.level < LevelWithRefresh {
+		actions, conditions = InStep, 2
+	}
 	switch kind {
 	case kindSetBridges:
 		return d.setBridges()
 	case kindSteerBridge:
 		return &SteerBridge{
-			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(bridgeActions))), Term: d.uvarint(), Index: d.uvarint(),
+			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(actions))), Term: d.uvarint(), Index: d.uvarint(),
 			Cause: d.lossCause(), Note: string(d.block(MaxBridgeNote)),
 		}
 	}
 	c := &Import{Name: d.bridgeName(), Term: d.uvarint()}
 	c.Source, c.Offset = d.offset()
-	c.IfAbsent = d.flags(2) != 0
+	flags := d.flags(conditions)
+	if c.IfAbsent, c.Refresh = flags&1 != 0, Refresh(flags>>1); c.Refresh != 0 {
+		c.Since = d.uvarint()
+	}
 	if d.message(&c.Message); topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
 		d.fail("reserved topic") // nobody could clear a retained message there
 	}
@@ -127,7 +137,7 @@ func (b *bridge) appendValue(dst []byte) []byte {
 	for _, source := range slices.Sorted(maps.Keys(b.offsets)) {
 		dst = appendOffset(dst, source, b.offsets[source])
 	}
-	return dst
+	return b.appendRefresh(dst)
 }
 
 func (l *loader) bridge() record {
@@ -151,5 +161,6 @@ func (l *loader) bridge() record {
 		l.check(source != "", "source of a bridge")
 		b.offsets[source] = offset
 	}
+	l.refresh(b)
 	return b
 }

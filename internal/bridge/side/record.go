@@ -1,6 +1,7 @@
 package side
 
 import (
+	"context"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -78,8 +79,21 @@ type Incoming struct {
 	// With a Source, the message only takes effect if Offset is above the last one of that source.
 	Source string
 	Offset Offset
-	// Stored marks a message from another broker's retained store. It only takes effect if its topic has no retained message.
+	// Stored marks a message from another broker's retained store. It only takes effect if it is news here.
 	Stored bool
+	// Cluster is the ID of the other side, if that is a cluster and has told it.
+	Cluster string
+}
+
+// Mirror is an Inbox that can bring retained messages up to date after an outage.
+type Mirror interface {
+	// Begin comes before the first Take. If it returns false, Stored messages only fill topics on which nothing is retained, and the
+	// other methods must not be called.
+	Begin() bool
+	// Unconfirmed returns the other side's names of the values that came from there, and that no Stored message has confirmed.
+	Unconfirmed() []string
+	// Finish deletes the values that were asked for by these names and are still unconfirmed. It records that the sides are in step.
+	Finish(ctx context.Context, asked []string) error
 }
 
 // ByKey returns the positions of the records, grouped by key, in the order in which the keys first appear.

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// After an outage a bridge fetches the other broker's retained messages again. MQTT does not say when those were published, so the
+// machine compares each with the value that it last knew of the other side, and dates our own by the outage.
+
+// LevelWithRefresh is the first level at which a bridge can bring retained messages up to date.
+const LevelWithRefresh = 7
+
+// MaxBridgeReplaced bounds the topics for which a bridge remembers the other side's value apart from ours. The oldest is forgotten.
+const MaxBridgeReplaced = 4096
+
+// Refresh says under which conditions an Import from a retained store takes effect. It never does if its payload is retained already.
+type Refresh byte
+
+// The conditions. With OneWay and TwoWay, what was published here from Import.Since on stays.
+const (
+	// OneWay takes the message unless the other side had the same one before.
+	OneWay Refresh = iota + 1
+	// TwoWay is for a topic that the bridge also sends. What was published here has then replaced the other side's earlier value.
+	TwoWay
+	// OwnOnly only replaces or deletes what the bridge itself has imported before Import.Since.
+	OwnOnly
+)
+
+// replaced is the other side's value of a topic on which we retain something else, or nothing.
+type replaced struct {
+	payload uint64 // a shortHash
+	index   uint64 // of the publish that replaced it, or else of the import that found the two to differ
+}
+
+func shortHash(b []byte) uint64 {
+	sum := sha256.Sum256(b)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// noteReplaced is called when a client replaces or deletes a retained message, which may be nil.
+func (m *Machine) noteReplaced(old *retainedEntry, client string) {
+	if old == nil || old.ClientID == client || m.level < LevelWithRefresh {
+		return
+	}
+	if name, ok := strings.CutPrefix(old.ClientID, BridgeClient("")); ok && m.bridges.byName[name] != nil {
+		m.remember(m.bridges.byName[name], old.Message, m.index)
+	}
+}
+
+// remember records a message as the other side's value.
+func (m *Machine) remember(b *bridge, theirs *Message, index uint64) {
+	b.replaced[shortHash([]byte(theirs.Topic))] = replaced{shortHash(theirs.Payload), index}
+	if len(b.replaced) > MaxBridgeReplaced {
+		delete(b.replaced, slices.MinFunc(slices.Collect(maps.Keys(b.replaced)), func(x, y uint64) int {
+			return cmp.Or(cmp.Compare(b.replaced[x].index, b.replaced[y].index), cmp.Compare(x, y))
+		}))
+	}
+	m.changes.touch(b)
+}
+
+// forget drops the record of a topic on which both sides have the same value again.
+func (m *Machine) forget(b *bridge, name string) {
+	if before := len(b.replaced); before > 0 {
+		if delete(b.replaced, shortHash([]byte(name))); len(b.replaced) < before {
+			m.changes.touch(b)
+		}
+	}
+}
+
+// refreshes reports whether an Import with a Refresh takes effect.
+func (m *Machine) refreshes(b *bridge, c *Import) bool {
+	theirs := &c.Message
+	ours, retained := m.retained.topics.Get(theirs.Topic)
+	own := retained && ours.ClientID == b.publisher.client
+	if retained && bytes.Equal(ours.Message.Payload, theirs.Payload) {
+		if !own && c.Refresh == OneWay { // noteReplaced would miss the next publish
+			m.remember(b, theirs, m.index)
+		}
+		return false
+	}
+	if c.Refresh == OwnOnly {
+		return own && ours.Index < c.Since
+	}
+	last, known := b.replaced[shortHash([]byte(theirs.Topic))]
+	if own || !retained && !known {
+		return true
+	}
+	published := last.index // a deletion leaves no other trace
+	if retained {
+		published = ours.Index
+	}
+	if published >= c.Since {
+		if c.Refresh == OneWay || c.Since == 0 { // else ours is on its way there
+			m.remember(b, theirs, cmp.Or(last.index, m.index))
+		}
+		return false
+	}
+	return !known || last.payload != shortHash(theirs.Payload) || c.Refresh == TwoWay && published >= last.index
+}
+
+// appendRefresh ends a bridge's record. It appends nothing for a bridge that a lower level could have left.
+func (b *bridge) appendRefresh(dst []byte) []byte {
+	if b.InStepAt == 0 && len(b.replaced) == 0 {
+		return dst
+	}
+	dst = appendNumbers(append(dst, bit(b.inStep, 1)), b.InStepAt, uint64(len(b.replaced)))
+	for _, name := range slices.Sorted(maps.Keys(b.replaced)) {
+		dst = appendNumbers(dst, name, b.replaced[name].payload, b.replaced[name].index)
+	}
+	return dst
+}
+
+func (l *loader) refresh(b *bridge) {
+	d := &l.decoder
+	if len(d.rest) == 0 || d.level < LevelWithRefresh {
+		return
+	}
+	b.inStep, b.InStepAt = d.flags(2) != 0, d.uvarint()
+	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "last contact of a bridge")
+	for range d.atMost(MaxBridgeReplaced) {
+		name := d.uvarint()
+		b.replaced[name] = replaced{d.uvarint(), l.past()}
+	}
+}
