@@ -107,6 +107,8 @@ func (h *Hooks) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Gr
 		for i, r := range g.Rules {
 			granted.Rules[i] = users.Rule(r)
 		}
+	} else if g.Open { // a superuser
+		granted.Rules = []users.Rule{users.AddressAll}
 	}
 	return granted, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // TestHooksSeeAndChangeMessages passes messages through two sets of hooks, as the broker does.
@@ -62,5 +63,19 @@ func TestHooksSeeAndChangeMessages(t *testing.T) {
 	}
 	if !reflect.DeepEqual(seen, want) {
 		t.Errorf("the first hook sees\n%+v\nwant\n%+v", seen, want)
+	}
+}
+
+func TestOnlyOpenAloneMakesASuperuser(t *testing.T) {
+	for _, g := range []Grant{{Open: true}, {Open: true, Rules: []Rule{}}, {Open: true, Rules: []Rule{{Publish: true, Filter: "a"}}}} {
+		h := Hooks{Authenticate: func(context.Context, *Login) (*Grant, error) { return &g, nil }}
+		granted, err := h.authenticate(t.Context(), &broker.Attempt{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rules, err := users.NewRules(granted.Rules, granted.Open)
+		if err != nil || rules.MayAddress("u", "c", "$to/other", 1, false) != (g.Rules == nil) || !rules.MayPublish("u", "c", "b", 1, false) {
+			t.Errorf("%+v becomes %+v, %v", g, granted, err)
+		}
 	}
 }

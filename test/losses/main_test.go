@@ -66,7 +66,7 @@ func login(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 	if l.User == "guest" {
 		return &foxmq.Grant{Rules: []foxmq.Rule{{Publish: true, Subscribe: true, Filter: "#"}}}, nil
 	}
-	return &foxmq.Grant{Open: true, Rules: []foxmq.Rule{{Allow: true, Publish: true, Filter: "$to/#"}}}, nil
+	return &foxmq.Grant{Open: true}, nil
 }
 
 func start(t *testing.T, change ...func(*foxmq.Options)) *node {
