@@ -1,17 +1,22 @@
 package foxmq_test
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -70,48 +75,90 @@ func TestSubscribeFromThePast(t *testing.T) {
 	}
 }
 
-// TestQuietSubscriptionSurvivesARestart: a program cannot see when its subscription has been told its progress, so it may take
-// several attempts on a busy machine.
+// progressConn shows how far a client has been told that it has read. It passes on one packet at a time, so a client that reads again
+// has dealt with the last one.
+type progressConn struct {
+	net.Conn
+	packets *mqtt.Reader
+	unread  bytes.Buffer
+	last    mqtt.Packet
+	told    *atomic.Uint64
+}
+
+func (c *progressConn) Read(b []byte) (_ int, err error) {
+	if c.unread.Len() == 0 {
+		if p, ok := c.last.(*mqtt.Publish); ok && p.Topic == "$SYS/progress" {
+			index, _ := strconv.ParseUint(string(p.Payload), 10, 64)
+			c.told.Store(index)
+		}
+		if c.last, err = c.packets.Next(); err != nil {
+			return 0, err
+		}
+		c.unread.Write(c.last.Append(nil, mqtt.V5))
+	}
+	return c.unread.Read(b)
+}
+
 func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
 	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.KeepStream = "1MiB" })
 	var restarting sync.Mutex
+	var told atomic.Uint64
 	c, err := foxmq.NewClient("reader", func(ctx context.Context) (net.Conn, error) {
 		restarting.Lock()
 		defer restarting.Unlock()
-		return foxmq.DialAs(cluster.Server(0), ctx, "reader")
+		conn, err := foxmq.DialAs(cluster.Server(0), ctx, "reader")
+		if err != nil {
+			return nil, err
+		}
+		return &progressConn{Conn: conn, packets: mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20), told: &told}, nil
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	publish := func(topic string, size int) {
-		if _, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: topic, QoS: 1, Payload: make([]byte, size)}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	kit.Await(t, "a subscription that goes on", func() bool {
-		got := make(chan string, 100)
-		s, err := c.Subscribe(kit.Context(t), "alarm", func(_ context.Context, m *foxmq.Delivery) error {
-			got <- m.Topic
-			return nil
-		}, foxmq.FromTime(time.Now()))
+	publish := func(topic string, size int) uint64 {
+		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: topic, QoS: 2, Payload: make([]byte, size)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer s.Close()
-		for range 30 {
-			publish("camera", 100<<10)
+		return at.Index
+	}
+	got := make(chan uint64, 100)
+	note := func(_ context.Context, m *foxmq.Delivery) error {
+		got <- m.Place.Index
+		return nil
+	}
+	s, err := c.Subscribe(kit.Context(t), "alarm", note, foxmq.FromTime(time.Now()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	first := publish("camera", 1)
+	kit.Await(t, "that the subscription has caught up", func() bool { return told.Load() > first })
+	var last uint64
+	for range 30 {
+		last = publish("camera", 100<<10)
+	}
+	kit.Await(t, "progress to the end", func() bool { return told.Load() > last })
+	kit.Await(t, "that the history has dropped the start", func() bool {
+		old, err := cluster.Client(0).Subscribe(kit.Context(t), "other", note, foxmq.From(first))
+		if err == nil {
+			old.Close()
 		}
-		time.Sleep(200 * time.Millisecond)
-		restarting.Lock()
-		cluster.Restart(0)
-		restarting.Unlock()
-		publish("alarm", 0)
-		select {
-		case topic := <-got:
-			return topic == "alarm"
-		case <-s.Done():
-			return false
-		}
+		return errors.As(err, new(*foxmq.GapError))
 	})
+	restarting.Lock()
+	cluster.Restart(0)
+	restarting.Unlock()
+	alarm := publish("alarm", 0)
+	select {
+	case index := <-got:
+		if index != alarm {
+			t.Errorf("got message %d, want %d", index, alarm)
+		}
+	case <-s.Done():
+		t.Errorf("the subscription has ended: %v", s.Err())
+	case <-kit.Context(t).Done():
+		t.Error("no message")
+	}
 }
