@@ -33,7 +33,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	case g.Login != nil:
 		return &broker.Grant{Account: g.Login}, nil
 	}
-	grant := &broker.Grant{User: g.User, Rules: g.Rules, Open: !g.Closed, Expires: g.Expires}
+	grant := &broker.Grant{User: g.User, NameIsToken: g.NameIsToken, Rules: g.Rules, Open: !g.Closed, Expires: g.Expires}
 	if g.Account != nil {
 		grant.Account = g.Account
 	}

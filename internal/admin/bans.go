@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/tokens"
 )
 
@@ -71,7 +72,11 @@ func (s *Server) listBans(w http.ResponseWriter, _ *http.Request, _ *none) error
 }
 
 func (s *Server) addBan(ctx context.Context, in *struct{ Body BanRequest }) (Ban, error) {
-	note(ctx, "ban", in.Body.Kind+" "+in.Body.Value)
+	value := in.Body.Value
+	if in.Body.Kind == "user" {
+		value = logging.HideRandom(value)
+	}
+	note(ctx, "ban", in.Body.Kind+" "+value)
 	return s.cfg.Bans.Add(ctx, in.Body)
 }
 

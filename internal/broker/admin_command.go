@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -100,8 +101,12 @@ func (b *Broker) describeBan(e *replica.BanEntry) []zap.Field {
 	if ends := b.BanEnds(e); !ends.IsZero() {
 		until = zap.Time("until", ends)
 	}
+	value := e.Value
+	if e.Kind == replica.BanUser {
+		value = logging.HideRandom(value)
+	}
 	return []zap.Field{
-		zap.Stringer("kind", e.Kind), zap.String("value", e.Value), until, zap.String("reason", e.Reason),
+		zap.Stringer("kind", e.Kind), zap.String("value", value), until, zap.String("reason", e.Reason),
 		zap.Int("by_member", e.Node),
 	}
 }
@@ -123,7 +128,11 @@ func (d *dispatcher) closeBanned() {
 }
 
 func (b *Broker) isBanned(c *client) bool {
-	return b.bans.keepOut(c.id, c.user, c.address) || c.handshake.secretUser && b.bans.keepOut("", c.shownUser(), c.address)
+	if b.bans.keepOut(c.id, c.user, c.address) {
+		return true
+	}
+	// An operator may know the user only by its alias.
+	return c.handshake.userSecrecy != public && len(c.user) >= logging.ShortestToken && b.bans.keepOut("", logging.Alias(c.user), c.address)
 }
 
 // refuseBanned refuses CONNECT if the client is banned, and reports whether it is.

@@ -121,12 +121,11 @@ func (k *call) returned(err *error) {
 }
 
 func (c *client) hookPanicked(cause any) {
-	c.broker.config.Log.Error("hook panicked; client disconnected", zap.Any("panic", cause),
-		zap.String("client_id", c.shownID()), zap.ByteString("stack", debug.Stack()))
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook panicked; client disconnected", zap.Any("panic", cause), zap.ByteString("stack", debug.Stack()))
 }
 
 func (c *client) hookStuck() {
-	c.broker.config.Log.Error("hook did not return in time; client disconnected", zap.String("client_id", c.shownID()))
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook did not return in time; client disconnected")
 }
 
 // endWithoutReader ends the connection of a client whose reader was abandoned.
@@ -264,7 +263,7 @@ func (t *calls) giveUp(k *call) {
 
 // hookErred logs that a hook returned something invalid. The error ends the connection.
 func (c *client) hookErred(hook, what string) error {
-	c.broker.config.Log.Error("hook returned something invalid; client disconnected", zap.String("hook", hook),
-		zap.String("invalid", what), zap.String("client_id", c.shownID()))
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected", zap.String("hook", hook),
+		zap.String("invalid", what))
 	return errHook
 }

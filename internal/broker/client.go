@@ -153,9 +153,7 @@ func (c *client) conclude(err error) {
 
 // log logs an event of the client at debug level.
 func (c *client) log(message string, more ...zap.Field) {
-	if entry := c.broker.config.Log.Check(zap.DebugLevel, message); entry != nil {
-		entry.Write(append(more, zap.String("client_id", c.shownID()), zap.Stringer("remote_addr", c.conn.RemoteAddr()))...)
-	}
+	c.logTo(c.broker.config.Log, zap.DebugLevel, message, more...)
 }
 
 // connectToken marks the client's CONNECT in the stream.

@@ -25,14 +25,15 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	entrance   fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
-	clean      bool             // the client starts clean
-	secretUser bool             // the user name is a credential, see shown.go; constant after check
-	secretID   bool             // and the client id
-	granted    UserLimits       // by a hook
-	will       *replica.Message // nil after announce
-	connack    *mqtt.Connack    // on success; nil once admitted
-	reference  string           // the server that a refused client is to use
+	entrance    fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
+	clean       bool             // the client starts clean
+	nameIsToken bool             // see Grant
+	userSecrecy secrecy          // constant after check
+	idSecrecy   secrecy          // likewise
+	granted     UserLimits       // by a hook
+	will        *replica.Message // nil after announce
+	connack     *mqtt.Connack    // on success; nil once admitted
+	reference   string           // the server that a refused client is to use
 }
 
 // run connects the client or refuses it, and then returns an error.
@@ -139,7 +140,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		c.broker.counters.refusedTopics.Add(1)
 		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(w.Topic, w.QoS, w.Retain, false):
-		if c.dropsWill(w.Topic) {
+		if c.dropsWill(p) {
 			p.Will = nil
 			return nil
 		}

@@ -21,8 +21,8 @@ func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
 
 // warnReserved logs that the client uses a topic or filter whose meaning will change.
 func (c *client) warnReserved(s string) {
-	c.broker.refusals.Warn("topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
-		zap.String("client_id", c.shownID()), zap.String("user", c.shownUser()), zap.String("topic", s))
+	c.logTo(c.broker.refusals, zap.WarnLevel, "topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
+		zap.String("topic", s))
 }
 
 // takesName reports whether a message may have the topic, whoever publishes it. One that clears a retained message may have any,

@@ -25,6 +25,8 @@ type Attempt struct {
 // Grant is what a client may do after its login. It holds until the connection ends, except for what Account says.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
+	// NameIsToken says that the user name was checked as a token, so that it must not be shown.
+	NameIsToken bool
 	// Rules are the client's permissions, and Open allows what none of them matches, see users.NewRules. Without either,
 	// Config.Permissions decides.
 	Rules []users.Rule
@@ -95,13 +97,14 @@ func (h *handshake) take(g *Grant) error {
 	if g == nil {
 		return nil
 	}
+	h.nameIsToken = g.NameIsToken
 	if g.User != "" {
 		c.user = g.User
 	}
 	if g.Rules != nil || g.Open {
 		rules, err := users.NewRules(g.Rules, g.Open)
 		if err != nil {
-			c.broker.config.Log.Error("hook granted invalid rules; client refused", zap.Error(err), zap.String("client_id", c.shownID()))
+			c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook granted invalid rules; client refused", zap.Error(err))
 			return errHook
 		}
 		c.may = rules

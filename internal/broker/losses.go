@@ -25,7 +25,7 @@ func (b *Broker) recordDrops(r *replica.Result) {
 
 // lose records that acknowledged messages for the client, or from it, were dropped.
 func (c *client) lose(reason loss.Reason, count uint64) {
-	owner := loss.Owner{Kind: loss.Client, Name: c.id, User: c.shownUser()}
+	owner := loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
 	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
 }
 

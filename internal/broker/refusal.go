@@ -11,9 +11,7 @@ import (
 
 // tellRefusal logs a refusal with what identifies the client. Frequent ones are left out.
 func (c *client) tellRefusal(what string, why zap.Field) {
-	if entry := c.broker.refusals.Check(zap.InfoLevel, what); entry != nil {
-		entry.Write(zap.String("client_id", c.shownID()), zap.String("user", c.shownUser()), zap.Stringer("remote_addr", c.conn.RemoteAddr()), why)
-	}
+	c.logTo(c.broker.refusals, zap.InfoLevel, what, why)
 }
 
 // hasGone reports whether the client has just closed the connection, as the health checks of load balancers do.

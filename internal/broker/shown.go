@@ -3,42 +3,76 @@ package broker
 import (
 	"strings"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
 	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Some clients send their token or password as the user name or in the client id. Permissions and hooks get the names as they came. The log,
-// operators and receipts get an alias. Only the log hides a client id: elsewhere it is the key of the session.
+// secrecy says who gets an alias in place of a name. Some clients send their token or password as the user name or in the client id.
+// Permissions and hooks always get the names as they came, and the API needs the client id as the key of the session.
+type secrecy uint8
+
+const (
+	public     secrecy = iota
+	suspect            // the name may be a credential: the log gets an alias
+	credential         // it is one: operators, receipts and bridges get an alias, too
+)
 
 // noteSecrets finds out whether the names in CONNECT are credentials. The client is admitted if its login has succeeded.
 func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
-	c, user, least := h.client, p.Username, logging.ShortestSecret
+	c, user, certified := h.client, p.Username, provenName(h.client.conn) != ""
 	if admitted {
-		user, least = c.user, logging.ShortestToken // a short name stays visible to operators, even if it is also the password
+		user = c.user
 	}
-	hasPassword := func(name string) bool { return len(p.Password) >= least && strings.Contains(name, string(p.Password)) }
 	// If a password or a certificate has proven the name, it is only a name. Otherwise it may be all that the client logs in with.
-	proven := admitted && (len(p.Password) > 0 || provenName(c.conn) != "")
-	h.secretUser = hasPassword(user) || hasToken(user) || user == p.Username && !proven && logging.LooksRandom(user)
-	h.secretID = hasPassword(c.id) || h.secretUser && strings.Contains(c.id, user)
+	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
+	rate := func(name string) secrecy {
+		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }
+		// Short secrets have no alias of their own, so users would become one.
+		switch password := string(p.Password); {
+		case logging.HasWebToken(name), !certified && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
+			return credential
+		case has(password, logging.ShortestSecret), !proven && has(p.Username, 1) && (h.nameIsToken || logging.LooksRandom(p.Username)):
+			return suspect
+		}
+		return public
+	}
+	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
 }
 
-func hasToken(name string) bool {
-	return len(name) >= logging.ShortestToken && logging.Redact(name) != name
+// show returns the name, or an alias if it is at least so secret.
+func (s secrecy) show(name string, least secrecy) string {
+	if s >= least {
+		return logging.Alias(name)
+	}
+	return name
 }
 
 // shownUser returns the user name, or an alias if that is a credential.
-func (c *client) shownUser() string {
-	if c.handshake.secretUser {
-		return logging.Alias(c.user)
-	}
-	return c.user
-}
+func (c *client) shownUser() string { return c.handshake.userSecrecy.show(c.user, credential) }
 
-// shownID returns the client id for the log.
-func (c *client) shownID() string {
-	if c.handshake.secretID {
-		return logging.Alias(c.id)
+// logTo writes a log line about the client. All such lines go through here, since topics and errors may repeat its names.
+func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fields ...zap.Field) {
+	entry := log.Check(level, message)
+	if entry == nil {
+		return
 	}
-	return c.id
+	h := &c.handshake
+	var secrets []string
+	if h.idSecrecy != public {
+		secrets = append(secrets, c.id)
+	}
+	if h.userSecrecy != public {
+		secrets = append(secrets, c.user)
+	}
+	all := []zap.Field{
+		zap.String("client_id", h.idSecrecy.show(c.id, suspect)), zap.String("user", h.userSecrecy.show(c.user, suspect)),
+		zap.Stringer("remote_addr", c.conn.RemoteAddr()),
+	}
+	for _, f := range fields {
+		all = append(all, logging.RedactField(f, secrets...))
+	}
+	entry.Write(all...)
 }

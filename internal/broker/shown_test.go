@@ -23,62 +23,122 @@ const (
 	passphrase  = "correct horse battery"
 )
 
-// admitting returns a config in which all logins succeed without any rights, or all fail.
-func admitting(admits bool) broker.Config {
+// lenientAccount may do nothing, and loses its will instead of being refused.
+type lenientAccount struct{ *users.Rules }
+
+func (lenientAccount) Stands() bool          { return true }
+func (lenientAccount) Leave()                {}
+func (lenientAccount) DropsDeniedWill() bool { return true }
+
+// granting returns a config in which all logins get a grant, or all fail if that is nil.
+func granting(g *broker.Grant) broker.Config {
 	return broker.Config{Accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
-		if !admits {
+		if g == nil {
 			return nil, errors.New("wrong")
 		}
-		return &broker.Grant{Rules: []users.Rule{}}, nil
+		return g, nil
 	}}
 }
 
 func TestACredentialInANameIsNotLogged(t *testing.T) {
+	nothing, _ := users.NewRules(nil, false)
 	for _, test := range []struct{ id, user, password, secret string }{
 		{"c", webToken, "any", webToken},
 		{"c", "Bearer " + webToken, "", webToken},
 		{"c", opaqueToken, "", opaqueToken},
+		{"c", opaqueToken, "x", opaqueToken},
 		{opaqueToken, opaqueToken, "", opaqueToken},
 		{"c", passphrase, passphrase, passphrase},
+		{"c", "hunter22", "hunter22", "hunter22"},
 		{"c", "ann:" + passphrase, passphrase, passphrase},
 		{"c-" + passphrase, "ann", passphrase, passphrase},
+		{"c", "ann", passphrase, passphrase},
 	} {
-		invalid := broker.Config{Accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
-			return &broker.Grant{Rules: []users.Rule{{}}}, nil
-		}}
-		for login, config := range map[string]broker.Config{"refused": admitting(false), "admitted": admitting(true), "invalid rules": invalid} {
+		for login, grant := range map[string]*broker.Grant{
+			"refused": nil, "admitted": {Account: lenientAccount{nothing}}, "invalid rules": {Rules: []users.Rule{{}}},
+		} {
 			core, logs := observer.New(zap.DebugLevel)
+			config := granting(grant)
 			config.Log = zap.New(core)
 			play(t, config, func(k *kit) {
 				p := k.dial(test.id, mqtt.V5)
-				p.connect(as(test.user, test.password))
-				p.publish("denied", "x", 0, 0)
+				p.connect(as(test.user, test.password), func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "gone/" + test.secret} })
+				p.publish("denied/"+test.user+"/"+test.id, "x", 0, 0)
 				k.settle()
+				k.ban(replica.BanTarget{Kind: replica.BanUser, Value: opaqueToken}, 0)
 			})
-			if got := fmt.Sprint(logs.All()); logs.Len() == 0 || strings.Contains(got, test.secret) {
+			got := fmt.Sprint(logs.All())
+			if strings.Contains(got, test.secret) || !strings.Contains(got, "client_id") ||
+				login == "admitted" && !(strings.Contains(got, "gone/") && strings.Contains(got, "denied/")) {
 				t.Errorf("%+v, %s: the log is %s", test, login, got)
 			}
 		}
 	}
 }
 
-func TestOperatorsSeeAndBanATokenByItsAlias(t *testing.T) {
-	play(t, admitting(true), func(k *kit) {
-		p := k.join("c", mqtt.V5, as(opaqueToken, ""))
-		named := k.join("named", mqtt.V5, as(opaqueToken+"2", "a password"))
-		var shown []string
-		_ = k.stream.Do(func(*replica.Machine) {
-			for v := range k.broker.Views() {
-				shown = append(shown, v.User())
+// Programs read names from views, from the state (which receipts and bridges have them from), from holdings and from losses.
+func TestProgramsSeeAnAliasOnlyForACredential(t *testing.T) {
+	const uuid = "3f2b8c1e-9d4a-4e7b-a1c6-5e8f0d2b7a94"
+	for _, test := range []struct {
+		user, password      string
+		nameIsToken, hidden bool
+	}{
+		{user: uuid},
+		{user: opaqueToken},
+		{user: opaqueToken, password: passphrase},
+		{user: "gateway-0123456789abcdef.ewr1"},
+		{user: "Basic temperature-sensor-01"},
+		{user: "hunter22", password: "hunter22"},
+		{user: webToken, hidden: true},
+		{user: "Bearer " + webToken, password: passphrase, hidden: true},
+		{user: uuid, password: uuid, hidden: true},
+		{user: uuid, password: passphrase, nameIsToken: true, hidden: true},
+	} {
+		want := test.user
+		if test.hidden {
+			want = logging.Alias(test.user)
+		}
+		config := granting(&broker.Grant{NameIsToken: test.nameIsToken})
+		config.NamesUsers, config.MaxSessionExpiry = func() bool { return true }, generous.MaxSessionExpiry
+		play(t, config, func(k *kit) {
+			k.stream.rise(t)
+			p := k.begin("c", mqtt.V5, as(test.user, test.password), func(c *mqtt.Connect) { c.MaximumPacketSize = 100 })
+			p.subscribe("long")
+			k.join("sender", mqtt.V5).publish("long", strings.Repeat("x", 200), 1, 1)
+			k.settle()
+			shown := map[string]string{"the loss": "", "the state": ""}
+			_ = k.stream.Do(func(m *replica.Machine) {
+				v, _ := k.broker.View("c")
+				shown["the view"] = v.User()
+				accounts, _ := m.ViewAccounts(10)
+				for _, a := range accounts {
+					shown["the state"] += a.Name // that of the sender is ""
+				}
+			})
+			for _, total := range k.broker.Losses().Snapshot() {
+				for _, owner := range total.Owners {
+					shown["the loss"] = owner.User
+				}
+			}
+			for where, name := range shown {
+				if name != want {
+					t.Errorf("%+v: %s has %q", test, where, name)
+				}
 			}
 		})
-		if got := fmt.Sprint(shown); !strings.Contains(got, logging.Alias(opaqueToken)) || !strings.Contains(got, opaqueToken+"2") {
-			t.Errorf("operators see %s", got)
-		}
-		k.ban(replica.BanTarget{Kind: replica.BanUser, Value: logging.Alias(opaqueToken)}, 0)
-		if got := p.take(); len(got) == 0 || got[len(got)-1] != "closed" {
-			t.Errorf("the banned client gets %v", got)
-		}
-		named.gets()
-	})
+	}
+}
+
+func TestATokenIsBannedByItsAlias(t *testing.T) {
+	for _, token := range []string{opaqueToken, webToken} {
+		play(t, granting(&broker.Grant{}), func(k *kit) {
+			p := k.join("c", mqtt.V5, as(token, ""))
+			other := k.join("other", mqtt.V5, as(token+"2", ""))
+			k.ban(replica.BanTarget{Kind: replica.BanUser, Value: logging.Alias(token)}, 0)
+			if got := p.take(); len(got) == 0 || got[len(got)-1] != "closed" {
+				t.Errorf("the banned client gets %v", got)
+			}
+			other.gets()
+		})
+	}
 }

@@ -1,17 +1,22 @@
 package broker
 
-import "go.uber.org/zap"
+import (
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/logging"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
 
 // lenient is a Login whose client is admitted without its will if it may not publish that. Others are refused, so that they do not
 // count on a will that is never sent.
 type lenient interface{ DropsDeniedWill() bool }
 
 // dropsWill reports whether a will that is not permitted is dropped, and logs it if so.
-func (c *client) dropsWill(name string) bool {
+func (c *client) dropsWill(p *mqtt.Connect) bool {
 	if l, ok := c.login.(lenient); !ok || !l.DropsDeniedWill() {
 		return false
 	}
 	c.broker.counters.deniedPublishes.Add(1)
-	c.tellRefusal("will dropped, the topic is not permitted", zap.String("topic", name))
+	c.tellRefusal("will dropped, the topic is not permitted", zap.String("topic", logging.Without(p.Will.Topic, string(p.Password))))
 	return true
 }

@@ -163,7 +163,7 @@ var packages = []struct {
 		"internal/history",
 		"internal/addressbook", "internal/admin", "internal/broker", "internal/event", "internal/gossip", "internal/guard", "internal/ports", "internal/node",
 		"internal/latency", "internal/inspect", "internal/replica", "internal/quiclistener", "internal/sources", "internal/store", "internal/users",
-		"internal/membership", "internal/assembly", "internal/loss",
+		"internal/membership", "internal/assembly", "internal/loss", "internal/logging",
 	}},
 	{"internal/pages", []string{"internal/admin", "internal/bridge", "internal/inspect", "internal/tokens", "internal/topic", "internal/trace"}},
 	{"internal/sim", []string{

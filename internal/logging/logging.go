@@ -74,7 +74,7 @@ func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.Ch
 func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	all := slices.Concat(c.with, fields)
 	for i := range all {
-		all[i] = redacted(all[i])
+		all[i] = RedactField(all[i])
 	}
 	entry, err := c.format(nil, &e, all)
 	if err != nil {

@@ -19,13 +19,16 @@ const (
 	// ShortestToken is the least length of a secret that gets a digest from Alias. A shorter one could be guessed from it.
 	ShortestToken = 16
 
-	blank = "***"
+	blank       = "***"
+	aliasPrefix = "hidden-"
 )
 
 var (
 	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew. The
 	// shortest header, {"alg":"none"}, has 19 characters.
 	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
+	// wholeWebToken matches less: a name such as gateway-0123456789abcdef.ewr1 is none.
+	wholeWebToken = regexp.MustCompile(`e(?:yJ|yA|wo|w0)[\w=-]{16,}\.e[wy3][\w=-]+\.`)
 	// labelled match a secret after the text that announces it, which is the first group.
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
@@ -39,7 +42,7 @@ func Alias(secret string) string {
 	if len(secret) < ShortestToken {
 		return blank
 	}
-	return fmt.Sprintf("hidden-%.10x", sha256.Sum256([]byte(secret)))
+	return fmt.Sprintf("%s%.10x", aliasPrefix, sha256.Sum256([]byte(secret)))
 }
 
 // Redact hides the credentials that show by their form: JWTs, passwords and keys in URLs, and the values of Authorization headers.
@@ -54,6 +57,11 @@ func Redact(text string) string {
 		}
 	}
 	return text
+}
+
+// HasWebToken reports whether a text contains a JWT.
+func HasWebToken(text string) bool {
+	return strings.Contains(text, ".") && wholeWebToken.MatchString(text)
 }
 
 // Without hides known secrets in a text, such as a server's answer. It also finds them quoted, or escaped for a URL.
@@ -89,8 +97,16 @@ func LooksRandom(name string) bool {
 	return len(name) >= ShortestToken && changes >= manyChanges
 }
 
-// redacted returns the field, or if Redact changes its text, a field with the result.
-func redacted(f zapcore.Field) zapcore.Field {
+// HideRandom returns an alias for a name that could be a generated token, and any other name or an alias as it is.
+func HideRandom(name string) string {
+	if LooksRandom(name) && !strings.HasPrefix(name, aliasPrefix) {
+		return Alias(name)
+	}
+	return name
+}
+
+// RedactField returns the field, or if Redact and Without change its text, a field with the result.
+func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 	var text string
 	switch f.Type {
 	case zapcore.StringType:
@@ -101,7 +117,7 @@ func redacted(f zapcore.Field) zapcore.Field {
 	default:
 		return f
 	}
-	if clean := Redact(text); clean != text {
+	if clean := Without(Redact(text), secrets...); clean != text {
 		return zap.String(f.Key, clean)
 	}
 	return f

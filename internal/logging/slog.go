@@ -49,7 +49,7 @@ func (c *toSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	r.AddAttrs(slog.String("target", target(e.LoggerName)))
 	for _, all := range [][]zapcore.Field{c.fields, fields} {
 		for _, f := range all {
-			r.AddAttrs(attr(redacted(f)))
+			r.AddAttrs(attr(RedactField(f)))
 		}
 	}
 	return c.handler.Handle(context.Background(), r)

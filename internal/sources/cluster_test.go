@@ -89,3 +89,17 @@ func TestATableOfTheClusterAddsNoLimitToLogins(t *testing.T) {
 		}
 	})
 }
+
+func TestTheClusterSharesItsTimeWithNoSourceBehindIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clusterusers.New(clusterusers.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
+		_, hash := users.NewSecret()
+		cluster.Changed(&replica.Entry{Key: clusterusers.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1'\n")
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		if _, err := s.Authenticate(ctx, &Login{User: "alice", Cluster: cluster}, nobody); ctx.Err() == nil {
+			t.Errorf("the login has ended before its time: %v", err)
+		}
+	})
+}

@@ -16,9 +16,14 @@ func (l *Login) hide(err error) error {
 	if err == nil {
 		return nil
 	}
+	return &hiddenError{err, l.redact(err.Error())}
+}
+
+// redact removes the login's credentials from a text.
+func (l *Login) redact(text string) string {
 	secrets := []string{string(l.Password)}
 	if logging.LooksRandom(l.User) {
 		secrets = append(secrets, l.User)
 	}
-	return &hiddenError{err, logging.Without(logging.Redact(err.Error()), secrets...)}
+	return logging.Without(logging.Redact(text), secrets...)
 }

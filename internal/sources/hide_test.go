@@ -3,6 +3,7 @@ package sources
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -28,6 +29,35 @@ func TestAnErrorDoesNotQuoteCredentials(t *testing.T) {
 	for _, text := range []string{fmt.Sprint(logs.All()[0].ContextMap()), m.status().Problem, err.Error()} {
 		if !strings.Contains(text, `invalid input syntax: "***" and "***"`) {
 			t.Error(text)
+		}
+	}
+}
+
+func TestANameThatIsSentAsATokenIsMarked(t *testing.T) {
+	for _, answer := range []http.HandlerFunc{answering(200, `{"result": "allow"}`), answering(204, "")} {
+		server := serve(t, answer)
+		for field, want := range map[string]bool{"username": false, "token_owner": false, "token": true, "accessToken": true, "password": true} {
+			s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\nbody = { %s = '${username}' }\n", server.URL, field))
+			if g, err := s.Authenticate(t.Context(), alice(""), nobody); err != nil || g.NameIsToken != want {
+				t.Errorf("%s: %+v, %v", field, g, err)
+			}
+		}
+	}
+}
+
+func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
+	const token = "x7Kq9Lm2Zp4RwT8bN3vY"
+	for _, rule := range []string{`"topic": "${what}"`, `"topic": "a", "listener": "tcp"`, `"topic": "a/#/` + token + `"`} {
+		server := serve(t, answering(200, `{"result": "allow", "acl": [{"permission": "deny", `+rule+`}]}`))
+		s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+"'\n")
+		core, logs := observer.New(zap.WarnLevel)
+		s.all()[0].log = zap.New(core)
+		g, err := s.Authenticate(t.Context(), alice(token), nobody)
+		if status := s.Status()[0]; g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
+			t.Errorf("%s: %+v, %v, %+v", rule, g, err, status)
+		}
+		if logs.Len() != 1 || !strings.Contains(logs.All()[0].Message, "not understood") || strings.Contains(fmt.Sprint(logs.All()[0].ContextMap()), token) {
+			t.Errorf("%s: the log is %v", rule, logs.All())
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -31,17 +32,21 @@ type httpTable struct {
 // httpSource asks an HTTP service about each login, as EMQX's HTTP authenticator does.
 type httpSource struct {
 	*client
-	at        *url.URL
-	method    string
-	body      map[string]template
-	header    http.Header
-	form      bool // the body is a form, not JSON
-	certified bool // it is asked about clients with a certificate
-	log       *zap.Logger
+	at          *url.URL
+	method      string
+	body        map[string]template
+	header      http.Header
+	form        bool // the body is a form, not JSON
+	certified   bool // it is asked about clients with a certificate
+	nameIsToken bool // see Grant
+	log         *zap.Logger
 }
 
 // secretHeaders are headers whose values are secrets.
 var secretHeaders = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
+
+// secretField matches the names of fields in which a service expects a credential.
+var secretField = regexp.MustCompile(`(?i)(token|password|secret|jwt|api.?key)$`)
 
 func newHTTP(t *table) (Source, error) {
 	c, err := decode[httpTable](t)
@@ -67,6 +72,7 @@ func newHTTP(t *table) (Source, error) {
 			return nil, t.fail("body."+name, "%w", err)
 		}
 		h.certified = h.certified || strings.Contains(string(h.body[name]), certificateName)
+		h.nameIsToken = h.nameIsToken || secretField.MatchString(name) && strings.Contains(string(h.body[name]), "${username}")
 	}
 	if err := t.readHeaders(h.header, c); err != nil {
 		return nil, err
@@ -129,9 +135,13 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the answer is not understood: %w", err)
 		}
-		return r.grant(l)
+		g, err := r.grant(l)
+		if err == nil {
+			g.NameIsToken = h.nameIsToken && !l.Certified
+		}
+		return g, err
 	case status == http.StatusNoContent:
-		return &Grant{}, nil
+		return &Grant{NameIsToken: h.nameIsToken && !l.Certified}, nil
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status/100 != 4:
 		return nil, fmt.Errorf("the answer has status %d", status)
 	}

@@ -99,6 +99,7 @@ func (m *member) ask(ctx context.Context, l *Login) (answer, error) {
 	g, err := m.request(ctx, l, m.source.Ask)
 	if err == nil {
 		g, err = m.complete(g)
+		err = l.hide(err)
 	}
 	var unknown error
 	switch {
@@ -110,6 +111,9 @@ func (m *member) ask(ctx context.Context, l *Login) (answer, error) {
 	case errors.Is(err, ErrWrong):
 		m.refused.Add(1)
 		m.logRefusal(l, err)
+	case errors.As(err, new(badRule)):
+		m.refused.Add(1)
+		m.log.Warn("rule of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
 	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled): // that is not the source's fault; or the client has gone
 		return answer{}, err
 	default:
@@ -129,7 +133,7 @@ func (m *member) ask(ctx context.Context, l *Login) (answer, error) {
 // logRefusal logs why the source has not let a client in, if the error says more than that.
 func (m *member) logRefusal(l *Login, err error) {
 	if e, ok := errors.AsType[*explained](err); ok {
-		m.log.Info("user source refused a login", zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", e.reason))
+		m.log.Info("user source refused a login", zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", l.redact(e.reason)))
 	}
 }
 
@@ -151,7 +155,7 @@ func (m *member) request(ctx context.Context, l *Login, ask func(context.Context
 		return l.Verify(ctx, from, user, h, known, password)
 	}
 	g, err := ask(ctx, &asked)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if end, _ := ctx.Deadline(); err != nil && !time.Now().Before(end) { // a socket may notice that before ctx does
 		err = fmt.Errorf("no answer within %v: %w", m.timeout, err)
 	}
 	return g, l.hide(err)
@@ -167,6 +171,8 @@ func (m *member) complete(g *Grant) (*Grant, error) {
 	if whole.Closed = g.Closed || !m.allow; g.Superuser {
 		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
 	}
-	_, err := users.NewRules(whole.Rules, !whole.Closed)
-	return &whole, err
+	if _, err := users.NewRules(whole.Rules, !whole.Closed); err != nil {
+		return nil, badRule{err}
+	}
+	return &whole, nil
 }

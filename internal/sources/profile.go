@@ -22,7 +22,10 @@ func (p *profile) addTo(g *Grant, l *Login) error {
 	who.zone, _ = p.Zone.(string)
 	text, _ := textOf(p.Superuser)
 	g.Superuser = text == "true" || isPositive(text) // anything else is no, as in EMQX
-	return g.readRights(p.ACL, who)
+	if err := g.readRights(p.ACL, who); err != nil {
+		return badRule{err}
+	}
+	return nil
 }
 
 // isPositive reports whether a text is an integer above 0.

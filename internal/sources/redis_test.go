@@ -80,7 +80,6 @@ func TestRedis(t *testing.T) {
 		{emqx + "\ndatabase = 99", "alice", "source: server: ERR DB index is out of range"},
 		{emqx, "text", "source: server: WRONGTYPE"},
 		{emqx, "huge", "source: server: the answer has more than 1048576 bytes"},
-		{emqx, "carol", `right to "a": action is neither publish, subscribe nor all`},
 		{comqtt, "carol", `user "carol": invalid character`},
 	} {
 		s := open(test.keys)
@@ -91,6 +90,9 @@ func TestRedis(t *testing.T) {
 	}
 
 	s := open(emqx)
+	if _, err := login(s, "carol"); err == nil || err.Error() != `right to "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
+		t.Errorf("a right that is not understood gives %v, %+v", err, s.Status())
+	}
 	for _, step := range []struct {
 		what string
 		do   func()

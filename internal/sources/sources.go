@@ -52,6 +52,11 @@ func because(verdict error, format string, args ...any) error {
 func (e *explained) Error() string { return e.verdict.Error() + ": " + e.reason }
 func (e *explained) Unwrap() error { return e.verdict }
 
+// badRule is the error of a user's rule that is not understood. The source has answered, and other users may log in.
+type badRule struct{ error }
+
+func (e badRule) Unwrap() error { return e.error }
+
 // Login is what a client has said. It is read-only.
 type Login struct {
 	ClientID  string
@@ -83,6 +88,8 @@ type Grant struct {
 	Closed    bool         // what no rule matches is denied, whatever the source's default is
 	Expires   time.Time    // the connection ends then; zero: never
 	Account   *Account     // what the client may do from now on, instead of Rules; nil: it does not change. Authenticate sets it
+	// NameIsToken says that the source was given Login.User as a token or password.
+	NameIsToken bool
 	// Login is the same for a user whom the cluster keeps.
 	Login *clusterusers.Login
 
@@ -132,7 +139,11 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		if m.ignores(l) {
 			continue
 		}
-		turn, cancel := share(ctx, len(members)-i)
+		among := len(members) - i
+		if m.kind == ofCluster { // it takes time only for its own users, about whom no other is asked
+			among = 1
+		}
+		turn, cancel := share(ctx, among)
 		a, err := m.ask(turn, l)
 		cancel()
 		if err != nil {

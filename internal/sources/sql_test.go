@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/test/databases"
@@ -61,7 +62,13 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 				text += other + "\n"
 			}
 		}
-		return mustLoad(t, text)
+		s := mustLoad(t, text)
+		if m := s.all()[0]; !strings.Contains(keys, "timeout") {
+			m.timeout = time.Minute // the machine may be busy
+		} else if err := m.source.(*stored).database.(*sqlDatabase).db().PingContext(t.Context()); err != nil { // the query is to time out, not the dial
+			t.Fatal(err)
+		}
+		return s
 	}
 	login := func(s *Sources, user string) (*Grant, error) {
 		return s.Authenticate(t.Context(), &Login{ClientID: "c", User: user, Password: []byte("secret"), Verify: store.Verify}, nobody)

@@ -125,7 +125,7 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	}
 	for _, r := range rights {
 		if err := add(r, who); err != nil {
-			return fmt.Errorf("right to %q: %w", r["topic"], err)
+			return badRule{fmt.Errorf("right to %q: %w", r["topic"], err)}
 		}
 	}
 	return nil

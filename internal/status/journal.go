@@ -1,11 +1,14 @@
 package status
 
 import (
+	"regexp"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/logging"
 )
 
 const (
@@ -79,7 +82,18 @@ func (j *journal) mayLog(k *kind, now time.Time) bool {
 }
 
 func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
-	return []zap.Field{zap.String("kind", p.Kind), optional("subject", p.Subject), zap.String("detail", p.Text), last}
+	return []zap.Field{zap.String("kind", p.Kind), optional("subject", hideTokens(p.Subject)), zap.String("detail", hideTokens(p.Text)), last}
+}
+
+// ownerName matches a client id or user name in the text of a loss.Owner.
+var ownerName = regexp.MustCompile(`\b(client|user) "((?:[^"\\]|\\.)*)`)
+
+// hideTokens replaces names that could be tokens. Only the node at which a client has logged in could tell whether they are.
+func hideTokens(text string) string {
+	return ownerName.ReplaceAllStringFunc(text, func(match string) string {
+		kind, name, _ := strings.Cut(match, `"`)
+		return kind + `"` + logging.HideRandom(name)
+	})
 }
 
 func optional(name, value string) zap.Field {
