@@ -67,7 +67,7 @@ func (i *instance) readStatus() status.Status {
 		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
-	s.Bridges, s.Losses = i.bridges.Status(), i.broker.Losses().Snapshot()
+	s.Bridges, s.Losses = i.bridges.DiscreetStatus(), i.broker.Losses().Snapshot()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}
@@ -82,7 +82,7 @@ func (i *instance) readStatus() status.Status {
 
 // problems returns what is wrong in the whole cluster.
 func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
-	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx) }))
+	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Discreet() }))
 }
 
 func (i *instance) reading() inspect.Reading {

@@ -110,10 +110,11 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal returns false for a message that a bridge has set aside, if the client may not read the topic that it had.
+// mayReceiveOriginal returns false for a message that a bridge has set aside, if the client may not read the topic that it had,
+// and for one that is on its way back to its bridge.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
-		return true
+		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
 	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's come before all other properties
 		if key == replica.RefusedFrom {

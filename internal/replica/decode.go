@@ -112,6 +112,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.workCommand(kind)
 	case kindSetQuota:
 		return d.setQuota()
+	case kindResend:
+		return d.resend()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:

@@ -32,6 +32,7 @@ const (
 	kindSetQueue
 	kindRemoveQueue
 	kindSetQuota
+	kindResend
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

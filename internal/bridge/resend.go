@@ -1,0 +1,146 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Errors of Resend.
+var (
+	ErrResendLevel = errors.New("sending again needs machine level 7; `foxmq level` says which nodes hold the cluster back")
+	ErrNotAside    = errors.New("no such message is set aside; `foxmq bridge refused list` has their IDs")
+)
+
+// Resent says what has become of messages that were to be sent again.
+type Resent struct {
+	Sent   int    `json:"sent" jsonschema:"messages that wait for the bridge again, or were published"`
+	Kept   int    `json:"kept" jsonschema:"messages that are still set aside"`
+	Reason string `json:"reason,omitzero" jsonschema:"why the first of those is"`
+}
+
+// Resend sends a message that was set aside again, or with the ID "+" all of a bridge, in the order in which they were refused.
+// Those that came in are published on the topic to, or else by the present rules.
+func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
+	var found []replica.Retained
+	var level uint64
+	if err = b.catchUp(ctx); err == nil {
+		err = b.cfg.Node.Do(func(m *replica.Machine) {
+			level = m.Level()
+			m.Retained(replica.RefusedTopics(name)+id, "", func(r replica.Retained) bool { found = append(found, r); return true })
+		})
+	}
+	switch {
+	case err != nil:
+		return done, err
+	case level < replica.LevelWithResend:
+		return done, ErrResendLevel
+	case found == nil && (id != "+" || b.state(name).Name == ""):
+		return done, ErrNotAside
+	}
+	slices.SortFunc(found, func(a, b replica.Retained) int { return cmp.Compare(a.Index, b.Index) })
+	var commands []replica.Command
+	p, _ := plan.Of(&b.state(name).BridgeSpec) // nil if the bridge is gone
+	backlog := b.backlog(b.state(name))
+	for _, r := range found {
+		cmd := &replica.Resend{Name: name, ID: strings.TrimPrefix(r.Message.Topic, replica.RefusedTopics(name))}
+		if l := readLetter(r.Message); strings.HasPrefix(cmd.ID, incomingID) {
+			cmd.Message, err = b.reenter(p, &l, to)
+		} else if err = b.mayLeave(p, &l, cmd.ID, backlog); err == nil {
+			cmd.Message = replica.Message{Topic: replica.ResendPrefix + name, Payload: r.Message.Payload, Properties: r.Message.Properties}
+			err = side.Want(to == "", "it is on its way out, where the bridge's rules choose the topic")
+			backlog += int64(recordOverhead + messageSize(&cmd.Message))
+		}
+		if err != nil {
+			done.keep(cmd.ID, err.Error())
+		} else {
+			commands = append(commands, cmd)
+		}
+	}
+	outcomes, err := b.cfg.Stream.Order(ctx, fair.Key{Client: math.MaxUint64}, commands...)
+	for i, outcome := range outcomes {
+		if outcome == replica.Applied {
+			done.Sent++
+		} else if outcome != replica.Repeated {
+			done.keep(commands[i].(*replica.Resend).ID, "a queue or the store of retained messages is full, or the bridge is gone")
+		}
+	}
+	return done, err
+}
+
+func (r *Resent) keep(id, reason string) {
+	r.Kept, r.Reason = r.Kept+1, cmp.Or(r.Reason, id+": "+reason)
+}
+
+// mayLeave returns an error if the bridge would drop the message once it is back in the stream.
+func (b *Bridges) mayLeave(p *plan.Plan, l *letter, id string, backlog int64) error {
+	if p == nil {
+		return errors.New("its bridge is gone; apply one of the same name")
+	}
+	place, _ := side.ParsePlace(id) // nothing is erased at the zero place
+	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
+	return cmp.Or(
+		side.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
+		side.Want(!b.cfg.History.Erased(history.Place{Index: place.Index, Number: place.Number}), "it was erased"),
+		side.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
+		side.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
+	)
+}
+
+// reenter returns a message that came in as it is to be published.
+func (b *Bridges) reenter(p *plan.Plan, l *letter, to string) (m replica.Message, err error) {
+	m = l.Message
+	for i := 0; to == "" && p != nil && i < len(p.In); i++ {
+		if p.In[i].From == l.From {
+			to = p.In[i].Map(plan.Fields{Topic: string(l.Topic), Name: string(l.Name), Key: string(l.Key)})
+		}
+	}
+	switch m.Topic = to; {
+	case l.Cut:
+		return m, errors.New("only a part of it was kept")
+	case to == "" || to[0] == '$':
+		return m, errors.New("no rule gives it a topic that does not begin with $; change the rule, or name a topic")
+	case b.refuses(to, nil):
+		return m, fmt.Errorf("a bridge that sends %.100q is at its limit", to)
+	}
+	return m, b.cfg.Stream.Check(&m)
+}
+
+// unwrap returns an item of the stream and its time as the bridge is to see them. A message that is sent again is the original for
+// its own bridge, and erased for all others.
+func (o *owner) unwrap(item *ledger.Item, at int64) (*ledger.Item, int64) {
+	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
+	if !resent {
+		return item, at
+	}
+	if name != o.spec.Name || item.ClientID != o.client || item.Erased {
+		return &ledger.Item{Kind: ledger.Message, Erased: true}, at
+	}
+	l := readLetter(&replica.Message{Payload: item.Payload, Properties: item.Properties})
+	m := &l.Message
+	original := &ledger.Item{
+		Kind: ledger.Message, Node: l.Node, ClientID: l.Client, User: l.User, Number: item.Number, Topic: m.Topic, QoS: m.QoS, Retain: m.Retain,
+		HasExpiry: m.HasExpiry, Expiry: m.Expiry, Properties: m.Properties, Payload: m.Payload,
+	}
+	for kind, event := range clientEvents {
+		if event.name == l.Event && event.reason == l.Ending {
+			original.Kind = kind
+		}
+	}
+	if !l.Time.IsZero() {
+		at = l.Time.UnixNano()
+	}
+	return original, at
+}

@@ -1,0 +1,65 @@
+package replica
+
+import (
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// LevelWithResend is the first level at which a message that a bridge has set aside can be sent again.
+const LevelWithResend = 7
+
+// ResendPrefix and a bridge's name are the topic on which a message that was set aside returns to the stream. Only that bridge reads it.
+const ResendPrefix = topic.ProgramPrefix + "resend/"
+
+// Resend removes a message that a bridge has set aside and publishes another in its place, or does neither. It is an operator's
+// command. The outcome is Repeated if the first is gone, and Full or Refused as for a Publish.
+type Resend struct {
+	Name, ID string
+	// A message that leaves has the bridge's topic below ResendPrefix, and the outcome is Unknown unless the bridge sends.
+	// The topic of one that comes in does not begin with $.
+	Message Message
+}
+
+func (*Resend) connection() uint64 { return 0 }
+
+// Append implements Command.
+func (c *Resend) Append(dst []byte) []byte {
+	return c.Message.append(appendString(appendString(append(dst, kindResend), c.Name), c.ID))
+}
+
+func (c *Resend) leaves() bool { return c.Message.Topic == ResendPrefix+c.Name }
+
+func (d *decoder) resend() *Resend {
+	if d.level < LevelWithResend {
+		d.fail("unknown kind")
+	}
+	const longestID = 256
+	c := &Resend{Name: d.bridgeName(), ID: string(d.block(longestID))}
+	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.leaves() || c.Message.Retain) {
+		d.fail("reserved topic")
+	}
+	return c
+}
+
+func (c *Resend) apply(m *Machine, res *Result) Outcome {
+	kept, _ := m.retained.topics.Get(RefusedTopics(c.Name) + c.ID)
+	from := &session{client: BridgeClient(c.Name), account: m.accounts.pin(Holder{BridgeHolder, c.Name})}
+	defer m.accounts.unpin(from.account)
+	from.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
+	switch b := m.bridges.byName[c.Name]; {
+	case kept == nil:
+		return Repeated
+	case !c.leaves():
+		if outcome := m.publish(from, &Publish{Message: c.Message}, res); outcome != Applied {
+			return outcome
+		}
+	case b == nil || !b.Sends:
+		return Unknown
+	default: // for the history alone: no session or queue gets it
+		m.published(Deliver, from, &c.Message, res)
+		m.messages++
+	}
+	m.retained.remove(kept)
+	return Applied
+}
