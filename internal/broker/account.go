@@ -24,12 +24,14 @@ const (
 	PoolReaders
 	PoolHistoryBytes
 	PoolReceipts
+	PoolIncomingBytes
 
 	Pools // how many there are
 )
 
 var poolNames = [Pools]string{
 	"node_connections", "node_subscription_bytes", "node_queued_bytes", "node_history_readers", "node_history_bytes", "node_receipts",
+	"node_incoming_bytes",
 }
 
 // String returns the name that operators know.
@@ -47,7 +49,9 @@ const (
 // PoolSize returns the limit of a pool.
 func (b *Broker) PoolSize(p Pool) int64 {
 	l := b.limits.Load()
-	return int64([Pools]int{l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, readerSlots, l.MaxQueuedBytesTotal / 2, receiptSlots}[p])
+	return int64([Pools]int{
+		l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, readerSlots, l.MaxQueuedBytesTotal / 2, receiptSlots, l.MaxIncomingBytes,
+	}[p])
 }
 
 // account has what one user holds of the pools. All anonymous clients have one account, and so have all embedding programs.
@@ -58,8 +62,8 @@ type account struct {
 	dequeued atomic.Int64 // bytes that have ever left its clients' queues
 
 	// A user's clients wait for each other here, so that other users wait for one of them and not for all.
-	scanning sync.Mutex    // held by the one that scans the history, or is next to
-	waiting  chan struct{} // capacity 1; filled by the one that is next in client.await
+	scanning sync.Mutex           // held by the one that scans the history, or is next to
+	waiting  [Pools]chan struct{} // capacity 1; filled by the one that is next in client.await; made under Broker.shares.mu
 
 	_        [64]byte // keeps the writers' counter out of the cache line of the next one
 	enqueued int64    // bytes that have ever entered its clients' queues; the apply goroutine's
@@ -80,6 +84,16 @@ func (a *account) admits(p share.Pool, held, wants int64) bool {
 type shares struct {
 	mu   sync.Mutex
 	used [Pools]int64 // guarded by mu
+
+	strangers account // of the connections that have not logged in
+}
+
+// account returns the account that the client is charged to.
+func (c *client) account() *account {
+	if c.userQuota == nil {
+		return &c.broker.shares.strangers
+	}
+	return &c.userQuota.account
 }
 
 // pool returns the state of a pool. The caller holds shares.mu.
@@ -101,7 +115,7 @@ func (b *Broker) reservedConnections(limit int64) int64 {
 
 // hasRoom reports whether take would succeed now.
 func (c *client) hasRoom(p Pool, n int) bool {
-	b, a := c.broker, &c.userQuota.account
+	b, a := c.broker, c.account()
 	b.shares.mu.Lock()
 	defer b.shares.mu.Unlock()
 	return a.admits(b.pool(p), a.held[p].Load(), int64(n))
@@ -109,44 +123,58 @@ func (c *client) hasRoom(p Pool, n int) bool {
 
 // take charges the client's user for so much of a pool, unless that exceeds its share.
 func (c *client) take(p Pool, n int) bool {
-	b, a := c.broker, &c.userQuota.account
-	b.shares.mu.Lock()
-	defer b.shares.mu.Unlock()
-	if !a.admits(b.pool(p), a.held[p].Load(), int64(n)) {
-		return false
-	}
-	b.shares.used[p] += int64(n)
-	a.held[p].Add(int64(n))
-	return true
+	a := c.account()
+	return c.takeIf(p, n, func() bool { return a.admits(c.broker.pool(p), a.held[p].Load(), int64(n)) })
+}
+
+// takeBelow charges the client's user regardless of its share, unless all users together would then hold more than the limit.
+func (c *client) takeBelow(p Pool, n int, limit int64) bool {
+	return c.takeIf(p, n, func() bool { return c.broker.shares.used[p]+int64(n) <= limit })
 }
 
 // charge is take without a limit. A negative n returns what was taken.
-func (c *client) charge(p Pool, n int) {
+func (c *client) charge(p Pool, n int) { c.takeIf(p, n, func() bool { return true }) }
+
+// takeIf calls allowed with shares.mu held.
+func (c *client) takeIf(p Pool, n int, allowed func() bool) bool {
 	s := &c.broker.shares
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !allowed() {
+		return false
+	}
 	s.used[p] += int64(n)
-	c.userQuota.held[p].Add(int64(n))
+	c.account().held[p].Add(int64(n))
+	return true
 }
 
-// await takes one of a pool as soon as that is possible, and reports whether that was before ctx ended.
-func (c *client) await(ctx context.Context, p Pool) bool {
+// await takes so much of a pool as soon as that is possible, and reports whether that was before ctx ended.
+func (c *client) await(ctx context.Context, p Pool, n int) bool {
+	next := &c.account().waiting[p]
+	c.broker.shares.mu.Lock()
+	if *next == nil {
+		*next = make(chan struct{}, 1)
+	}
+	c.broker.shares.mu.Unlock()
 	select {
-	case c.userQuota.waiting <- struct{}{}:
-		defer func() { <-c.userQuota.waiting }()
+	case *next <- struct{}{}:
+		defer func() { <-*next }()
 	case <-ctx.Done():
 	}
 	for ; ctx.Err() == nil; sleep(ctx, lookForRoom) {
-		if c.take(p, 1) {
+		if c.take(p, n) {
 			return true
 		}
+	}
+	if c.ctx.Err() == nil {
+		c.refusedShare(p)
 	}
 	return false
 }
 
 // refusedShare records that the client is refused something because its user has its whole share of a pool.
 func (c *client) refusedShare(p Pool) {
-	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.userQuota.holder.String()}
+	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.account().holder.String()}
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
 }
 

@@ -76,6 +76,44 @@ func TestAGreedyUserLeavesConnections(t *testing.T) {
 	})
 }
 
+// Eve has her whole share, and opens further connections that hold their places for a while.
+func TestPassingConnectionsLeaveTheReserve(t *testing.T) {
+	const limit, reserve = 256, 256 / 64
+	for name, way := range map[string]func(k *kit, old *peer){
+		"takeovers that wait to be ordered": func(k *kit, old *peer) {
+			k.stream.freeze()
+			k.dial(old.name, mqtt.V5).connect(asEve)
+		},
+		"connections that are closing": func(k *kit, old *peer) {
+			old.set(func() { old.deaf = true })
+			old.send(&mqtt.Pingreq{})
+			k.settle()
+			old.send(&mqtt.Pingreq{}, &mqtt.Disconnect{})
+			k.settle()
+			k.dial("after "+old.name, mqtt.V5).connect(asEve)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config := eveAndBob()
+			config.MaxConnections = limit
+			play(t, config, func(k *kit) {
+				for i := range limit - reserve {
+					k.join(fmt.Sprint("eve-", i), mqtt.V5, asEve)
+				}
+				for _, old := range k.peers[:2*reserve] {
+					way(k, old)
+					k.settle()
+				}
+				bob := k.dial("bob", mqtt.V5)
+				bob.connect(asBob)
+				k.settle()
+				k.stream.resume()
+				bob.gets("CONNACK 00")
+			})
+		})
+	}
+}
+
 func TestANodeWithoutUsersKeepsNoConnections(t *testing.T) {
 	play(t, broker.Config{MaxConnections: 100, IgnoreNames: yes}, func(k *kit) {
 		for i := range 100 {
@@ -198,7 +236,7 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 // A large message for many slow clients counts once and is in memory once, in whatever way it comes to them.
 func TestALargeMessageIsNotCopiedForSlowClients(t *testing.T) {
 	const clients, size = 50, 4 << 20
-	for _, way := range []string{"local", "lasting", "retained"} {
+	for _, way := range []string{"local", "lasting", "retained", "properties"} {
 		play(t, broker.Config{MaxQueuedBytesTotal: 4 * size, MaxSessionExpiry: time.Hour}, func(k *kit) {
 			var before, after runtime.MemStats
 			runtime.GC()
@@ -219,7 +257,9 @@ func TestALargeMessageIsNotCopiedForSlowClients(t *testing.T) {
 				deaf.ask(1, mqtt.Subscription{Filter: "all"})
 				k.settle()
 			}
-			if way != "retained" {
+			if way == "properties" {
+				p.send(withProperties("all", size))
+			} else if way != "retained" {
 				p.publish("all", payload, 0, 0)
 			}
 			k.settle()
@@ -231,6 +271,24 @@ func TestALargeMessageIsNotCopiedForSlowClients(t *testing.T) {
 			}
 		})
 	}
+}
+
+// withProperties returns a message with user properties of about that size.
+func withProperties(topic string, size int) *mqtt.Publish {
+	var properties mqtt.UserProperties
+	for len(properties) < size {
+		properties = properties.Add("name", strings.Repeat("x", 30_000))
+	}
+	return &mqtt.Publish{Topic: topic, Forward: properties, Payload: []byte("end")}
+}
+
+func TestLargePropertiesArriveWhole(t *testing.T) {
+	play(t, broker.Config{}, func(k *kit) {
+		p, m := k.join("client", mqtt.V5), withProperties("all", 200_000)
+		p.subscribe("all")
+		p.send(m, m)
+		p.gets(describe(m), describe(m))
+	})
 }
 
 // slowVotes has a message of Eve's at index 1, whose certificate never comes, and one of Bob's at index 2.

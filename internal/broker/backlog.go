@@ -39,7 +39,7 @@ func (b *backlog) add(p postponed) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting = append(b.waiting, p)
-	b.bytes += p.size
+	b.resize(p.size)
 	if len(b.waiting) == 1 {
 		b.client.helpers.Go(b.run)
 	}
@@ -66,7 +66,7 @@ func (b *backlog) head() postponed {
 func (b *backlog) next() (postponed, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.bytes -= b.waiting[0].size
+	b.resize(-b.waiting[0].size)
 	b.waiting[0] = postponed{}
 	b.waiting = b.waiting[1:]
 	b.change.Broadcast()

@@ -127,6 +127,8 @@ type Config struct {
 	MaxSubscriptions int
 	// MaxSubscriptionBytes bounds the memory of the subscriptions of all local sessions (else 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int
+	// MaxIncomingBytes bounds PoolIncomingBytes. It must be many times MaxPacketSize. Default 1 GiB.
+	MaxIncomingBytes int
 	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is full, a message at
 	// QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97). Default 65,536 and 32 MiB.
 	MaxQueuedMessages int
@@ -154,6 +156,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxTopicLevels, math.MaxUint16+1)
 	orDefault(&c.MaxSubscriptions, 10_000)
 	orDefault(&c.MaxSubscriptionBytes, 2000<<20)
+	orDefault(&c.MaxIncomingBytes, 1<<30)
 	orDefault(&c.MaxQueuedMessages, 1<<16)
 	orDefault(&c.MaxQueuedBytes, 32<<20)
 	orDefault(&c.MaxQueuedBytesTotal, 1<<30)
@@ -216,6 +219,7 @@ func (c *Config) validate() error {
 		{"maximum topic levels", int64(c.MaxTopicLevels), math.MaxUint16 + 1},
 		{"maximum subscriptions", int64(c.MaxSubscriptions), math.MaxInt},
 		{"maximum subscription bytes", int64(c.MaxSubscriptionBytes), math.MaxInt},
+		{"maximum incoming bytes", int64(c.MaxIncomingBytes), math.MaxInt},
 		{"maximum queue messages", int64(c.MaxQueuedMessages), math.MaxInt},
 		{"maximum queue bytes", int64(c.MaxQueuedBytes), math.MaxInt},
 		{"maximum queue bytes in total", int64(c.MaxQueuedBytesTotal), math.MaxInt},

@@ -251,7 +251,7 @@ func (c *client) order(cmd replica.Command, token replica.Token, size int) error
 	}
 	in.postponed = true
 	c.backlog.add(postponed{cmd: cmd, token: token, size: size})
-	c.awaitBacklog(c.terms.MaxPacketSize)
+	c.awaitBacklog(c.backlogLimit())
 	return nil
 }
 
@@ -300,7 +300,8 @@ func (u *publisher) postpone(token replica.Token) {
 		size:     len(m.Topic) + len(m.Payload) + len(m.Properties),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.awaitBacklog(c.terms.MaxPacketSize)
+	c.releasePacket() // the backlog counts it now
+	c.awaitBacklog(c.backlogLimit())
 }
 
 // detach copies a message that may lie in the reader's buffer, in whole or, after a hook, in part.

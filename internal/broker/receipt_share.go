@@ -16,10 +16,7 @@ const receiptWait = 20 * time.Second
 func (c *client) issueInTurn(issuer *receipt.Issuer, q receipt.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, receiptWait)
 	defer cancel()
-	if !c.await(ctx, PoolReceipts) {
-		if c.ctx.Err() == nil {
-			c.refusedShare(PoolReceipts)
-		}
+	if !c.await(ctx, PoolReceipts, 1) {
 		return nil, receipt.ErrTimeout
 	}
 	defer c.charge(PoolReceipts, -1)

@@ -27,6 +27,7 @@ type source struct {
 	deadline time.Time     // of the socket; zero is none
 	woken    bool          // no packet was handled since the last wait
 	waiting  bool          // deadline applies to the packet that is awaited
+	part     int32         // bytes of that packet that Read has waited for
 	late     time.Duration // by how much deadline is still to be extended
 	buffer   readBuffer
 }
@@ -34,6 +35,8 @@ type source struct {
 // waiter is told what the reader has read, and that it is about to wait.
 type waiter interface {
 	countRead(bytes int)
+	countPacket(bytes int) error
+	releasePacket()
 	wakeAcked()     // before waiting for input
 	wakeReplied()   // before any wait
 	forgetMessage() // when the buffer is released
@@ -51,7 +54,13 @@ func (s *source) Read(p []byte) (n int, err error) {
 		b.hasFirst = false
 		n = copy(p, b.first[:])
 	default:
+		if size := int(s.part) + len(p); size > freeIncoming { // p is the rest of the memory that the packet has so far
+			if err = s.client.countPacket(size); err != nil {
+				return 0, err
+			}
+		}
 		n, err = s.readOn(p)
+		s.part += int32(n)
 	}
 	s.client.countRead(n)
 	s.turn.Spend(readWork + n)
@@ -103,6 +112,10 @@ func (s *source) setPatience(d time.Duration) {
 
 // next reads a packet. It is valid until the next call.
 func (s *source) next() (mqtt.Packet, error) {
+	if s.part != 0 {
+		s.part = 0
+		s.client.releasePacket()
+	}
 	if err := s.awaitInput(); err != nil {
 		return nil, err
 	}

@@ -2,8 +2,8 @@ package broker
 
 import "time"
 
-// A connection has no user until it has logged in, so no share bounds it. When the node is full, one that has been refused or is
-// slow to send CONNECT makes way for a new one. Otherwise anybody could fill the room that is kept for other users.
+// A connection has no user until it has logged in, so no share bounds it. When the node is full, one that has been refused, is
+// closing, or is slow to send CONNECT makes way for a new one. Otherwise anybody could fill the room that is kept for other users.
 const (
 	// strangerPatience is how long a connection has for its CONNECT on a full node.
 	strangerPatience = 2 * time.Second
@@ -34,7 +34,10 @@ func (b *Broker) dropStranger() bool {
 		if from <= now {
 			delete(b.strangers, c)
 			delete(b.open, c)
-			b.clients.Go(func() { c.conn.Close() }) // closing TLS may block
+			b.clients.Go(func() { // closing TLS may block
+				b.arrivals.leave(c)
+				c.conn.Close()
+			})
 			return true
 		}
 		if tried++; tried == strangersTried {

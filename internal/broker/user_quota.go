@@ -80,7 +80,7 @@ func (t *userQuotas) enter(user replica.Holder, shown, client string, granted Us
 	defer t.mu.Unlock()
 	a := t.byUser[user]
 	if a == nil {
-		a = &userQuota{user: user, account: account{holder: replica.Holder{Kind: user.Kind, Name: shown}, waiting: make(chan struct{}, 1)}, clients: map[string]int{}}
+		a = &userQuota{user: user, account: account{holder: replica.Holder{Kind: user.Kind, Name: shown}}, clients: map[string]int{}}
 	}
 	a.granted = granted
 	a.limits.Store(t.limitsOf(user.Name, granted))
@@ -130,16 +130,19 @@ func (h *handshake) openQuota() error {
 	if c.program != nil {
 		user.Kind = replica.OperatorHolder
 	}
+	c.releasePacket() // CONNECT was charged to the strangers
 	var ok bool
 	if c.userQuota, ok = b.userQuotas.enter(user, c.shownUser(), c.id, h.granted); !ok {
 		b.counters.crowdedUsers.Add(1)
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}
-	if c.take(PoolConnections, 1) {
+	if c.program != nil {
+		c.charge(PoolConnections, 1)
 		return nil
 	}
-	if c.program != nil || b.replacesOwn(c) {
-		c.charge(PoolConnections, 1)
+	// A takeover counts twice until it is ordered, so many at once must not use up the reserve.
+	limit := b.PoolSize(PoolConnections)
+	if c.take(PoolConnections, 1) || b.replacesOwn(c) && c.takeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
 	}
 	b.counters.crowdedUsers.Add(1)
@@ -157,8 +160,11 @@ func (b *Broker) replacesOwn(c *client) bool {
 	return old != nil && old.userQuota == c.userQuota
 }
 
+// leaveQuota is called when the connection begins to close. That may take seconds, in which no share bounds it.
 func (c *client) leaveQuota() {
+	c.releasePacket()
 	if c.userQuota != nil {
+		c.broker.markStranger(c, 0)
 		c.charge(PoolConnections, -1)
 		c.broker.userQuotas.leave(c.userQuota, c.id)
 	}

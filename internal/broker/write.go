@@ -141,10 +141,17 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.sent.apply(&out.packet, o.fits)
-		// Of a large payload only the beginning is copied, or each slow client would keep a copy of a message that counts once.
+		// Large properties and payloads are written from the message, or each slow client would keep a copy of what counts once.
+		out.buf = out.packet.AppendHead(out.buf, c.version)
+		if properties := out.packet.Forward; len(properties) > writeBuffer { // they end the head
+			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])
+			if err := o.flush(out, properties); err != nil {
+				return err
+			}
+		}
 		payload := out.packet.Payload
 		copied := min(len(payload), writeBuffer)
-		out.buf = append(out.packet.AppendHead(out.buf, c.version), payload[:copied]...)
+		out.buf = append(out.buf, payload[:copied]...)
 		sent++
 		if len(out.buf) >= writeBuffer {
 			if err := o.flush(out, payload[copied:]); err != nil {

@@ -1,0 +1,78 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// PoolIncomingBytes has the long packets that are being received or handled, and the backlogs.
+const (
+	// freeIncoming is how many bytes of a packet, and of a backlog, are not counted. So small packets never wait.
+	freeIncoming = 64 << 10
+	// incomingWait is how long a packet waits for room. A reader that waits would not notice that its client has gone.
+	incomingWait = 30 * time.Second
+)
+
+var errNoRoomToReceive = lawful{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of the memory for long packets"}}
+
+// countPacket is called when the packet that is being received has grown to so many bytes.
+//
+// In the first quarter of the pool a packet takes what it needs so far, or a few bytes would reserve much. Beyond that it waits for
+// as much as any packet needs, or all might wait for each other with a part.
+func (c *client) countPacket(bytes int) error {
+	b, held := c.broker, int(c.input.packet)
+	if bytes = min(bytes, c.terms.MaxPacketSize); bytes <= max(held, freeIncoming) {
+		return nil
+	}
+	if !c.takeBelow(PoolIncomingBytes, bytes-held, b.PoolSize(PoolIncomingBytes)/4) {
+		bytes = c.terms.MaxPacketSize
+		if err := c.awaitIncoming(bytes - held); err != nil {
+			return err
+		}
+	}
+	c.input.packet = int32(bytes)
+	return nil
+}
+
+// awaitIncoming takes so many bytes as soon as the user's share allows it. That time does not count for the keep alive.
+func (c *client) awaitIncoming(bytes int) error {
+	c.source.pause()
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(c.ctx, incomingWait)
+	defer cancel()
+	switch {
+	case c.await(ctx, PoolIncomingBytes, bytes):
+		c.source.putOff(time.Since(began))
+		return nil
+	case c.ctx.Err() != nil:
+		return errClosing
+	}
+	return errNoRoomToReceive
+}
+
+// releasePacket returns what countPacket has taken.
+func (c *client) releasePacket() {
+	if c.input.packet != 0 {
+		c.charge(PoolIncomingBytes, -int(c.input.packet))
+		c.input.packet = 0
+	}
+}
+
+// resize changes the size of the backlog, which counts in steps of freeIncoming. The first one is free, since backlogLimit always
+// allows it. The caller holds mu.
+func (b *backlog) resize(more int) {
+	if steps := max(1, (b.bytes+more)/freeIncoming) - max(1, b.bytes/freeIncoming); steps != 0 {
+		b.client.charge(PoolIncomingBytes, steps*freeIncoming)
+	}
+	b.bytes += more
+}
+
+// backlogLimit returns the size of the backlog above which the reader pauses.
+func (c *client) backlogLimit() int {
+	if c.backlog.exceeds(freeIncoming) && !c.hasRoom(PoolIncomingBytes, freeIncoming) {
+		return min(freeIncoming, c.terms.MaxPacketSize)
+	}
+	return c.terms.MaxPacketSize
+}
