@@ -231,7 +231,7 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 		answer, _ := r.Peek(r.Buffered())
 		return &ForeignError{Answer: bytes.Clone(answer)}
 	}
-	in := mqtt.NewReader(r, c.version, math.MaxInt)
+	in := mqtt.NewReader(r, c.version, math.MaxInt).Lenient()
 	answer, err := in.Next()
 	if err != nil {
 		return err

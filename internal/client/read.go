@@ -11,7 +11,7 @@ import (
 
 // read handles what the server sends until the connection ends, and returns why it did.
 func (c *Client) read(r *bufio.Reader) error {
-	in := mqtt.NewReader(r, c.version, math.MaxInt)
+	in := mqtt.NewReader(r, c.version, math.MaxInt).Lenient()
 	for {
 		p, err := in.Next()
 		if err != nil {

@@ -110,6 +110,9 @@ type property struct {
 func (d *decoder) properties(where place) {
 	if d.version == V5 {
 		section := d.bytes(int(d.varint()))
+		if d.lenient {
+			section = validProperties(section, where)
+		}
 		d.behind, d.rest = d.rest, section
 	} else {
 		d.behind, d.rest = d.rest, nil

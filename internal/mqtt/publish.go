@@ -71,7 +71,7 @@ func (d *decoder) publish(p *Publish, first byte) {
 // checkTopic checks the topic name of a PUBLISH, which may be empty with an alias.
 func (d *decoder) checkTopic(name []byte, alias uint16) {
 	switch {
-	case len(name) == 0 && alias != 0:
+	case len(name) == 0 && alias != 0, d.lenient:
 	case len(name) == 0 && d.version == V5:
 		d.fail(ProtocolError, "neither topic name nor topic alias")
 	case !validTopic(name): // [MQTT-3.3.2-2] [MQTT-4.7.3-1]

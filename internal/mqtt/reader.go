@@ -14,6 +14,7 @@ type Reader struct {
 	version Version
 	field   [4]byte // the remaining length
 	lending bool
+	lenient bool
 	publish Publish // returned by Next and reused
 	puback  Ack     // likewise
 	topic   string  // of the last PUBLISH, which the next one often has too
@@ -74,6 +75,9 @@ func (r *Reader) Next() (Packet, error) {
 // header checks the first byte, so that anything but MQTT is refused early, and decodes the remaining length, which
 // must not exceed the limit [MQTT-3.2.2-15].
 func (r *Reader) header(d *decoder, first byte) (size int, err error) {
+	if r.lenient && d.packet == TypePublish {
+		first &^= dupFlag // some servers leave it set at QoS 0
+	}
 	d.checkFirst(first)
 	if d.err != nil {
 		return 0, d.err
@@ -137,6 +141,10 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 		p = d.decode(first)
 	}
 	if d.err != nil {
+		if r.lenient && !d.lenient { // only now, so that valid packets cost no more
+			r.publish = Publish{}
+			return r.decode(&decoder{version: r.version, packet: d.packet, lenient: true}, first, body)
+		}
 		return nil, d.err
 	}
 	r.version = d.version // set by a CONNECT

@@ -18,7 +18,7 @@ func (d *decoder) suback() *Suback {
 	p.ReasonString, p.UserProperties = d.explanation()
 	p.Codes = d.reasons()
 	for _, c := range p.Codes {
-		if d.version != V5 && c.Failed() && c != UnspecifiedError { // [MQTT-3.9.3-2 of 3.1.1]
+		if d.version != V5 && c.Failed() && c != UnspecifiedError && !d.lenient { // [MQTT-3.9.3-2 of 3.1.1]
 			d.malformed("unknown return code")
 		}
 	}

@@ -13,6 +13,7 @@ type decoder struct {
 	err     *Error
 	version Version
 	packet  Type
+	lenient bool // see Reader.Lenient
 
 	// While next decodes properties, rest has only the remaining ones.
 	behind []byte // data after the properties
@@ -32,7 +33,7 @@ func (d *decoder) malformed(detail string) { d.fail(MalformedPacket, detail) }
 
 // end checks that there is no data left.
 func (d *decoder) end() {
-	if len(d.rest) > 0 {
+	if len(d.rest) > 0 && !d.lenient {
 		d.malformed("bytes behind the end")
 	}
 }
@@ -100,7 +101,7 @@ func (d *decoder) text() []byte { return d.checkText(d.binary()) }
 
 // checkText returns b, or fails.
 func (d *decoder) checkText(b []byte) []byte {
-	if !validText(b) {
+	if !validText(b) && !d.lenient {
 		d.malformed("string is not UTF-8 or holds U+0000")
 		return nil
 	}
@@ -156,7 +157,7 @@ func validTopic(b []byte) bool {
 // reason decodes a reason code that is valid for the packet.
 func (d *decoder) reason() ReasonCode {
 	c := ReasonCode(d.byte())
-	if d.err == nil && !c.validIn(d.packet) {
+	if d.err == nil && !c.validIn(d.packet) && !d.lenient {
 		d.malformed("reason code not known for this packet")
 	}
 	return c
