@@ -46,7 +46,7 @@ func open(ctx context.Context, s *Settings, b side.Bridge, socket net.Conn, o cl
 	}
 	// Receive subscribes if a SUBACK may come behind more than the queue holds: a backlog, or an earlier filter's retained messages.
 	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
-		if err := c.subscribe(ctx); err != nil {
+		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()
 			return nil, err
 		}

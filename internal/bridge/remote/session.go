@@ -8,11 +8,18 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/topic"
+)
+
+// Failed filters are tried again after half a second, and at last every 32 seconds.
+const (
+	filterDelay   = 500 * time.Millisecond
+	mostDoublings = 6
 )
 
 // session is what the cluster knows about the bridge's session on the broker; it is kept in the bridge's note. A CONNACK
@@ -23,6 +30,10 @@ type session struct {
 	Unsure bool `json:"unsure,omitempty"`
 	// Replaying has the filters whose retained messages may not all have arrived.
 	Replaying []side.From `json:"replaying,omitempty"`
+	// Failed has the filters that the broker has refused, or closed the connection for, the latest last. They wait for the others.
+	Failed []side.From `json:"failed,omitempty"`
+	// Doublings is how often the delay before they are tried again has doubled.
+	Doublings int `json:"doublings,omitempty"`
 }
 
 func (c *conn) note(ctx context.Context, s session) error {
@@ -49,12 +60,12 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 		return errors.Join(err, c.note(ctx, c.session))
 	}
 	if err == nil && !c.client.Connack().SessionPresent {
-		c.session = session{}
+		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
 	}
 	return err
 }
 
-// settle brings the session in line with the settings, and returns when its retained messages have arrived.
+// settle brings the session in line with the settings, and returns when it has all filters and their retained messages.
 func (c *conn) settle(ctx context.Context) error {
 	if c.session.Unsure {
 		if err := c.catchUp(ctx); err != nil {
@@ -62,7 +73,23 @@ func (c *conn) settle(ctx context.Context) error {
 		}
 		c.session.Unsure = c.arrived.Load() == 0 // an empty session gets no messages
 	}
-	if err := c.subscribe(ctx); err != nil {
+	err := c.fetch(ctx, false)
+	for s := &c.session; err == nil && len(s.Failed) > 0; err = c.fetch(ctx, true) {
+		select {
+		case <-time.After(filterDelay << s.Doublings):
+			s.Doublings = min(s.Doublings+1, mostDoublings)
+		case <-c.client.Done():
+			return c.lost()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// fetch subscribes, and returns when the retained messages have arrived.
+func (c *conn) fetch(ctx context.Context, again bool) error {
+	if err := c.subscribe(ctx, again); err != nil {
 		return err
 	}
 	for !c.replay.over() {
@@ -74,36 +101,64 @@ func (c *conn) settle(ctx context.Context) error {
 	return c.note(ctx, c.session)
 }
 
-// subscribe sends the difference between the session and the settings, which is usually none.
-func (c *conn) subscribe(ctx context.Context) error {
-	ctx, cancel := c.settings.limit(ctx)
+// subscribe sends the difference between the session and the settings, which is usually none. With again it includes the
+// filters that have failed.
+func (c *conn) subscribe(ctx context.Context, again bool) error {
+	limited, cancel := c.settings.limit(ctx)
 	defer cancel()
 	s := &c.session
 	for _, old := range s.Filters {
 		if !slices.ContainsFunc(c.bridge.In, func(from side.From) bool { return from.Name == old.Name }) {
-			if err := c.client.Unsubscribe(ctx, old.Name); err != nil {
+			if err := c.client.Unsubscribe(limited, old.Name); err != nil {
 				return err
 			}
 		}
 	}
 	s.Filters = slices.DeleteFunc(s.Filters, func(old side.From) bool { return s.Unsure || !slices.Contains(c.bridge.In, old) })
-	missing := without(c.bridge.In, s.Filters)
+	s.Failed = without(s.Failed, without(s.Failed, c.bridge.In))
+	missing := without(without(c.bridge.In, s.Filters), s.Failed)
+	if again {
+		missing = append(missing, s.Failed...)
+	}
 	s.Unsure, s.Replaying = false, append(without(s.Replaying, missing), missing...)
 	if err := c.note(ctx, *s); err != nil {
 		return err
 	}
 	c.replay.expect(s.Replaying)
 	for _, from := range missing { // one by one: clouds limit the filters of a packet, and a refusal names its filter
-		group, _, _ := topic.Parse(from.Name)
-		v5 := c.settings.v5()
-		subscription := mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5}
-		if err := c.client.SubscribeWith(ctx, subscription); err != nil {
+		if err := c.add(ctx, from); err != nil {
 			_ = c.note(ctx, *s) // at worst the granted filters are sent again
 			return fmt.Errorf("filter %s: %w", from.Name, err)
 		}
-		s.Filters = append(s.Filters, from)
+	}
+	if len(s.Failed) == 0 {
+		s.Doublings = 0
 	}
 	return c.note(ctx, *s)
+}
+
+// add subscribes to one filter, and tells how that went. The error is that of the connection.
+func (c *conn) add(ctx context.Context, from side.From) error {
+	ctx, cancel := c.settings.limit(ctx)
+	defer cancel()
+	group, _, _ := topic.Parse(from.Name)
+	s, v5, it := &c.session, c.settings.v5(), []side.From{from}
+	err := c.client.SubscribeWith(ctx, mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5})
+	_, refused := errors.AsType[*client.RefusedError](err)
+	if err != nil && !refused {
+		err = cmp.Or(c.lost(), context.Cause(ctx), err)
+	}
+	c.bridge.Tell("filter "+from.Name, err)
+	if s.Failed = without(s.Failed, it); err == nil {
+		s.Filters = append(s.Filters, from)
+		return nil
+	}
+	if s.Failed = append(s.Failed, from); !refused {
+		return err
+	}
+	s.Replaying = without(s.Replaying, it)
+	c.replay.expect(s.Replaying)
+	return nil
 }
 
 func without(all, others []side.From) []side.From {
