@@ -228,8 +228,13 @@ func (in *In) filter() string {
 }
 
 func (m *Mapping) check(filter string, fields ...string) (err error) {
-	if m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2) {
+	switch {
+	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
 		return errors.New("qos: want 0, 1 or 2")
+	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
+		return errors.New("max-qos: want 0, 1 or 2, and no qos beside it")
+	case m.Retain != nil && *m.Retain:
+		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
 	}
 	if m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields); err != nil {
 		return fmt.Errorf("to: %w", err)

@@ -73,6 +73,9 @@ type In struct {
 type Mapping struct {
 	To  string `toml:"to"`
 	QoS *int   `toml:"qos"` // nil: the message keeps its own
+	// MaxQoS and Retain are for sides that lack a QoS or retained messages, and cannot say so.
+	MaxQoS *int  `toml:"max-qos"`
+	Retain *bool `toml:"retain"` // false clears the flag
 
 	template template
 }
@@ -100,11 +103,17 @@ func (p *Plan) Match(name string) *Out {
 
 // QoSOf returns the QoS at which a message is passed on.
 func (m *Mapping) QoSOf(own byte) byte {
-	if m.QoS == nil {
-		return own
+	switch {
+	case m.QoS != nil:
+		return byte(*m.QoS)
+	case m.MaxQoS != nil:
+		return min(own, byte(*m.MaxQoS))
 	}
-	return byte(*m.QoS)
+	return own
 }
+
+// RetainOf returns the retain flag with which a message is passed on.
+func (m *Mapping) RetainOf(own bool) bool { return own && (m.Retain == nil || *m.Retain) }
 
 // Delay is a time between two attempts, such as "500ms".
 type Delay struct{ duration time.Duration }
