@@ -43,6 +43,7 @@ type owner struct {
 	// These belong to the goroutine that connects and sends.
 	redial    backoff
 	batchSize int
+	evidence  evidence
 	notBefore time.Time // the other side has asked for no traffic until then
 }
 

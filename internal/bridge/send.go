@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
@@ -17,6 +18,7 @@ const settledAfter = time.Second
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
 func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 	o.resume(conn.Committed())
+	o.evidence.healthy = false
 	for connected := time.Now(); await(ctx, o.leased); {
 		s := o.state()
 		if s.Paused {
@@ -27,7 +29,10 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 			continue
 		}
 		o.window.skip(side.Place{Index: s.Place})
-		batch := o.window.take(time.Now(), o.batchSize)
+		if err := o.callWitness(finishing, conn); err != nil {
+			return err
+		}
+		batch := o.nextBatch(time.Now())
 		if len(batch) == 0 {
 			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration()))
 		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
@@ -68,19 +73,20 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 	if len(records) == 0 {
 		return nil
 	}
+	began := time.Now()
 	answers, err := conn.Send(ctx, records, records[len(records)-1].Place)
-	if err != nil { // a slow side may never finish a large batch in time
-		o.batchSize = max(1, len(batch)/2)
-	} else {
-		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
-	}
 	var refused []int
 	var failure error
+	open, broke := -1, err // the first record that a break has left open
 	for i, at := range positions {
 		o.heed(answers[i])
+		if open < 0 && !side.Settled(answers[i]) && (err != nil || unanswered(answers[i])) {
+			open, broke = at, cmp.Or(err, answers[i])
+		}
 		switch outcomes[at] = answers[i]; {
 		case answers[i] == nil:
 			o.sent.Add(1)
+			o.evidence.passed(batch[at])
 		case side.Refused(answers[i]):
 			refused = append(refused, at)
 		case err != nil || errors.Is(answers[i], side.ErrUnsent):
@@ -89,6 +95,19 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 			o.retried.Add(1)
 			failure = answers[i]
 		}
+	}
+	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(broke, side.ErrLease) && time.Now().After(o.notBefore) {
+		if outcomes[open] = o.blame(batch[open], len(records) == 1, time.Since(began), broke); side.Refused(outcomes[open]) {
+			refused = append(refused, open)
+		}
+		if err != nil && len(records) == 1 {
+			err = fmt.Errorf("message for %.80q: %w", batch[open].Target, err)
+		}
+	}
+	if broke == nil {
+		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
+	} else if o.evidence.healthy = false; len(batch) > 1 { // a slow side may never finish a large batch in time
+		o.batchSize = len(batch) / 2
 	}
 	if failure = cmp.Or(o.setAside(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
 		o.report(failure)

@@ -41,6 +41,8 @@ type lane struct {
 	records []*side.Record
 	backoff backoff
 	due     time.Time
+
+	suspicion suspicion
 }
 
 func newWindow(place uint64, retry backoff, serial bool) *window {
@@ -87,7 +89,7 @@ func (w *window) add(records []*side.Record, next uint64) {
 	}
 }
 
-// take returns the next batch of at most size records. Unless it is empty, it has to be settled before the next call.
+// take returns the next batch of at most size records, without suspects. Unless it is empty, it has to be settled before the next call.
 func (w *window) take(now time.Time, size int) []*side.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +98,7 @@ func (w *window) take(now time.Time, size int) []*side.Record {
 	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
 	for key, l := range w.lanes {
 		// A key that is failing tries one record, so that it does not crowd the others out of the batch.
-		for more := !now.Before(l.due); more && len(l.records) > 0 && fits(); more = l.due.IsZero() || w.serial {
+		for more := !now.Before(l.due) && !l.suspected(); more && len(l.records) > 0 && fits(); more = l.due.IsZero() || w.serial {
 			board(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 		}
@@ -131,10 +133,7 @@ func (w *window) settle(now time.Time, outcomes []error) {
 			}
 			continue
 		}
-		if l == nil {
-			l = &lane{backoff: w.retry}
-			w.lanes[w.key(r)] = l
-		}
+		l = w.laneOf(r)
 		if !errors.Is(outcomes[i], side.ErrUnsent) && !l.due.After(now) {
 			l.due = now.Add(l.backoff.next())
 		}
@@ -145,6 +144,14 @@ func (w *window) settle(now time.Time, outcomes []error) {
 	}
 	w.flight = nil
 	w.freed.raise()
+}
+
+// laneOf returns the lane of a record, which it may have to add. The caller holds mu.
+func (w *window) laneOf(r *side.Record) *lane {
+	if w.lanes[w.key(r)] == nil {
+		w.lanes[w.key(r)] = &lane{backoff: w.retry}
+	}
+	return w.lanes[w.key(r)]
 }
 
 // release ends the delay of a lane whose first record is gone.
