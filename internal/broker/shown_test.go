@@ -120,6 +120,9 @@ func TestProgramsSeeAnAliasOnlyForACredential(t *testing.T) {
 					shown["the loss"] = owner.User
 				}
 			}
+			if k.holds(want, broker.PoolConnections) != 1 {
+				t.Errorf("%+v: %q holds no connection", test, want)
+			}
 			for where, name := range shown {
 				if name != want {
 					t.Errorf("%+v: %s has %q", test, where, name)
