@@ -44,6 +44,7 @@ type owner struct {
 	redial    backoff
 	batchSize int
 	evidence  evidence
+	ahead     ahead
 	notBefore time.Time // the other side has asked for no traffic until then
 }
 
@@ -51,9 +52,10 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	retry := backoff{least: r.plan.RetryMin.Duration(), most: r.plan.RetryMax.Duration()}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
-		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
+		window: newWindow(s.Place, retry, r.plan.Traits.Commits && !r.plan.Traits.Passes), redial: retry, batchSize: *r.plan.BatchSize,
 		partial: troubles{causes: map[string]string{}},
 	}
+	o.window.byTarget = r.plan.Traits.Passes
 	o.renewed.Store(&claimed)
 	return o
 }
@@ -119,15 +121,18 @@ func (o *owner) farApart(ordered, reached uint64) bool {
 // connect keeps a connection to the other side. It returns an error if this node has lost a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
 	for await(ctx, func() bool { return o.leased() && !o.state().Paused && time.Now().After(o.notBefore) }) {
+		current, stop := o.whileSecretsStay(ctx)
 		dial, err := o.plan.Load(o.cfg.Cluster, o.cfg.SecretsDir, note{o})
 		if err != nil {
+			stop()
 			return err
 		}
 		conn, err := dial(ctx, o.leased)
 		if err == nil {
-			err = o.exchange(ctx, alive, conn)
+			err = o.exchange(current, alive, conn)
 			conn.Close()
 		}
+		stop()
 		if ctx.Err() == nil && !errors.Is(err, errPaused) {
 			o.report(err)
 			o.heed(err)

@@ -18,7 +18,7 @@ const settledAfter = time.Second
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
 func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 	o.resume(conn.Committed())
-	o.evidence.healthy = false
+	o.ahead, o.evidence.healthy = o.aheadOf(conn), false
 	for connected := time.Now(); await(ctx, o.leased); {
 		s := o.state()
 		if s.Paused {
@@ -74,7 +74,7 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 		return nil
 	}
 	began := time.Now()
-	answers, err := conn.Send(ctx, records, records[len(records)-1].Place)
+	answers, err := conn.Send(ctx, records, o.window.through(records))
 	var refused []int
 	var failure error
 	open, broke := -1, err // the first record that a break has left open
@@ -101,7 +101,7 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 			refused = append(refused, open)
 		}
 		if err != nil && len(records) == 1 {
-			err = fmt.Errorf("message for %.80q: %w", batch[open].Target, err)
+			err = fmt.Errorf("%w; the message was for %.80q", err, batch[open].Target)
 		}
 	}
 	if broke == nil {
@@ -121,7 +121,7 @@ func (o *owner) sendable(batch []*side.Record) (records []side.Record, positions
 	records, positions = make([]side.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
-		if o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // since it was read
+		if o.ahead.has(&r) || o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // erased since it was read
 			continue
 		}
 		if r.HasExpiry {

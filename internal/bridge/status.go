@@ -39,6 +39,7 @@ type Status struct {
 	LagMessages int     `json:"lag_messages"`
 	LagSeconds  float64 `json:"lag_seconds"`
 	Aside       int     `json:"set_aside"`
+	LastRefusal string  `json:"last_refusal,omitempty"`
 }
 
 // Status returns what this node knows, by name. It does not wait for the node.
@@ -76,7 +77,7 @@ func (o *owner) describe(s *Status) {
 	if !o.leased() {
 		s.Problem = "the owner's lease has expired, because its commands are not ordered"
 	}
-	s.Running, s.Failing, s.Aside = true, s.Problem != "", o.aside.len()
+	s.Running, s.Failing, s.Aside, s.LastRefusal = true, s.Problem != "", o.aside.len(), o.aside.last()
 	records, oldest := o.window.lag()
 	if s.LagMessages = records; oldest != nil {
 		s.Oldest, s.LagSeconds = oldest.Place.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
@@ -115,6 +116,7 @@ type Bridge struct {
 	Sent        uint64  `json:"sent" jsonschema:"messages sent since the nodes started or the bridge was changed"`
 	Received    uint64  `json:"received" jsonschema:"messages received since then"`
 	Refused     int     `json:"refused" jsonschema:"messages that are retained below $foxmq/refused/NAME/"`
+	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic and the reason of the newest of them"`
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot take it"`
 }
@@ -166,6 +168,7 @@ func (b *Bridges) combine(state *replica.Bridge, answers []ask.Answer[[]Status])
 		v.Sent, v.Received, v.Refusing = v.Sent+s.Sent, v.Received+s.Received, v.Refusing || s.Refusing
 		if state.OwnedBy(a.Node) {
 			v.Problem, v.LagMessages, v.LagSeconds, v.Refused = printable(s.Problem), s.LagMessages, s.LagSeconds, s.Aside
+			v.LastRefusal = printable(s.LastRefusal)
 		} else if s.Unfit {
 			v.Unfit = append(v.Unfit, Unfit{a.Node, printable(s.Problem)})
 		}

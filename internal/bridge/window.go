@@ -22,6 +22,7 @@ const (
 type window struct {
 	retry         backoff
 	serial        bool // all records count as one key
+	byTarget      bool // a record's target counts as its key
 	filled, freed signal
 
 	mu       sync.Mutex
@@ -41,6 +42,7 @@ type lane struct {
 	records []*side.Record
 	backoff backoff
 	due     time.Time
+	doubted bool // its last failure was side.ErrDoubt
 
 	suspicion suspicion
 }
@@ -60,6 +62,9 @@ func before(a, b side.Place) bool {
 func (w *window) key(r *side.Record) string {
 	if w.serial {
 		return ""
+	}
+	if w.byTarget {
+		return r.Target
 	}
 	return r.Key
 }
@@ -97,8 +102,7 @@ func (w *window) take(now time.Time, size int) []*side.Record {
 	fits := func() bool { return len(w.flight) < size && bytes < batchBytes }
 	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
 	for key, l := range w.lanes {
-		// A key that is failing tries one record, so that it does not crowd the others out of the batch.
-		for more := !now.Before(l.due) && !l.suspected(); more && len(l.records) > 0 && fits(); more = l.due.IsZero() || w.serial {
+		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits(); n-- {
 			board(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 		}
@@ -120,6 +124,19 @@ func (w *window) take(now time.Time, size int) []*side.Record {
 	return w.flight
 }
 
+// quota returns how many records of a lane a batch may have. A key that is failing tries few, so that it does not crowd the others out.
+func (w *window) quota(l *lane, now time.Time) int {
+	switch {
+	case now.Before(l.due) || l.suspected():
+		return 0
+	case l.due.IsZero() || w.serial:
+		return len(l.records)
+	case l.doubted:
+		return side.Doubted
+	}
+	return 1
+}
+
 // settle takes the outcomes of the batch. Nil finishes a record, side.ErrUnsent returns it, and any other error also delays its key.
 func (w *window) settle(now time.Time, outcomes []error) {
 	w.mu.Lock()
@@ -135,7 +152,7 @@ func (w *window) settle(now time.Time, outcomes []error) {
 		}
 		l = w.laneOf(r)
 		if !errors.Is(outcomes[i], side.ErrUnsent) && !l.due.After(now) {
-			l.due = now.Add(l.backoff.next())
+			l.due, l.doubted = now.Add(l.backoff.next()), errors.Is(outcomes[i], side.ErrDoubt)
 		}
 		returned[l] = append(returned[l], r)
 	}

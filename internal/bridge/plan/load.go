@@ -19,6 +19,7 @@ const serversFile = "allowed-servers"
 type Owner interface {
 	side.Note
 	Tell(subject string, cause error)
+	Lost(subject string, count uint64)
 }
 
 // Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge. Only dialling needs cluster and owner.
@@ -28,7 +29,7 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (side.Dial, error) {
 	}
 	b := p.bridge()
 	if b.Cluster, b.Dir = cluster, dir; owner != nil {
-		b.Note, b.Troubles = owner, owner.Tell
+		b.Note, b.Troubles, b.Losses = owner, owner.Tell, owner.Lost
 	}
 	dial, err := p.Side.Load(b)
 	if err != nil {

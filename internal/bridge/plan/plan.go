@@ -83,6 +83,10 @@ type Mapping struct {
 // bridge returns what the side has to know of the table.
 func (p *Plan) bridge() side.Bridge {
 	b := side.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
+	b.Rules = fmt.Sprintf("%q%q", p.Events, p.EventsTo)
+	for i := range p.Out {
+		b.Rules += fmt.Sprintf("%q%q", p.Out[i].Filter, p.Out[i].To)
+	}
 	for i := range p.In {
 		b.In = append(b.In, side.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})
 	}

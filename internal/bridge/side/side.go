@@ -21,6 +21,8 @@ type Bridge struct {
 	Name string
 	Out  bool   // the bridge sends
 	In   []From // what it receives
+	// Rules differs if the bridge would send a message to another target.
+	Rules string
 
 	// Check does not need these.
 	Cluster string // the same on all nodes and for ever; hexadecimal
@@ -28,6 +30,8 @@ type Bridge struct {
 	Note    Note
 	// Troubles may be nil. Sides call Tell.
 	Troubles func(subject string, cause error)
+	// Losses may be nil. Sides call Lost.
+	Losses func(subject string, count uint64)
 }
 
 // Tell reports a lasting trouble with one subject, such as "filter a/#" or "topic orders", while the rest goes on. A nil cause ends
@@ -60,6 +64,8 @@ type Traits struct {
 	Servers []string
 	// Commits says that a batch is written entirely or not at all, together with its place. See Conn.Send.
 	Commits bool
+	// Passes says that a side which commits lets targets pass one that has to wait. See Passer.
+	Passes bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
 	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
