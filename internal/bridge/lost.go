@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// lossShown is how long the bridge's status names a loss on the other side.
-const lossShown = time.Hour
+// lossShown is how long the bridge's status names a loss on the other side. Further ones meanwhile are not logged.
+const lossShown = 10 * time.Minute
 
 // Lost implements plan.Owner.
 func (o *owner) Lost(subject string, count uint64) {
@@ -17,8 +17,8 @@ func (o *owner) Lost(subject string, count uint64) {
 	if count > 0 {
 		cause = fmt.Errorf("up to %d records were deleted there before the bridge read them", count)
 	}
-	o.log.Warn("bridge missed records that the other side deleted; keep them longer there", zap.String("part", printable(subject)), zap.Error(cause))
-	subject = "loss in " + subject
-	o.partial.set(subject, cause)
-	time.AfterFunc(lossShown, func() { o.partial.set(subject, nil) })
+	if part := "loss in " + subject; o.partial.set(part, cause) {
+		o.log.Warn("bridge missed records on the other side; keep them longer there", zap.String("part", printable(subject)), zap.Error(cause))
+		time.AfterFunc(lossShown, func() { o.partial.set(part, nil) })
+	}
 }

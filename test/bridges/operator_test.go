@@ -122,15 +122,36 @@ func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 	s, kafka := start(t, 1), sides.Kafka(t)
 	late := kafka.Hide("late")
 	kafka.Hide("never")
-	s.apply(`bridge = [{ name = "b", retry-max = "200ms", out = [{ filter = "+", to = "{1}" }], kafka = { brokers = [%q], timeout = "2s" } }]`, kafka.Addr)
-	s.say("late", "waits")
-	s.await("b", "the message to outlast the timeout", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "topic late") && b.LagSeconds > 3 })
+	const config = `bridge = [{ name = "b", retry-max = "200ms", out = [%s{ filter = "+", to = "{1}" }], kafka = { brokers = [%q], timeout = %q } }]`
+	got := func(target string) (payloads []string) {
+		for _, g := range kafka.Read() {
+			if g.Target == target {
+				payloads = append(payloads, g.Payload)
+			}
+		}
+		return payloads
+	}
+	s.apply(config, "", kafka.Addr, "30s")
+	s.say("late", "1", "2")
+	s.say("there", "a")
+	arrives(t, kafka, "there", "a")
+	s.await("b", "the cause", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "topic late") && b.LagMessages == 2 })
+	s.apply(config, "", kafka.Addr, "40s") // a new owner reads from the first message on
+	s.say("late", "3")
+	s.say("there", "b")
+	arrives(t, kafka, "there", "b")
 	late.Remove()
-	arrives(t, kafka, "late", "waits")
-	s.say("never", "refused")
-	s.say("late", "passes")
-	arrives(t, kafka, "late", "passes")
-	s.await("b", "one refusal", func(b *bridge.Bridge) bool { return b.Refused == 1 })
+	arrives(t, kafka, "late", "3")
+	if all := fmt.Sprint(got("late"), got("there")); all != "[1 2 3] [a b]" {
+		t.Errorf("Kafka has %s", all)
+	}
+
+	s.say("never", "moved")
+	s.say("there", "c")
+	arrives(t, kafka, "there", "c")
+	s.apply(config, `{ filter = "never", to = "there" }, `, kafka.Addr, "40s") // a topic that has passed it
+	arrives(t, kafka, "there", "moved")
+	s.await("b", "no refusal", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 0 })
 }
 
 var bulk = strings.Repeat("x", 64<<10)

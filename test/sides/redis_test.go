@@ -1,6 +1,7 @@
 package sides
 
 import (
+	"context"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
@@ -29,6 +30,104 @@ func TestRedisRightsAndMemory(t *testing.T) {
 		s.do("CONFIG", "SET", "maxmemory", 0)
 		equal(t, b.dial().Committed(), batch[2].Place)
 		arrived(t, s, batch[0], batch[2])
+	})
+}
+
+// login gives the bridge a user with these rules.
+func (s *RedisServer) login(b *bridge, rules ...any) {
+	s.do(append([]any{"ACL", "SETUSER", "u", "on", ">p", "+@all", "resetchannels"}, rules...)...)
+	b.set(`username = "u"; password.file = "p"`)
+	b.file("p", "p")
+}
+
+func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+		s.login(b, "~out", "~foxmq-*", "%R~readable")
+		conn, batch := b.dial(), records(1, 3)
+		batch[1].Target = "readable"
+		equal(t, send(t, conn, batch...), []uint64{2})
+		arrived(t, s, batch[0], batch[2])
+		for _, rules := range [][]any{{"resetkeys", "%R~*"}, {"resetkeys"}, {"allkeys", "-xadd"}} {
+			s.login(b, rules...)
+			outcomes, err := conn.Send(kit.Context(t), records(4, 4), record(4).Place)
+			fails(t, err, "NOPERM")
+			equal(t, outcomes, side.Unsent(1))
+		}
+	})
+}
+
+func TestRedisReadsTheStreamsThatItCan(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+		s.login(b, "~in", "~changed", "~foxmq-*", "%W~forbidden")
+		b.from("forbidden", "changed", "in")
+		told := b.listen()
+		s.Put("forbidden", "c")
+		s.Put("in", "a")
+		b.receive()
+		b.expect("a")
+		told.await("stream forbidden", "NOPERM")
+		s.do("SET", "changed", "not a stream")
+		s.Put("in", "b")
+		told.await("stream changed", "WRONGTYPE")
+		b.expect("a", "b")
+		s.do("ACL", "SETUSER", "u", "allkeys")
+		b.expect("a", "b", "c")
+		told.await("stream forbidden", "")
+	})
+}
+
+func TestRedisForbiddenChannels(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+		s.login(b, "&out")
+		b.set(`mode = "channels"`)
+		b.from("late", "out")
+		told, batch := b.listen(), records(1, 2)
+		conn, _ := b.receive()
+		told.await("channel late", "NOPERM")
+		batch[0].Target = "late"
+		for range 2 { // nothing shows yet that the user may publish at all
+			_, err := trySend(t, conn, batch[0])
+			fails(t, err, "channel late: NOPERM")
+		}
+		send(t, conn, batch[1])
+		equal(t, send(t, conn, batch[0]), []uint64{1})
+		b.expect("2")
+		s.do("ACL", "SETUSER", "u", "&late")
+		told.await("channel late", "")
+		kit.Await(t, "the subscription", func() bool { return s.do("PUBSUB", "NUMPAT") == int64(2) })
+		s.do("PUBLISH", "late", "3")
+		b.expect("2", "3")
+	})
+}
+
+// gate lets a test act between two reads.
+type gate struct {
+	*bridge
+	next func()
+}
+
+func (g gate) Take(ctx context.Context, messages []side.Incoming) error {
+	defer g.next()
+	return g.bridge.Take(ctx, messages)
+}
+
+func TestRedisTellsOfTrimmedEntries(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+		b.from("in")
+		told := b.listen()
+		keepLast := func(payloads ...string) {
+			s.Put("in", payloads...)
+			s.do("XTRIM", "in", "MAXLEN", 1)
+		}
+		keepLast("old", "a")
+		ctx, cancel := context.WithCancel(kit.Context(t))
+		defer cancel()
+		steps := []func(){func() { keepLast("b") }, func() { keepLast("c", "d", "e") }, cancel}
+		fails(t, b.dial().Receive(ctx, gate{b, func() { steps[0](); steps = steps[1:] }}), "")
+		keepLast("f", "g")
+		b.receive()
+		b.expect("a", "b", "e", "g")
+		told.await("losses", "[stream in: 2 stream in: 0]")
 	})
 }
 

@@ -22,9 +22,11 @@ type conn struct {
 	options   []kgo.Opt       // common to the producer and the consumer
 	leased    context.Context // ends with the lease
 	client    *kgo.Client
-	id        string // the transactional id; empty without transactions
-	targets   map[string]*target
+	id        string          // the transactional id; empty without transactions
+	found     map[string]bool // the topics that can be written to
 	committed side.Place
+	ahead     map[string]side.Place // by topic
+	failure   lastFailure
 	serial    int64 // of the last place that was stored
 }
 
@@ -48,7 +50,7 @@ func (c *conn) open(ctx context.Context) (_ side.Conn, err error) {
 	options := append(slices.Clone(c.options),
 		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
 		// A batch is buffered whole before it leaves, so that a failure also stops all later records of its partition.
-		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32),
+		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), kgo.WithLogger(&c.failure), kgo.WithHooks(&c.failure),
 	)
 	if b.Out && s.transactional() {
 		c.id = cmp.Or(s.TransactionalID, b.ID())
@@ -70,9 +72,7 @@ func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err
 	}
-	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "foxmq", "1"
-	versions, err := request.RequestWith(ctx, c.client)
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.client)
 	if err != nil {
 		return err
 	}
@@ -93,16 +93,22 @@ func (c *conn) within(ctx context.Context, exchange func(context.Context) error)
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Patience())
 	defer cancel()
 	defer context.AfterFunc(c.leased, cancel)()
+	earlier := c.failure.Load()
 	err := exchange(ctx)
 	if err != nil && c.leased.Err() != nil {
 		return side.ErrLease
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
+		if last := c.failure.Load(); last != earlier && !errors.Is(*last, context.DeadlineExceeded) {
+			return fmt.Errorf("no success with Kafka within %v: %w", c.settings.Patience(), *last)
+		}
 		return fmt.Errorf("no answer from Kafka within %v: %w", c.settings.Patience(), err)
 	}
 	return err
 }
 
 func (c *conn) Committed() side.Place { return c.committed }
+
+func (c *conn) Ahead() map[string]side.Place { return c.ahead }
 
 func (c *conn) Close() { c.client.Close() }

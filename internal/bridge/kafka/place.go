@@ -3,7 +3,10 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +18,11 @@ import (
 // The place is the metadata of a consumer group's offset, which a transaction can include without a topic of its own. An
 // offset has to belong to a partition, so it goes to partition 0 of a topic that the transaction writes to. The offset
 // itself is a serial number, which tells the newest place among those of several topics.
+//
+// While records wait for a topic, the place cannot move. Each topic that is written to then gets "PLACE LAST RULES", where LAST
+// is its own last record, and RULES a hash of the rules. Under other rules a record that waits could belong to this topic.
+
+func (c *conn) rules() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(c.bridge.Rules))) }
 
 // loadPlace reads the newest place.
 func (c *conn) loadPlace(ctx context.Context) error {
@@ -29,19 +37,44 @@ func (c *conn) loadPlace(ctx context.Context) error {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return err
 			}
-			if p.Offset > c.serial && p.Metadata != nil {
-				if c.committed, err = side.ParsePlace(*p.Metadata); err != nil {
+			if p.Offset > 0 && p.Metadata != nil {
+				if err := c.parsePlace(t.Topic, p.Offset, *p.Metadata); err != nil {
 					return err
 				}
-				c.serial = p.Offset
 			}
 		}
 	}
 	return kerr.ErrorForCode(response.ErrorCode)
 }
 
-// storePlace adds the place to the open transaction.
-func (c *conn) storePlace(ctx context.Context, topic string, place side.Place) error {
+func (c *conn) parsePlace(topic string, serial int64, metadata string) (err error) {
+	place, rest, _ := strings.Cut(metadata, " ")
+	if last, same := strings.CutSuffix(rest, " "+c.rules()); same {
+		c.ahead[topic], err = side.ParsePlace(last)
+	}
+	if err == nil && serial > c.serial {
+		c.serial = serial
+		c.committed, err = side.ParsePlace(place)
+	}
+	return err
+}
+
+// places returns the metadata to store with a batch, by topic.
+func (c *conn) places(batch []entry, through side.Place) map[string]string {
+	if through != (side.Place{}) {
+		return map[string]string{batch[0].Topic: through.String()}
+	}
+	places, rules := map[string]string{}, c.rules()
+	for i := len(batch) - 1; i >= 0; i-- {
+		if e := &batch[i]; places[e.Topic] == "" {
+			places[e.Topic] = fmt.Sprintf("%s %s %s", c.committed, e.place, rules)
+		}
+	}
+	return places
+}
+
+// storePlace adds the places to the open transaction.
+func (c *conn) storePlace(ctx context.Context, places map[string]string) error {
 	producer, epoch, err := c.client.ProducerID(ctx)
 	if err != nil {
 		return err
@@ -55,10 +88,10 @@ func (c *conn) storePlace(ctx context.Context, topic string, place side.Place) e
 		return err
 	}
 	c.serial++
-	offset := kmsg.TxnOffsetCommitRequestTopicPartition{Offset: c.serial, LeaderEpoch: -1, Metadata: new(place.String())}
-	commit := &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: c.id, Group: c.id, ProducerID: producer, ProducerEpoch: epoch, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}}},
+	commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: c.id, Group: c.id, ProducerID: producer, ProducerEpoch: epoch, Generation: -1}
+	for topic, place := range places {
+		offset := []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: c.serial, LeaderEpoch: -1, Metadata: &place}}
+		commit.Topics = append(commit.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: offset})
 	}
 	response, err := commit.RequestWith(ctx, c.client)
 	if err != nil {

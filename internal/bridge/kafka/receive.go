@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,14 +26,16 @@ type consumer struct {
 	*conn
 	reader  *kgo.Client
 	inbox   side.Inbox
-	offsets map[string]side.Offset // when reading began
+	offsets map[string]side.Offset // of the last record that was read from each source
 	topics  map[string]*topic
 }
 
 type topic struct {
-	from    int      // position in Bridge.In
-	id      [16]byte // zero before Kafka 2.8
-	sources []string // by partition
+	from     int // position in Bridge.In
+	identity identity
+	reported [16]byte // the ID at the last look
+	sources  []string // by partition; nil while the topic is not being read
+	failed   bool     // since the last look
 }
 
 func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
@@ -41,15 +45,17 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 	}
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(), // so that their offsets do not look like a loss
 	)...)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
 	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
+	var known map[string]identity
+	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // it may be empty, or from another kind of side
 	for i, from := range slices.Backward(c.bridge.In) {
-		r.topics[from.Name] = &topic{from: i}
+		r.topics[from.Name] = &topic{from: i, identity: known[from.Name]}
 	}
 	for {
 		if err := c.within(ctx, r.look); err != nil {
@@ -61,37 +67,51 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 	}
 }
 
-// look begins to read the partitions that are new.
+// look begins to read the topics and partitions that are new, or readable again.
 func (c *consumer) look(ctx context.Context) error {
 	topics, err := describe(ctx, c.reader, maps.Keys(c.topics))
 	if err != nil {
 		return err
 	}
 	for _, found := range topics {
-		if c.topics[*found.Topic] == nil {
+		name, t := *found.Topic, c.topics[*found.Topic]
+		if t == nil {
 			continue
 		}
-		name, t := *found.Topic, c.topics[*found.Topic]
 		if err := kerr.ErrorForCode(found.ErrorCode); err != nil {
-			return fmt.Errorf("topic %s: %w", name, err)
+			c.drop(name, err)
+			continue
 		}
-		if t.sources != nil && t.id != found.TopicID {
-			return recreated(name)
+		if !t.failed {
+			c.bridge.Tell("topic "+name, nil)
 		}
-		t.id = found.TopicID
+		now := c.identify(name, hex.EncodeToString(found.TopicID[:]))
+		if now != t.identity || t.reported != found.TopicID {
+			c.drop(name, nil)
+		}
+		t.identity, t.reported, t.failed = now, found.TopicID, false
 		added := map[int32]kgo.Offset{}
 		for p := len(t.sources); p < len(found.Partitions); p++ {
-			t.sources = append(t.sources, fmt.Sprintf("%s/%x/%d", name, t.id, p))
+			t.sources = append(t.sources, fmt.Sprintf("%s/%s/%d", name, now.Label, p))
 			added[int32(p)] = c.start(t.sources[p])
 		}
 		if len(added) > 0 {
 			c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{name: added})
 		}
 	}
-	return nil
+	return c.remember(ctx)
 }
 
-func recreated(name string) error { return fmt.Errorf("topic %s was deleted and created again", name) }
+// drop stops reading a topic until the next look.
+func (c *consumer) drop(name string, cause error) {
+	t := c.topics[name]
+	if t.sources != nil {
+		c.reader.PurgeTopicsFromConsuming(name)
+	}
+	if t.sources, t.failed = nil, cause != nil; t.failed {
+		c.bridge.Tell("topic "+name, cause)
+	}
+}
 
 func (c *consumer) start(source string) kgo.Offset {
 	if last, ok := c.offsets[source]; ok {
@@ -110,43 +130,69 @@ func (c *consumer) read(ctx context.Context) error {
 	defer context.AfterFunc(c.leased, cancel)()
 	for interval.Err() == nil {
 		fetches := c.reader.PollRecords(interval, side.BatchSize)
-		for _, failed := range fetches.Errors() {
-			if !errors.Is(failed.Err, interval.Err()) {
-				return fmt.Errorf("topic %s: %w", failed.Topic, failed.Err)
+		if messages := c.decode(fetches); len(messages) > 0 {
+			if err := c.inbox.Take(ctx, messages); err != nil {
+				return err
 			}
 		}
-		messages, err := c.decode(fetches)
-		if len(messages) > 0 {
-			err = c.inbox.Take(ctx, messages)
-		}
-		if err != nil {
-			return err
+		for _, failed := range fetches.Errors() {
+			if c.topics[failed.Topic] != nil {
+				c.drop(failed.Topic, failed.Err)
+			} else if !errors.Is(failed.Err, interval.Err()) {
+				return failed.Err
+			}
 		}
 	}
 	return ctx.Err()
 }
 
-func (c *consumer) decode(fetches kgo.Fetches) (messages []side.Incoming, _ error) {
+func (c *consumer) decode(fetches kgo.Fetches) (messages []side.Incoming) {
 	for _, fetch := range fetches {
 		for _, fetched := range fetch.Topics {
 			t := c.topics[fetched.Topic]
-			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.id {
-				return nil, recreated(fetched.Topic)
+			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.reported { // the next look tells which topic it is
+				c.drop(fetched.Topic, nil)
 			}
-			fetched.EachRecord(func(k *kgo.Record) {
-				if m := c.incoming(t, k); !side.Passed(m.Properties, c.bridge.Cluster) {
-					messages = append(messages, m)
+			for _, p := range fetched.Partitions {
+				for _, k := range p.Records {
+					if !c.advance(t, k, p.LogStartOffset) {
+						continue
+					}
+					if m := c.incoming(t, k); !side.Passed(m.Properties, c.bridge.Cluster) {
+						messages = append(messages, m)
+					}
 				}
-			})
+			}
 		}
 	}
-	return messages, nil
+	return messages
+}
+
+// advance notes that a record has been read from a partition that begins at start, and reports whether it is wanted.
+func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
+	if int(k.Partition) >= len(t.sources) {
+		return false
+	}
+	source := t.sources[k.Partition]
+	last, begun := c.offsets[source]
+	switch lost := min(start, k.Offset) - int64(last[0]) - 1; {
+	case !begun && (k.Attrs.IsControl() || k.Timestamp.UnixMilli() < c.settings.Since.UnixMilli()):
+		return false // for a time in the future, Kafka answers with the partition's end
+	case begun && k.Offset <= int64(last[0]) && t.identity.Label != t.identity.ID:
+		t.identity.Label = t.identity.ID // the offsets from before the topic had an ID are those of an earlier topic
+		c.drop(k.Topic, nil)
+		return false
+	case begun && lost > 0:
+		c.bridge.Lost("topic "+k.Topic, uint64(lost))
+	}
+	c.offsets[source] = side.Offset{uint64(k.Offset)}
+	return !k.Attrs.IsControl()
 }
 
 func (c *consumer) incoming(t *topic, k *kgo.Record) side.Incoming {
 	m := side.Incoming{
 		Message: side.Message{Topic: k.Topic, Payload: k.Value, QoS: c.bridge.In[t.from].QoS},
-		From:    t.from, Name: k.Topic, Key: string(k.Key), Source: t.sources[k.Partition], Offset: side.Offset{uint64(k.Offset)},
+		From:    t.from, Name: k.Topic, Key: side.Text(string(k.Key)), Source: t.sources[k.Partition], Offset: side.Offset{uint64(k.Offset)},
 	}
 	m.SetHeaders(func(yield func(name, value string) bool) {
 		for _, h := range k.Headers {

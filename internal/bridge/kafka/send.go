@@ -21,13 +21,14 @@ const siftTime = 2 * time.Second
 // entry is a record on its way to Kafka.
 type entry struct {
 	kgo.Record
+	place   side.Place
 	outcome *error
 }
 
 func (c *conn) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
 	outcomes, batch := side.Unsent(len(records)), make([]entry, len(records))
 	for i := range records {
-		batch[i] = entry{c.encode(&records[i]), &outcomes[i]}
+		batch[i] = entry{c.encode(&records[i]), records[i].Place, &outcomes[i]}
 		if err := c.check(&batch[i].Record); err != nil {
 			outcomes[i] = &side.Refusal{Reason: err.Error()}
 		}
@@ -35,16 +36,20 @@ func (c *conn) Send(ctx context.Context, records []side.Record, through side.Pla
 	if len(records) == 0 || slices.ContainsFunc(outcomes, side.Refused) {
 		return outcomes, nil
 	}
-	err := c.within(ctx, func(ctx context.Context) error { return c.findTargets(ctx, batch) })
-	if err != nil || c.holdMissing(batch) && c.id != "" {
+	if err := c.within(ctx, func(ctx context.Context) error { return c.holdMissing(ctx, batch) }); err != nil {
 		return outcomes, err
 	}
-	if c.id == "" {
-		batch = slices.DeleteFunc(batch, func(e entry) bool { return c.targets[e.Topic].err != nil })
+	if batch = slices.DeleteFunc(batch, c.waits); len(batch) < len(records) {
+		through = side.Place{}
+	}
+	if c.id == "" || len(batch) == 0 {
 		return outcomes, c.sift(ctx, batch, func() bool { return false })
 	}
 	return outcomes, c.sendTransaction(ctx, batch, outcomes, through)
 }
+
+// waits reports whether an entry's topic is missing or forbidden.
+func (c *conn) waits(e entry) bool { return !c.found[e.Topic] }
 
 func (c *conn) encode(r *side.Record) kgo.Record {
 	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Timestamp: r.Time, Headers: make([]kgo.RecordHeader, 0, 8)}
@@ -83,6 +88,11 @@ func rejected(err error) bool {
 	}, code)
 }
 
+// refusesCompression reports whether Kafka objects to the codec. Event Hubs answers with the first code.
+func (c *conn) refusesCompression(err error) bool {
+	return c.settings.Compression != "none" && (errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
+}
+
 // sendTransaction commits the batch with its place, or finds records that prevent it. After an error, the next connection
 // aborts the transaction.
 func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through side.Place) error {
@@ -96,6 +106,15 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		suspects, err := c.produce(ctx, part)
 		if err != nil {
 			return err
+		}
+		if slices.ContainsFunc(part, c.waits) { // a topic has turned out to be forbidden
+			if err := c.abort(ctx); err != nil {
+				return err
+			}
+			if batch = slices.DeleteFunc(batch, c.waits); len(batch) == 0 {
+				return nil
+			}
+			return c.sendTransaction(ctx, batch, outcomes, side.Place{})
 		}
 		if rest = rest[len(part):]; suspects == nil {
 			continue
@@ -112,15 +131,19 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		rest, step = batch, max(step/4, 1) // they were only too large together
 	}
 	err := c.within(ctx, func(ctx context.Context) error {
-		if err := retry(ctx, func() error { return c.storePlace(ctx, batch[0].Topic, through) }); err != nil {
+		if err := retry(ctx, func() error { return c.storePlace(ctx, c.places(batch, through)) }); err != nil {
 			return fmt.Errorf("store the place in group %s: %w", c.id, err)
 		}
 		return c.client.EndTransaction(ctx, kgo.TryCommit)
 	})
-	if err == nil {
-		clear(outcomes)
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range batch {
+		*batch[i].outcome = nil
+	}
+	c.committed = cmp.Or(through, c.committed)
+	return nil
 }
 
 // sift writes entries, and those that are rejected again by halves, until each is written or refused.
@@ -165,6 +188,10 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 			if suspects = append(suspects, batch[i]); len(batch) == 1 {
 				*batch[i].outcome = &side.Refusal{Reason: result.Error()}
 			}
+		case errors.Is(result, kerr.TopicAuthorizationFailed):
+			*batch[i].outcome, c.found[batch[i].Topic] = result, false
+		case c.refusesCompression(result):
+			err = fmt.Errorf("the brokers refuse the compression; set the key compression to none: %w", result)
 		case result != nil:
 			err = cmp.Or(err, result)
 		case c.id == "":

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -46,7 +47,7 @@ func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 		}
 	}
 	invalid := func(broker string) bool { return side.Address(broker, "9092") == "" }
-	traits := side.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
+	traits := side.Traits{Servers: s.Brokers, Commits: s.transactional(), Passes: s.transactional(), EndsLoops: true, Events: true}
 	if s.TransactionalID != "" {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}
@@ -74,12 +75,13 @@ func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
 		return nil, err
 	}
 	return func(ctx context.Context, lease side.Lease) (side.Conn, error) {
-		c := &conn{settings: s, bridge: b}
+		c := &conn{settings: s, bridge: b, ahead: map[string]side.Place{}}
+		// Kafka 4 adds a second protocol of transactions. storePlace speaks the first, which all brokers know.
+		versions := kversion.V3_7_0()
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock answers later ones wrongly
 		c.options = []kgo.Opt{
 			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
-			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(),
-			// Kafka 4 adds a second protocol of transactions. storePlace speaks the first, which all brokers know.
-			kgo.MaxVersions(kversion.V3_7_0()),
+			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
 		}
 		if s.Username != "" {
 			c.options = append(c.options, kgo.SASL(s.mechanism(password)))

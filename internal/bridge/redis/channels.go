@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/redis/go-redis/v9"
@@ -10,21 +11,56 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/side"
 )
 
+// maxDenied bounds the forbidden channels that a connection remembers. Publishers may choose their names.
+const maxDenied = 50_000
+
 // channels carries bare payloads. Redis keeps none of them, so they only reach whoever is listening.
 type channels struct {
 	*conn
-	patterns []string // of Bridge.In
+	patterns  []string // of Bridge.In
+	forbidden []string // those that are not subscribed to
+
+	accepted int            // messages that Redis has taken
+	denied   map[string]int // for a forbidden channel, what accepted was when Redis first said so
 }
 
 func openChannels(ctx context.Context, base *conn) (side.Conn, error) {
-	c := &channels{conn: base}
+	c := &channels{conn: base, denied: map[string]int{}}
 	for _, from := range c.bridge.In {
 		c.patterns = append(c.patterns, from.Name)
 	}
 	if c.patterns == nil {
 		return c, nil
 	}
-	return c, c.subscribe(ctx, c.client.PSubscribe(ctx, c.patterns...))
+	c.forbidden, c.subscription = c.patterns, c.client.PSubscribe(ctx)
+	added, err := c.subscribeAllowed(ctx)
+	if added {
+		err = c.subscribe(ctx, c.subscription)
+	}
+	return c, err
+}
+
+// subscribeAllowed adds the patterns that the user may have now. Each is tried alone first, since Redis refuses all or none.
+func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
+	var allowed, forbidden []string
+	for _, pattern := range c.forbidden {
+		trial := c.client.PSubscribe(ctx, pattern)
+		_, err := trial.ReceiveTimeout(ctx, c.settings.Patience())
+		_ = trial.Close()
+		switch {
+		case err == nil:
+			allowed = append(allowed, pattern)
+		case side.Refused(outcome(err)):
+			forbidden = append(forbidden, pattern)
+		default:
+			return false, err
+		}
+		c.bridge.Tell("channel "+pattern, err)
+	}
+	if c.forbidden = forbidden; allowed == nil {
+		return false, nil
+	}
+	return true, c.subscription.PSubscribe(ctx, allowed...)
 }
 
 func (c *channels) Send(ctx context.Context, records []side.Record, _ side.Place) (outcomes []error, err error) {
@@ -36,22 +72,49 @@ func (c *channels) Send(ctx context.Context, records []side.Record, _ side.Place
 	published, _ := pipe.Exec(ctx) // each command has its error
 	outcomes = side.Unsent(len(records))
 	for i, command := range published {
-		if outcomes[i] = outcome(command.Err()); !side.Refused(outcomes[i]) {
+		channel := records[i].Target
+		switch outcomes[i] = outcome(command.Err()); {
+		case outcomes[i] == nil:
+			c.accepted++
+			delete(c.denied, channel)
+		case !side.Refused(outcomes[i]):
 			err = cmp.Or(err, outcomes[i])
+		case !c.othersPass(channel):
+			outcomes[i] = fmt.Errorf("channel %s: %w", channel, command.Err())
 		}
 	}
 	return outcomes, err
 }
 
+// othersPass reports whether Redis has taken a message since it first forbade a channel. Until then the user may have lost all rights.
+func (c *channels) othersPass(channel string) bool {
+	if len(c.denied) > maxDenied {
+		clear(c.denied)
+	}
+	if _, known := c.denied[channel]; !known {
+		c.denied[channel] = c.accepted
+	}
+	return c.accepted > c.denied[channel]
+}
+
 func (c *channels) Receive(ctx context.Context, inbox side.Inbox) error {
-	return c.listen(ctx, func(batch []*redis.Message) error {
+	return c.listen(ctx, c.retryForbidden, func(batch []*redis.Message) error {
 		var messages []side.Incoming
 		for _, m := range batch {
 			if from := slices.Index(c.patterns, m.Pattern); from >= 0 {
-				message := side.Message{Topic: m.Channel, Payload: []byte(m.Payload), QoS: c.bridge.In[from].QoS}
-				messages = append(messages, side.Incoming{Message: message, From: from, Name: m.Channel})
+				message := side.Message{Topic: side.Text(m.Channel), Payload: []byte(m.Payload), QoS: c.bridge.In[from].QoS}
+				messages = append(messages, side.Incoming{Message: message, From: from, Name: message.Topic})
 			}
 		}
 		return inbox.Take(ctx, messages)
 	})
+}
+
+func (c *channels) retryForbidden(ctx context.Context) (err error) {
+	for err == nil && c.forbidden != nil {
+		if err = pause(ctx); err == nil {
+			_, err = c.subscribeAllowed(ctx)
+		}
+	}
+	return err
 }

@@ -62,14 +62,17 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 	return err
 }
 
-// listen calls take with what the subscription brings, until something fails.
-func (c *conn) listen(ctx context.Context, take func([]*redis.Message) error) error {
+// listen calls take with what the subscription brings, until something fails. It also runs beside, unless that is nil.
+func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
 	queue := side.NewQueue[*redis.Message]()
 	group.Go(func() error { return queue.Drain(ctx, take) })
 	if c.subscription != nil {
 		group.Go(func() error { return c.fill(ctx, queue) })
+	}
+	if beside != nil {
+		group.Go(func() error { return beside(ctx) })
 	}
 	return group.Wait()
 }
@@ -87,6 +90,25 @@ func (c *conn) fill(ctx context.Context, queue *side.Queue[*redis.Message]) erro
 			queue.Put(ctx, m, len(m.Channel)+len(m.Payload))
 		}
 	}
+}
+
+// pause waits until a key or a pattern that has failed is tried again.
+func pause(ctx context.Context) error {
+	select {
+	case <-time.After(blockTime):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// whyAborted returns the error for which a transaction has failed. EXECABORT does not name it.
+func whyAborted(queued []redis.Cmder, err error) error {
+	for _, command := range queued {
+		if cause := command.Err(); cause != nil && !redis.HasErrorPrefix(cause, "EXECABORT") {
+			return cause
+		}
+	}
+	return err
 }
 
 // outcome turns the errors that concern a record's own key or channel into refusals.

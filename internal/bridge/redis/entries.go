@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"slices"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -27,55 +27,98 @@ func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
 	if err != nil {
 		return err
 	}
-	var names, ids []any
-	for _, from := range c.bridge.In {
-		last, ok := offsets[c.source(from.Name)]
-		if since := c.settings.Since.UnixMilli(); !ok && since > 0 {
-			last = side.Offset{uint64(since - 1), math.MaxUint64}
+	all := make([]*reading, len(c.bridge.In))
+	for i, from := range c.bridge.In {
+		s := &reading{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
+		if s.last, s.begun = offsets[s.source]; !s.begun && c.settings.Since.UnixMilli() > 0 {
+			s.last = side.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
-		names, ids = append(names, from.Name), append(ids, fmt.Sprintf("%d-%d", last[0], last[1]))
+		all[i] = s
 	}
-	for {
-		messages, err := c.read(ctx, names, ids)
-		if len(messages) > 0 {
-			err = inbox.Take(ctx, messages)
+	var readable []*reading
+	for probed := (time.Time{}); err == nil; {
+		if len(readable) < len(all) && time.Since(probed) >= blockTime {
+			if readable, err = c.probe(ctx, all); err != nil {
+				return err
+			}
+			probed = time.Now()
 		}
-		if err != nil {
-			return err
+		if readable == nil {
+			err = pause(ctx)
+		} else if err = c.read(ctx, readable, inbox); side.Refused(outcome(err)) { // Redis does not say which key it is
+			readable, err = nil, nil
 		}
 	}
+	return err
 }
 
-func (c *streams) source(stream string) string {
-	return fmt.Sprintf("%d/%s", c.settings.Database, stream)
+// reading is the progress in one stream.
+type reading struct {
+	from         int // position in Bridge.In
+	name, source string
+	last         side.Offset
+	begun        bool  // last is the ID of an entry
+	count        int64 // of the entries that were ever added up to last; -1: unknown
 }
 
-// read returns the entries behind the IDs, and advances those. The library's XRead would lose the order of the fields.
-func (c *streams) read(ctx context.Context, names, ids []any) (messages []side.Incoming, _ error) {
+func entryID(o side.Offset) string { return fmt.Sprintf("%d-%d", o[0], o[1]) }
+
+func parseID(id string) (o side.Offset, err error) {
+	_, err = fmt.Sscanf(id, "%d-%d", &o[0], &o[1])
+	return o, err
+}
+
+// probe returns the streams that can be read, and tells why the others cannot.
+func (c *streams) probe(ctx context.Context, all []*reading) (readable []*reading, _ error) {
+	for _, s := range all {
+		err := c.client.Do(ctx, "XREAD", "STREAMS", s.name, "$").Err()
+		if err == nil || errors.Is(err, redis.Nil) {
+			readable, err = append(readable, s), nil
+			c.findLoss(ctx, s, nil)
+		} else if !side.Refused(outcome(err)) {
+			return nil, err
+		}
+		c.bridge.Tell("stream "+s.name, err)
+	}
+	return readable, nil
+}
+
+// read hands the next entries of the streams to the inbox. The library's XRead would lose the order of the fields.
+func (c *streams) read(ctx context.Context, streams []*reading, inbox side.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
-	reply, err := c.client.Do(ctx, slices.Concat(command, names, ids)...).Slice()
-	if err != nil && !errors.Is(err, redis.Nil) {
-		return nil, err
+	var ids []any
+	for _, s := range streams {
+		command, ids = append(command, s.name), append(ids, entryID(s.last))
 	}
+	reply, err := c.client.Do(ctx, append(command, ids...)...).Slice()
+	if err != nil && !errors.Is(err, redis.Nil) {
+		return err
+	}
+	var messages []side.Incoming
 	for _, stream := range reply {
 		name, entries := named(stream)
-		for from := range names {
-			if names[from] != name {
+		for _, s := range streams {
+			if s.name != name {
 				continue
 			}
-			for _, entry := range entries {
+			read := make([]side.Offset, len(entries))
+			for i, entry := range entries {
 				id, fields := named(entry)
-				m := side.Incoming{Message: message(c.bridge.In[from], fields), From: from, Name: name, Source: c.source(name)}
-				if _, err := fmt.Sscanf(id, "%d-%d", &m.Offset[0], &m.Offset[1]); err != nil {
-					return nil, fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
+				if read[i], err = parseID(id); err != nil {
+					return fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
 				}
-				if ids[from] = id; !side.Passed(m.Properties, c.bridge.Cluster) {
+				m := side.Incoming{Message: message(c.bridge.In[s.from], fields), From: s.from, Name: name, Source: s.source, Offset: read[i]}
+				if !side.Passed(m.Properties, c.bridge.Cluster) {
 					messages = append(messages, m)
 				}
 			}
+			c.findLoss(ctx, s, read)
 		}
 	}
-	return messages, nil
+	if messages == nil {
+		return nil
+	}
+	return inbox.Take(ctx, messages)
 }
 
 // message converts the fields of an entry. Without a payload among them, they become a JSON object.

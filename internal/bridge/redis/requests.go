@@ -64,8 +64,8 @@ func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place)
 		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))
 		heard[i] = pipe.Publish(ctx, requestChannel, sent)
 	}
-	if _, err := pipe.Exec(ctx); err != nil {
-		return side.Unsent(len(records)), err
+	if queued, err := pipe.Exec(ctx); err != nil {
+		return side.Unsent(len(records)), whyAborted(queued, err)
 	}
 	outcomes := make([]error, len(records))
 	for i, workers := range heard {
@@ -77,7 +77,7 @@ func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place)
 }
 
 func (c requests) Receive(ctx context.Context, inbox side.Inbox) error {
-	return c.listen(ctx, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
+	return c.listen(ctx, nil, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
 }
 
 // respond publishes the first response to each open request of this bridge, and ignores everything else.

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -99,7 +98,15 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []side.Recor
 	stored := pipe.Do(ctx, "HSET", c.bridge.ID(), placeField, through.String())
 	added, err := pipe.Exec(ctx)
 	if err != nil && stored.Val() == nil {
-		return cmp.Or(added[0].Err(), err) // EXECABORT does not say why
+		for i := range records { // check cannot see that the user may only read a key
+			if refusal := outcome(added[i].Err()); side.Refused(refusal) && !side.Refused(outcome(stored.Err())) {
+				outcomes[i] = refusal
+			}
+		}
+		if slices.ContainsFunc(outcomes, side.Refused) {
+			return nil
+		}
+		return whyAborted(added, err)
 	}
 	for i := range records {
 		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the place has moved on

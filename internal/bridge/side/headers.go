@@ -1,10 +1,12 @@
 package side
 
 import (
+	"fmt"
 	"iter"
 	"math"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -29,6 +31,8 @@ const (
 
 	// escapePrefix is put before a user property that could be mistaken for one of the above.
 	escapePrefix = "mqtt-user-"
+	// encodedMark is a user property with the name of a header that has been percent-encoded.
+	encodedMark = "foxmq-encoded"
 )
 
 // timeFormat is RFC 3339 with all nanoseconds, as subscribers get it.
@@ -81,14 +85,21 @@ func (r *Record) Headers(cluster string, add func(name, value string)) {
 	}
 }
 
-// SetHeaders is the inverse of Record.Headers, for a message that has its payload. It skips what MQTT cannot carry.
+// SetHeaders is the inverse of Record.Headers, for a message that has its payload. It skips what is too long for MQTT.
 func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 	var f mqtt.Forwarded
 	for name, value := range headers {
-		if name == correlationHeader && len(value) <= math.MaxUint16 {
+		switch {
+		case len(name) > math.MaxUint16 || len(value) > math.MaxUint16:
+		case name == correlationHeader:
 			f.CorrelationData = []byte(value)
-		} else if isText(name) && isText(value) {
+		case isText(name) && isText(value):
 			m.setHeader(&f, name, value)
+		default:
+			if name, value = percentEncode(name), percentEncode(value); max(len(name), len(value)) <= math.MaxUint16 {
+				m.setHeader(&f, name, value)
+				f.UserProperties = f.UserProperties.Add(encodedMark, strings.TrimPrefix(name, escapePrefix))
+			}
 		}
 	}
 	m.Properties = f.Append(nil)
@@ -122,7 +133,32 @@ func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	}
 }
 
-// isText reports whether s is a valid string in MQTT.
-func isText(s string) bool {
-	return len(s) <= math.MaxUint16 && utf8.ValidString(s) && !strings.Contains(s, "\x00")
+// Disallowed reports whether a receiver may take a string with the character for malformed (MQTT 5, section 1.5.4), as Mosquitto does.
+func Disallowed(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Noncharacter_Code_Point, r)
+}
+
+// isText reports whether every receiver takes s for a valid string.
+func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, Disallowed) }
+
+// Text returns a key or a name that may become part of a topic. It is percent-encoded if a receiver could refuse it.
+func Text(s string) string {
+	if isText(s) {
+		return s
+	}
+	return percentEncode(s)
+}
+
+// percentEncode encodes % and the bytes that are not text.
+func percentEncode(s string) string {
+	var encoded []byte
+	for s != "" {
+		_, size := utf8.DecodeRuneInString(s)
+		if s[0] != '%' && isText(s[:size]) {
+			encoded, s = append(encoded, s[:size]...), s[size:]
+		} else { // the other bytes of the character are then invalid, and follow
+			encoded, s = fmt.Appendf(encoded, "%%%02X", s[0]), s[1:]
+		}
+	}
+	return string(encoded)
 }
