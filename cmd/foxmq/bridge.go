@@ -18,7 +18,7 @@ import (
 
 func newBridge() *cobra.Command {
 	return newGroup("bridge", "Connect the cluster to Kafka, webhooks, other brokers and Redis",
-		newBridgeApply(), newBridgeConfig(), newBridgeList(), newBridgeSkip(),
+		newBridgeApply(), newBridgeConfig(), newBridgeList(), newBridgeSkip(), newBridgeRefused(),
 		newBridgeSwitch("pause", "Stop sending and receiving; messages wait"),
 		newBridgeSwitch("resume", "Continue after a pause"),
 	)

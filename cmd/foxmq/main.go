@@ -77,6 +77,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newBridge(),
 		newDisconnect(),
 		newHistory(),
+		newRetained(),
 		newDrain(),
 		newQueue(),
 		newQuota(),

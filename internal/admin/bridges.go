@@ -34,19 +34,22 @@ type bridgeSkip struct {
 
 func (s *Server) bridgeRoutes() []route {
 	const role = tokens.Administrator
-	return when(s.cfg.Bridges != nil,
+	return when(s.cfg.Bridges != nil, append([]route{
 		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with their owners and lags", s.listBridges),
 		operation("GET /v1/bridges/config", role, "Show the configuration of the bridges", s.bridgeConfig),
 		operation("PUT /v1/bridges/config", role, "Give all nodes a configuration of bridges", ordered(s.applyBridges)),
 		operation("PUT /v1/bridges/{name}/pause", role, "Pause a bridge", s.steerBridge(replica.Pause)),
 		operation("PUT /v1/bridges/{name}/resume", role, "Resume a bridge", s.steerBridge(replica.Resume)),
 		operation("POST /v1/bridges/{name}/skip", role, "Skip the oldest message that waits for a bridge, or more", ordered(s.skipBridge)),
-		operation("DELETE /v1/bridges/{name}/refused", role, "Remove the messages that a bridge has set aside", s.steerBridge(replica.Discard)),
-	)
+	}, s.refusedRoutes()...)...)
 }
 
 func (s *Server) listBridges(ctx context.Context, _ *none) (bridge.Overview, error) {
-	return s.cfg.Bridges.List(ctx), nil
+	list := s.cfg.Bridges.List(ctx)
+	if !seesPayloads(ctx) {
+		list = list.Discreet()
+	}
+	return list, nil
 }
 
 func (s *Server) bridgeConfig(context.Context, *none) (BridgeConfig, error) {
@@ -82,11 +85,11 @@ func (s *Server) skipBridge(ctx context.Context, in *bridgeSkip) (bridge.Loss, e
 
 func bridgeError(err error) error {
 	switch {
-	case errors.Is(err, bridge.ErrUnknown):
+	case errors.Is(err, bridge.ErrUnknown), errors.Is(err, bridge.ErrNotAside):
 		return notFound("%v", err)
 	case errors.Is(err, bridge.ErrRemoves), errors.Is(err, bridge.ErrSkip):
 		return conflict("%v", err)
-	case errors.Is(err, bridge.ErrLevel):
+	case errors.Is(err, bridge.ErrLevel), errors.Is(err, bridge.ErrResendLevel):
 		return fmt.Errorf("%w: %w", ErrLevel, err)
 	}
 	return err

@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/tokens"
 )
 
@@ -43,7 +45,17 @@ func (s *Server) showRetained(ctx context.Context, in *topicPath) (inspect.Messa
 func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error) {
 	_, err := s.showRetained(ctx, in)
 	if err == nil {
-		_, err = s.publish(ctx, &publication{Publish{Topic: in.Topic, QoS: 1, Retain: true}})
+		err = s.clearRetained(ctx, in.Topic)
 	}
 	return none{}, err
+}
+
+// clearRetained publishes empty retained messages. Unlike the routes that publish, it also does so below $foxmq/.
+func (s *Server) clearRetained(ctx context.Context, topics ...string) error {
+	packets := make([]mqtt.Publish, len(topics))
+	for i, name := range topics {
+		packets[i] = mqtt.Publish{Topic: name, QoS: 1, Retain: true}
+	}
+	_, errs := s.publisher.send(ctx, s.link, packets...)
+	return publishError(cmp.Or(errs...))
 }

@@ -58,6 +58,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /users":         page{"users", "Users", rarely, users}.serve,
 		"GET /history":       page{"history", "History", often, history}.serve,
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
+		"GET /refused":       page{"refused", "Bridges", rarely, refused}.serve,
 
 		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // an empty frame
 		"GET /graph/events":     graphEvents,
@@ -71,9 +72,10 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /traces/delete":     action(deleteTrace).serve,
 		"POST /bans/add":          action(addBan).serve,
 		"POST /bans/lift":         action(liftBan).serve,
-		"POST /bridges/pause":     steerBridge(http.MethodPut, "pause", "Paused").serve,
-		"POST /bridges/resume":    steerBridge(http.MethodPut, "resume", "Resumed").serve,
-		"POST /bridges/discard":   steerBridge(http.MethodDelete, "refused", "Deleted the refused messages of").serve,
+		"POST /bridges/pause":     steerBridge("pause", "Paused").serve,
+		"POST /bridges/resume":    steerBridge("resume", "Resumed").serve,
+		"POST /bridges/discard":   action(discardRefused).serve,
+		"POST /bridges/resend":    action(resendRefused).serve,
 		"POST /bridges/skip":      action(skipBridge).serve,
 		"POST /queues/set":        action(setQueue).serve,
 		"POST /queues/remove":     action(removeQueue).serve,

@@ -26,7 +26,7 @@ import (
 
 const (
 	maxAnswerBytes = 64 << 10
-	maxRetryAfter  = time.Minute
+	maxRetryAfter  = 5 * time.Minute
 )
 
 type conn struct {
@@ -35,7 +35,8 @@ type conn struct {
 	secret   []byte
 	header   http.Header
 	client   *http.Client
-	resume   atomic.Pointer[time.Time] // from the last Retry-After
+	denials  denials
+	waits    atomic.Bool // the present Send has a side.Wait among its outcomes
 }
 
 func (c *conn) Committed() side.Place { return side.Place{} }
@@ -49,31 +50,38 @@ func (c *conn) Receive(ctx context.Context, _ side.Inbox) error {
 
 func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
 	outcomes := side.Unsent(len(records))
-	if resume := c.resume.Swap(nil); resume != nil {
-		select {
-		case <-time.After(time.Until(*resume)):
-		case <-ctx.Done():
-			return outcomes, ctx.Err()
-		}
-	}
+	c.waits.Store(false)
+	c.denials.begin()
 	if c.settings.Batch {
 		return outcomes, c.sendBatch(ctx, records, outcomes)
 	}
-	return outcomes, c.sendEach(ctx, records, outcomes)
+	return outcomes, c.sendEach(ctx, records, outcomes, c.settings.maxRequests())
 }
 
 // sendEach posts the records of a key one after the other, and several keys at a time.
-func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []error) error {
+func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []error, atATime int) error {
 	began := time.Now()
 	requests, failed := errgroup.WithContext(ctx) // requests under way finish, or they would have to be repeated
-	requests.SetLimit(c.settings.maxRequests())
+	requests.SetLimit(atATime)
 	for _, group := range side.ByKey(records) {
 		requests.Go(func() (err error) {
-			for _, i := range group {
-				if failed.Err() != nil || i > 0 && time.Since(began) > side.SendSlice {
+			var doubted []int // denied, with none of the key taken since
+			for n, i := range group {
+				if failed.Err() != nil || c.waits.Load() || i > 0 && len(doubted) == 0 && time.Since(began) > side.SendSlice {
 					return ctx.Err()
 				}
-				outcomes[i], err = c.post(ctx, records[i].Place.String(), c.object(&records[i]))
+				proof := c.denials.latest()
+				outcomes[i], err = c.post(ctx, records[i:i+1])
+				if errors.Is(outcomes[i], side.ErrDoubt) {
+					var goOn bool
+					if outcomes[i], goOn = c.denials.judge(records, group[n:], len(doubted), proof, outcomes[i]); goOn {
+						doubted = append(doubted, i)
+						continue
+					}
+				}
+				for ; outcomes[i] == nil && len(doubted) > 0; doubted = doubted[1:] { // to try them again now would break the order
+					outcomes[doubted[0]] = &side.Refusal{Reason: outcomes[doubted[0]].Error()}
+				}
 				if !side.Settled(outcomes[i]) {
 					break
 				}
@@ -84,34 +92,47 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 	return requests.Wait()
 }
 
-// sendBatch posts the records as one array. If that is refused it posts the halves, until it has the record to blame.
+// sendBatch posts the records as one array. If that is refused it posts the halves, until it has the record to blame. If it is denied,
+// it posts them one by one.
 func (c *conn) sendBatch(ctx context.Context, records []side.Record, outcomes []error) error {
-	if len(records) == 0 {
-		return nil
+	if len(records) <= 1 {
+		return c.sendEach(ctx, records, outcomes, 1)
 	}
-	objects, key := make([][]byte, len(records)), sha256.New()
-	for i := range records {
-		objects[i] = c.object(&records[i])
-		fmt.Fprintln(key, records[i].Place)
+	outcome, err := c.post(ctx, records)
+	if errors.Is(outcome, side.ErrDoubt) {
+		return c.sendEach(ctx, records, outcomes, 1)
 	}
-	outcome, err := c.post(ctx, hex.EncodeToString(key.Sum(nil)), fmt.Appendf(nil, "[%s]", bytes.Join(objects, []byte(","))))
-	if !side.Refused(outcome) || len(records) == 1 {
+	if !side.Refused(outcome) {
 		for i := range outcomes {
 			outcomes[i] = outcome
 		}
 		return err
 	}
 	half := len(records) / 2
-	if err := c.sendBatch(ctx, records[:half], outcomes[:half]); err != nil || !side.Settled(outcomes[half-1]) {
+	err = c.sendBatch(ctx, records[:half], outcomes[:half])
+	if err != nil || slices.ContainsFunc(outcomes[:half], func(o error) bool { return !side.Settled(o) }) {
 		return err
 	}
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
 }
 
-func (c *conn) object(r *side.Record) []byte { return r.JSON(c.bridge, r.Target) }
+// encode returns the idempotency key and the body of a request. Without the setting batch, it has one record.
+func (c *conn) encode(records []side.Record) (key string, body []byte) {
+	objects, hash := make([][]byte, len(records)), sha256.New()
+	for i := range records {
+		objects[i] = records[i].JSON(c.bridge, records[i].Target)
+		if !c.settings.Batch {
+			return records[i].Place.String(), objects[i]
+		}
+		fmt.Fprintln(hash, records[i].Place)
+	}
+	return hex.EncodeToString(hash.Sum(nil)), fmt.Appendf(nil, "[%s]", bytes.Join(objects, []byte(",")))
+}
 
 // post makes one request. If the server cannot be reached at all, the outcome is also returned as the error.
-func (c *conn) post(ctx context.Context, key string, body []byte) (outcome, err error) {
+func (c *conn) post(ctx context.Context, records []side.Record) (outcome, err error) {
+	key, body := c.encode(records)
+	began := time.Now()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.settings.URL, bytes.NewReader(body))
 	if err != nil {
 		return err, err
@@ -134,11 +155,18 @@ func (c *conn) post(ctx context.Context, key string, body []byte) (outcome, err 
 		return err, ctx.Err()
 	}
 	defer response.Body.Close()
-	return c.outcome(response), nil
+	if outcome = c.outcome(response); outcome == nil {
+		c.denials.taken(began, records)
+	}
+	return outcome, nil
 }
 
-// temporary are the client errors that are worth another try.
-var temporary = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
+// The client errors that do not say that the message is at fault.
+var (
+	temporary   = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
+	unknownUser = []int{http.StatusUnauthorized, http.StatusProxyAuthRequired}
+	ambiguous   = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} // for this message, or for all
+)
 
 func (c *conn) outcome(response *http.Response) error {
 	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the status alone decides
@@ -150,13 +178,37 @@ func (c *conn) outcome(response *http.Response) error {
 	if answer = bytes.TrimSpace(answer); len(answer) > 0 {
 		reason += fmt.Sprintf(": %.100q", logging.Without(string(answer), c.secrets()...))
 	}
-	if status/100 == 4 && !slices.Contains(temporary, status) {
+	denied, wait := slices.Contains(unknownUser, status) || slices.Contains(ambiguous, status), retryAfter(response.Header)
+	if status/100 == 4 && !denied && !slices.Contains(temporary, status) {
 		return &side.Refusal{Reason: reason}
 	}
-	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32); err == nil {
-		c.resume.Store(new(time.Now().Add(min(time.Duration(seconds)*time.Second, maxRetryAfter))))
+	if denied && c.denials.tooMany() {
+		wait = max(wait, deniedPause)
+	}
+	switch {
+	case wait > 0:
+		c.waits.Store(true)
+		return &side.Wait{Cause: errors.New(reason), For: wait}
+	case slices.Contains(ambiguous, status):
+		return fmt.Errorf("%w: %s", side.ErrDoubt, reason)
 	}
 	return errors.New(reason)
+}
+
+// retryAfter returns how long the server asks to be left alone. A date counts by the server's own clock, if the answer has that.
+func retryAfter(h http.Header) time.Duration {
+	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	until, err := http.ParseTime(h.Get("Retry-After"))
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return min(max(until.Sub(now), 0), maxRetryAfter)
 }
 
 // secrets returns the credentials in a request. A server's answer may quote them, and it goes to the log, the status and dead letters.

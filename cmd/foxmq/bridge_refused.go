@@ -1,0 +1,84 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+)
+
+func newBridgeRefused() *cobra.Command {
+	var topic string
+	resend := newRefusedChange("resend", "Send refused messages again", func(cmd *cobra.Command, node *adminClient, name, id string) error {
+		if id == "" && topic != "" {
+			return usagef("--topic is for one message: give its ID")
+		}
+		var done bridge.Resent
+		if err := askBridges(cmd, node, http.MethodPost, name+"/resend"+id+"?topic="+url.QueryEscape(topic), nil, &done); err != nil {
+			return err
+		}
+		if fmt.Fprintf(cmd.OutOrStdout(), "sent again: %d\n", done.Sent); done.Kept > 0 {
+			return fmt.Errorf("still set aside: %d, such as %s", done.Kept, done.Reason)
+		}
+		return nil
+	})
+	resend.Flags().StringVar(&topic, "topic", "", "publish a message that came in on this `topic`, whatever the rules say")
+	return newGroup("refused", "List, send again and delete the messages that bridges have set aside", newRefusedList(), resend,
+		newRefusedChange("delete", "Delete refused messages", func(cmd *cobra.Command, node *adminClient, name, id string) error {
+			return askBridges(cmd, node, http.MethodDelete, name+"/refused"+id, nil, nil)
+		}))
+}
+
+// newRefusedChange returns a command about one message or all. Its body gets name and ID as parts of a path, and no ID for all.
+func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
+	var all bool
+	cmd := newAdminCommand(&cobra.Command{Use: verb + " NAME [ID]", Short: short, Args: arguments(1, 2)},
+		func(cmd *cobra.Command, node *adminClient, args []string) error {
+			if all != (len(args) == 1) || args[len(args)-1] == "" {
+				return usagef("give the bridge's name, and either an ID or --all")
+			}
+			if all {
+				return run(cmd, node, "/"+pathSegment(args[0]), "")
+			}
+			return run(cmd, node, "/"+pathSegment(args[0]), "/"+pathSegment(args[1]))
+		})
+	cmd.Flags().BoolVar(&all, "all", false, "all messages that the bridge has set aside")
+	return cmd
+}
+
+func newRefusedList() *cobra.Command {
+	var asJSON bool
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "list [NAME]",
+		Short: "List the refused messages of all bridges or of one, also if it is gone",
+		Args:  arguments(0, 1),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		all := []bridge.Refusal{}
+		for query, more := (url.Values{"name": args, "limit": {"1000"}}), true; more; {
+			var page bridge.Refusals
+			if err := askBridges(cmd, node, http.MethodGet, "/refused?"+query.Encode(), nil, &page); err != nil {
+				return err
+			}
+			all, query["cursor"], more = append(all, page.Data...), []string{page.Cursor}, page.Cursor != ""
+		}
+		if asJSON {
+			out := json.NewEncoder(cmd.OutOrStdout())
+			out.SetIndent("", "  ")
+			return out.Encode(all)
+		}
+		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "BRIDGE\tID\tTIME\tTOPIC\tREASON")
+		for _, r := range all {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", printable(r.Bridge), printable(r.ID), r.Time.Format(time.RFC3339), printable(r.Topic), r.Reason)
+		}
+		return t.Flush()
+	})
+	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
+	return cmd
+}

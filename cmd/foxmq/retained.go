@@ -1,0 +1,39 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/inspect"
+)
+
+func newRetained() *cobra.Command {
+	return newGroup("retained", "List and delete retained messages, also those below $foxmq/",
+		newAdminCommand(&cobra.Command{Use: "list FILTER", Short: "List the topics that retain a message", Args: arguments(1, 1)}, listRetained),
+		newAdminCommand(&cobra.Command{Use: "delete TOPIC", Short: "Delete a retained message; subscribers get an empty one", Args: arguments(1, 1)},
+			func(cmd *cobra.Command, node *adminClient, args []string) error {
+				_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/retained/"+pathSegment(args[0]), nil)
+				return err
+			}),
+	)
+}
+
+func listRetained(cmd *cobra.Command, node *adminClient, args []string) error {
+	for query := (url.Values{"filter": args, "limit": {"1000"}, "payload_limit": {"0"}}); ; {
+		var page inspect.Scroll[inspect.Message]
+		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/retained?"+query.Encode(), nil)
+		if err == nil {
+			err = json.Unmarshal(answer, &page)
+		}
+		for _, m := range page.Data {
+			fmt.Fprintln(cmd.OutOrStdout(), printable(m.Topic))
+		}
+		if query.Set("cursor", page.Meta.Cursor); err != nil || !page.Meta.HasNext {
+			return err
+		}
+	}
+}

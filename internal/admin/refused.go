@@ -1,0 +1,110 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+type refusedQuery struct {
+	Name   string `query:"name" jsonschema:"only those of this bridge, which may be gone"`
+	Cursor string `query:"cursor" jsonschema:"the cursor of the page before"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
+}
+
+// Check says what is wrong with the query.
+func (q *refusedQuery) Check() error {
+	if q.Name == "" {
+		return nil
+	}
+	return checkBridgeName(q.Name)
+}
+
+// checkBridgeName keeps wildcards out of the filter that a name becomes a part of.
+func checkBridgeName(name string) error {
+	if !replica.ValidBridgeName(name) {
+		return errors.New("name: want that of a bridge, in lower-case letters, digits, - and _")
+	}
+	return nil
+}
+
+type refusedAll struct{ bridgeName }
+
+// Check says what is wrong with the path.
+func (in *refusedAll) Check() error { return checkBridgeName(in.Name) }
+
+type refusedOne struct {
+	bridgeName
+	ID string `path:"id" jsonschema:"the message's ID"`
+}
+
+// Check says what is wrong with the path.
+func (in *refusedOne) Check() error {
+	if !topic.ValidName(in.ID) || strings.Contains(in.ID, "/") {
+		return errors.New("id: want that of a message which was set aside")
+	}
+	return checkBridgeName(in.Name)
+}
+
+type resendOne struct {
+	refusedOne
+	Topic string `query:"topic" jsonschema:"on which to publish a message that came in; absent: as the bridge's rules say"`
+}
+
+func (s *Server) refusedRoutes() []route {
+	const role = tokens.Administrator
+	return []route{
+		operation("GET /v1/bridges/refused", tokens.Viewer, "List the messages that bridges have set aside", s.listRefused),
+		operation("POST /v1/bridges/{name}/resend", role, "Send the messages that a bridge has set aside again",
+			ordered(func(ctx context.Context, in *refusedAll) (bridge.Resent, error) {
+				return s.resend(ctx, in.Name, "+", "")
+			})),
+		operation("POST /v1/bridges/{name}/resend/{id}", role, "Send one of them again",
+			ordered(func(ctx context.Context, in *resendOne) (bridge.Resent, error) {
+				return s.resend(ctx, in.Name, in.ID, in.Topic)
+			})),
+		operation("DELETE /v1/bridges/{name}/refused", role, "Remove the messages that a bridge has set aside", ordered(s.discardRefused)),
+		operation("DELETE /v1/bridges/{name}/refused/{id}", role, "Remove one of them", func(ctx context.Context, in *refusedOne) (none, error) {
+			return s.deleteRetained(ctx, &topicPath{replica.RefusedTopics(in.Name) + in.ID})
+		}),
+	}
+}
+
+func (s *Server) listRefused(ctx context.Context, q *refusedQuery) (bridge.Refusals, error) {
+	page, err := s.cfg.Bridges.Refusals(cmp.Or(q.Name, "+"), q.Cursor, q.Limit)
+	for i := 0; i < len(page.Data) && !seesPayloads(ctx); i++ {
+		page.Data[i].Reason = bridge.Discreet(page.Data[i].Reason)
+	}
+	return page, err
+}
+
+func (s *Server) resend(ctx context.Context, name, id, to string) (bridge.Resent, error) {
+	done, err := s.cfg.Bridges.Resend(ctx, name, id, to)
+	if err == nil && done.Sent == 0 && done.Kept > 0 {
+		return done, conflict("nothing is sent again: %s", done.Reason)
+	}
+	return done, bridgeError(err)
+}
+
+func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, error) {
+	err := s.cfg.Bridges.Steer(ctx, in.Name, replica.Discard)
+	if !errors.Is(err, bridge.ErrUnknown) {
+		return none{}, bridgeError(err)
+	}
+	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // by a bridge that is gone; fails only if the node has stopped
+	if len(left.Data) == 0 {
+		return none{}, bridgeError(err)
+	}
+	var topics []string
+	for _, r := range left.Data {
+		topics = append(topics, replica.RefusedTopics(in.Name)+r.ID)
+	}
+	return none{}, s.clearRetained(ctx, topics...)
+}
