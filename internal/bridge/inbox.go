@@ -2,17 +2,22 @@ package bridge
 
 import (
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/plan"
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -23,47 +28,81 @@ const maxInvalid = 64 << 10
 // programReplies matches the response topics of programs that embed a node.
 const programReplies = "$foxmq/+/reply"
 
+var (
+	errLongRoute = fmt.Errorf("it has passed %d clusters", side.MaxRoute)
+	errNoRoom    = errors.New("the cluster has no room for another retained message")
+)
+
 // inbox is the side.Inbox of one connection.
 type inbox struct {
 	*owner
+	refresh
 	ordering sync.Mutex
 	closed   bool // guarded by ordering
+	dropped  atomic.Uint64
 }
 
 // close returns when nothing is being ordered. Nothing is ordered afterwards.
 func (in *inbox) close() {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
-	in.closed = true
+	if in.closed = true; in.inStep {
+		ctx, cancel := context.WithTimeout(context.Background(), grace)
+		defer cancel()
+		in.steer(ctx, replica.SteerBridge{Action: replica.OutOfStep, Term: in.term})
+	}
 }
 
 // Take implements side.Inbox. It waits while a queue, or another bridge, refuses one of the messages.
 func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
-	commands := make([]replica.Command, len(messages))
+	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
-		cmd, err := in.command(&messages[i])
-		if err != nil {
-			return err
+		cmd := in.command(&messages[i])
+		if cmd == nil {
+			continue
 		}
 		if !await(ctx, func() bool { return !in.state().Paused && !in.bridges.refuses(cmd.Message.Topic, in.runner) }) {
 			return ctx.Err()
 		}
-		commands[i] = cmd
+		commands = append(commands, cmd)
 	}
 	if !await(ctx, func() bool { return !in.queueRefuses(commands) }) {
 		return ctx.Err()
 	}
+	return in.order(ctx, commands)
+}
+
+// order orders imports. One that only counts if it is retained, and finds no room, is dropped.
+func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if in.closed {
 		<-ctx.Done() // an error now would cut off the acknowledgements of the batch before
 		return ctx.Err()
 	}
-	err := in.publish(ctx, commands)
-	if err == nil {
-		in.received.Add(uint64(len(commands)))
+	outcomes, err := in.cfg.Stream.Order(ctx, in.submitter(), imports...)
+	for i, outcome := range outcomes {
+		switch cmd := imports[i].(*replica.Import); {
+		case outcome == replica.Applied:
+			in.received.Add(1)
+		case outcome == replica.Repeated:
+		case outcome != replica.Full:
+			return errDeposed
+		case cmd.IfAbsent || cmd.Refresh != 0:
+			in.drop(cmd.Message.Topic, errNoRoom)
+		default:
+			return fmt.Errorf("the bridge has offsets of %d partitions or streams, and no room for more", replica.MaxBridgeSources)
+		}
 	}
 	return err
+}
+
+// drop tells of a message that is given up so that the others can pass.
+func (in *inbox) drop(name string, cause error) {
+	in.cfg.Losses.Add(loss.Drop{Reason: loss.RetainedFull, Owner: loss.Owner{Kind: loss.Bridge, Name: in.spec.Name}, Count: 1}, time.Now())
+	if n := in.dropped.Add(1); n&(n-1) == 0 { // the first, the second, the fourth and so on
+		in.log.Warn("bridge drops an incoming message", zap.String("topic", printable(name)), zap.Error(cause), zap.Uint64("count", n))
+	}
 }
 
 // queueRefuses reports whether a queue refuses one of the imports now. The machine refuses no import, since a later one would move
@@ -86,26 +125,41 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]side.Offset, error) {
 	})
 }
 
-// command returns what publishes a message, or sets it aside if no client could have published it.
-func (in *inbox) command(m *side.Incoming) (cmd *replica.Import, err error) {
-	cmd = &replica.Import{Name: in.spec.Name, Term: in.term, IfAbsent: m.Stored, Message: inward(&m.Message)}
+// command returns what publishes a message, or sets it aside if no client could have published it. Nil means neither.
+func (in *inbox) command(m *side.Incoming) *replica.Import {
+	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: inward(&m.Message)}
 	to := &cmd.Message
 	if m.From >= 0 {
 		rule := &in.plan.In[m.From]
 		to.Topic, to.QoS = rule.Map(plan.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)
+		to.Retain = rule.RetainOf(to.Retain)
+	}
+	route := side.Route(m.Properties, side.ViaMark, side.FetchedMark)
+	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.condition(cmd, m, returns) || !m.Stored && returns {
+		return nil
 	}
 	invalid := in.cfg.Stream.Check(to)
 	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
 		invalid = errors.New("the topic begins with $")
+	} else if len(route) == side.MaxRoute {
+		invalid = errLongRoute
+	}
+	if m.From >= 0 { // a worker's reply is a new message
+		to.Properties = side.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
 	}
 	if invalid != nil {
-		kept := side.Message{Topic: printable(to.Topic), Payload: m.Payload[:min(len(m.Payload), maxInvalid)]}
-		if cmd, err = in.deadLetter("in-"+rand.Text(), kept, in.client, fmt.Errorf("received from %.100q: %w", m.Name, invalid)); err != nil {
-			return nil, err
+		var err error
+		if cmd, err = in.refuse(m, *to, invalid); err != nil {
+			in.drop(to.Topic, fmt.Errorf("%w; %w", invalid, err))
+			return nil
+		}
+		if m.Stored { // it comes again after every outage
+			sum := sha256.Sum256(append([]byte(m.Topic+"\x00"), m.Payload...))
+			cmd.Message.Topic = fmt.Sprintf("%s%s%x", replica.RefusedTopics(in.spec.Name), incomingID, sum[:13])
 		}
 	}
 	cmd.Source, cmd.Offset = m.Source, replica.Offset(m.Offset)
-	return cmd, nil
+	return cmd
 }
 
 // submitter returns the key under which imports share the stream fairly with clients, whose numbers count upwards.
@@ -118,7 +172,7 @@ func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
 		switch outcome {
 		case replica.Applied, replica.Repeated:
 		case replica.Full:
-			return errors.New("the cluster has no room for another retained message, or for the offset of another partition")
+			return errNoRoom
 		default:
 			return errDeposed
 		}

@@ -72,7 +72,8 @@ func (o *owner) count(ctx context.Context) {
 		found = found[:0]
 		next, err := c.scan(ctx, from, func(index uint64, e *ledger.Entry) {
 			for i := range e.Items {
-				if _, wanted := o.wants(&e.Items[i]); wanted {
+				item, _ := o.unwrap(&e.Items[i], e.Time)
+				if _, wanted := o.wants(item); wanted {
 					found = append(found, index)
 				}
 			}
@@ -120,13 +121,13 @@ func refusedTwice(item *ledger.Item) bool {
 func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.Entry) []*side.Record {
 	first := len(records)
 	for i := range e.Items {
-		item := &e.Items[i]
+		item, at := o.unwrap(&e.Items[i], e.Time)
 		rule, wanted := o.wants(item)
 		if !wanted {
 			continue
 		}
 		r := &side.Record{
-			Place: side.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, e.Time),
+			Place: side.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, at),
 			Key: item.ClientID, Node: strconv.Itoa(item.Node), ClientID: item.ClientID, Username: item.User,
 		}
 		if rule == nil {
@@ -137,6 +138,7 @@ func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.En
 			r.Message = outward(history.Message(item))
 			r.Properties = side.Fetched(r.Properties, side.ClusterOf(item.ClientID)) // a bridge in MQTT 3.1.1 could not mark it
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(plan.Fields{Topic: item.Topic, Client: item.ClientID})
+			r.Retain = rule.RetainOf(r.Retain)
 			if o.plan.Key == plan.ByTopic {
 				r.Key = item.Topic
 			}

@@ -3,6 +3,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/topic"
 )
@@ -164,7 +165,7 @@ func (m *Machine) Bridges() *Bridges {
 // Bridged reports whether any bridge sends messages on the topic.
 func (m *Machine) Bridged(name string) (found bool) {
 	m.bridges.filters.Match(name, func(*bridge, struct{}) { found = true })
-	return found
+	return found || strings.HasPrefix(name, ResendPrefix)
 }
 
 // BridgeOffsets calls f with the last offset that has taken effect for each source of a bridge, in no particular order.

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,9 +15,19 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	for _, other := range before {
 		if p.Traits.Unmarked != "" && p.Traits.Unmarked == other.Traits.Unmarked {
 			err = cmp.Or(err, p.returnsBy(other), other.returnsBy(p))
+		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" && slices.Equal(p.Traits.Servers, other.Traits.Servers) {
+			err = cmp.Or(err, p.circlesBy(other), other.circlesBy(p))
 		}
 	}
 	return err
+}
+
+// circlesBy is like returnsBy, but only returns an error if this bridge would then send the message again.
+func (p *Plan) circlesBy(back *Plan) error {
+	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
+		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.image(in.filter()), out.Filter) })
+	})
+	return p.returnsBy(&Plan{Table: Table{Name: back.Name, In: again}})
 }
 
 // returnsBy returns an error if a bridge to the same server receives something that this one sends.

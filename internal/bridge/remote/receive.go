@@ -52,11 +52,18 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 		return err
 	}
 	seen := recent{c.bridge.ID(), offsets}
+	mirror, mirrors := inbox.(side.Mirror)
+	mirrors = mirrors && mirror.Begin()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, seen, batch) })
 	})
 	group.Go(func() error {
+		if mirrors {
+			if err := c.refresh(ctx, mirror); err != nil {
+				return cmp.Or(c.lost(), err)
+			}
+		}
 		if err := c.settle(ctx); err != nil {
 			return cmp.Or(c.lost(), err)
 		}
@@ -72,8 +79,10 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 // take has a batch ordered, and then acknowledges it.
 func (c *conn) take(ctx context.Context, inbox side.Inbox, seen recent, batch []delivery) error {
 	var messages []side.Incoming
+	cluster := c.cluster()
 	for _, d := range batch {
-		if d.From >= 0 && !side.Passed(d.Properties, c.bridge.Cluster) && seen.admit(&d) {
+		if d.From >= 0 && (d.Stored || !side.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
+			d.Cluster = cluster
 			messages = append(messages, d.Incoming)
 		}
 	}
@@ -89,6 +98,16 @@ func (c *conn) take(ctx context.Context, inbox side.Inbox, seen recent, batch []
 	return nil
 }
 
+// cluster returns the broker's ID if it is a cluster that has told it.
+func (c *conn) cluster() string {
+	for name, value := range c.client.Connack().UserProperties.All() {
+		if name == side.ClusterProperty {
+			return value
+		}
+	}
+	return ""
+}
+
 // catchUp returns when the broker has had the chance to send more: what has arrived so far is acknowledged, and the quiet
 // time and a round trip have passed since.
 func (c *conn) catchUp(ctx context.Context) error {
@@ -96,6 +115,8 @@ func (c *conn) catchUp(ctx context.Context) error {
 		done = c.acknowledged.Load() >= arrived
 		select {
 		case <-time.After(quietTime):
+		case <-c.client.Done():
+			return c.lost()
 		case <-ctx.Done():
 			return ctx.Err()
 		}

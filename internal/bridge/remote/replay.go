@@ -2,10 +2,12 @@ package remote
 
 import (
 	"hash/maphash"
+	"math"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // maxReplayTopics bounds the topics that a replay remembers. It is the most retained messages that a cluster keeps.
@@ -16,9 +18,15 @@ const maxReplayTopics = 1 << 20
 // message of each topic counts as stored, from a SUBSCRIBE until no further topics turn up.
 type replay struct {
 	mu      sync.Mutex
-	filters []side.From       // empty: no replay is under way
-	first   map[uint64]uint64 // hashes: from a topic to its stored payload, or to 0 once another has followed
-	grown   bool              // since the last call of over
+	filters []side.From         // empty: no replay is under way
+	first   map[uint64]sighting // by the hash of the topic
+	grown   bool                // since the last call of over
+}
+
+// sighting is the first retained message of a topic.
+type sighting struct {
+	payload uint64 // a hash
+	copies  int    // how often it has come; more than any filters bring once another message has followed
 }
 
 var seed = maphash.MakeSeed()
@@ -29,30 +37,39 @@ func (r *replay) expect(filters []side.From) {
 	defer r.mu.Unlock()
 	r.filters, r.grown = filters, len(filters) > 0
 	if r.first == nil {
-		r.first = map[uint64]uint64{}
+		r.first = map[uint64]sighting{}
 	}
 }
 
 // stored reports whether a message comes from the store.
 func (r *replay) stored(p *mqtt.Publish) bool {
-	if !p.Retain || len(p.Payload) == 0 {
+	if !p.Retain {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if match(r.filters, p.Topic) < 0 {
+	copies := 0 // each filter brings one, unless it is shared
+	for _, from := range r.filters {
+		if group, filter, _ := topic.Parse(from.Name); group == "" && topic.Match(filter, p.Topic) {
+			copies++
+		}
+	}
+	if copies == 0 {
 		return false
 	}
 	name, payload := maphash.String(seed, p.Topic), maphash.Bytes(seed, p.Payload)
 	first, known := r.first[name]
-	if known && first != payload { // overlapping filters bring the same payload twice
-		r.first[name] = 0
-		return false
+	if !known {
+		first.payload = payload
 	}
-	if !known && len(r.first) < maxReplayTopics {
-		r.first[name], r.grown = payload, true
+	stored := len(p.Payload) > 0 && first.payload == payload && first.copies < copies
+	if first.copies++; !stored {
+		first.copies = math.MaxInt32
 	}
-	return true
+	if known || len(r.first) < maxReplayTopics {
+		r.first[name], r.grown = first, r.grown || !known
+	}
+	return stored
 }
 
 // over ends the replay if no topic has turned up since the last call.
@@ -65,4 +82,11 @@ func (r *replay) over() bool {
 	}
 	r.filters, r.first = nil, nil
 	return true
+}
+
+// end ends the replay in any case.
+func (r *replay) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.filters, r.first, r.grown = nil, nil, false
 }

@@ -87,8 +87,8 @@ type Incoming struct {
 
 // Mirror is an Inbox that can bring retained messages up to date after an outage.
 type Mirror interface {
-	// Begin comes before the first Take. If it returns false, Stored messages only fill topics on which nothing is retained, and the
-	// other methods must not be called.
+	// Begin comes before the first Take, and again after a backlog. If it returns false, Stored messages only fill topics on which
+	// nothing is retained, and the other methods must not be called.
 	Begin() bool
 	// Unconfirmed returns the other side's names of the values that came from there, and that no Stored message has confirmed.
 	Unconfirmed() []string

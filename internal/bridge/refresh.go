@@ -1,0 +1,155 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"hash/maphash"
+	"math"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/topic"
+)
+
+const (
+	maxConfirmed = 1 << 21 // twice the retained messages that a cluster keeps
+	scanSteps    = 1024    // retained messages that are examined while the node waits
+)
+
+var seed = maphash.MakeSeed()
+
+// refresh is what an inbox needs to compare the other side's retained messages with ours. It is guarded by inbox.ordering.
+type refresh struct {
+	began     uint64          // the index at the last Begin; 0 below replica.LevelWithRefresh
+	inStepAt  uint64          // of the bridge, at the first Begin
+	place     uint64          // likewise
+	confirmed map[uint64]bool // hashes of our topics for which a Stored message has come; nil after Finish, or if there are too many
+	inStep    bool
+}
+
+// Begin implements side.Mirror.
+func (in *inbox) Begin() bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if s := in.state(); in.began == 0 {
+		in.inStepAt, in.place = s.InStepAt, s.Place
+	}
+	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		if m.Level() >= replica.LevelWithRefresh {
+			in.began, in.confirmed = m.Index(), map[uint64]bool{}
+		}
+	})
+	return in.began != 0
+}
+
+// condition sets when the import of a Stored message takes effect, and reports whether it ever can.
+func (in *inbox) condition(cmd *replica.Import, m *side.Incoming, returns bool) bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if len(in.confirmed) == maxConfirmed {
+		in.confirmed = nil
+	} else if in.confirmed != nil {
+		in.confirmed[maphash.String(seed, cmd.Message.Topic)] = true
+	}
+	switch out := in.plan.Match(cmd.Message.Topic); {
+	case !cmd.Message.Retain: // it would be delivered after every outage
+		return false
+	case in.began == 0:
+		cmd.IfAbsent = true
+		return !returns
+	case returns: // ours has replaced theirs there, while theirs may have replaced ours here
+		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
+	case out != nil && out.RetainOf(true) && out.Map(plan.Fields{Topic: cmd.Message.Topic}) == m.Topic:
+		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.place)
+	default:
+		cmd.Refresh, cmd.Since = replica.OneWay, in.inStepAt
+	}
+	return true
+}
+
+func (in *inbox) unconfirmed(name string) bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	return in.confirmed != nil && !in.confirmed[maphash.String(seed, name)]
+}
+
+// Unconfirmed implements side.Mirror.
+func (in *inbox) Unconfirmed() (names []string) {
+	for after, more := "", true; more; {
+		var imported []string
+		steps := scanSteps
+		err := in.cfg.Node.Do(func(m *replica.Machine) {
+			after, more = m.SomeRetained("#", after, &steps, func(r replica.Retained) bool {
+				if r.ClientID == in.client && r.Index <= in.began {
+					imported = append(imported, r.Message.Topic)
+				}
+				return true
+			})
+		})
+		if err != nil {
+			return nil
+		}
+		for _, name := range imported {
+			if in.unconfirmed(name) {
+				names = append(names, in.origins(name)...)
+			}
+		}
+	}
+	return names
+}
+
+// arrival returns our topic for a topic of the other side, or "" if the bridge gets no retained message from there.
+func (in *inbox) arrival(name string) string {
+	for i := range in.plan.In {
+		if group, filter, _ := topic.Parse(in.plan.In[i].From); topic.ValidName(name) && topic.Match(filter, name) {
+			if group != "" {
+				break
+			}
+			return in.plan.In[i].Map(plan.Fields{Topic: name, Name: name})
+		}
+	}
+	return ""
+}
+
+// origins is the inverse of arrival, for rules without wildcards and rules that only change a prefix.
+func (in *inbox) origins(ours string) (names []string) {
+	for i := range in.plan.In {
+		name := in.plan.In[i].From
+		prefix, placeholder, _ := strings.Cut(cmp.Or(in.plan.In[i].To, "{topic}"), "{")
+		switch rest := strings.TrimPrefix(ours, prefix); {
+		case topic.ValidName(name):
+		case placeholder == "topic}" || placeholder == "name}":
+			name = rest
+		case placeholder == "#}":
+			name = strings.TrimSuffix(name, "#") + rest
+		}
+		if in.arrival(name) == ours {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Finish implements side.Mirror.
+func (in *inbox) Finish(ctx context.Context, asked []string) error {
+	var commands []replica.Command
+	for _, name := range asked {
+		if ours := in.arrival(name); in.unconfirmed(ours) {
+			commands = append(commands, &replica.Import{
+				Name: in.spec.Name, Term: in.term, Refresh: replica.OwnOnly, Since: in.began + 1,
+				Message: replica.Message{Topic: ours, Properties: side.Fetched(nil, in.cfg.Cluster), QoS: 1, Retain: true},
+			})
+		}
+	}
+	if err := in.order(ctx, commands); err != nil {
+		return err
+	}
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if in.confirmed, in.inStep = nil, !in.closed; in.inStep {
+		in.steer(ctx, replica.SteerBridge{Action: replica.InStep, Term: in.term})
+	}
+	return nil
+}
