@@ -77,7 +77,7 @@ func writeAccounts(w io.Writer, list *admin.AccountList) error {
 var quotaHelp = map[string]string{
 	"connections":        "connections to all nodes",
 	"sessions":           "persistent sessions",
-	"will_bytes":         "size of its wills",
+	"will_bytes":         "size of its wills, with long client ids and unreleased packet ids",
 	"subscription_bytes": "size of its persistent and shared subscriptions, about 1KiB each",
 	"retained":           "retained messages",
 	"retained_bytes":     "size of its retained messages",

@@ -37,6 +37,7 @@ type QueueSettings struct {
 type Queue struct {
 	Name string `json:"name" jsonschema:"$queue/<name> joins it"`
 	QueueSettings
+	Owner     string    `json:"owner" jsonschema:"whose share it counts towards: a label as in GET /v1/quotas"`
 	Members   int       `json:"members" jsonschema:"connected or not"`
 	Waiting   int       `json:"waiting" jsonschema:"messages that no member has"`
 	InFlight  int       `json:"in_flight" jsonschema:"messages that members have yet to acknowledge"`
@@ -76,7 +77,7 @@ func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
 		list[i] = Queue{
 			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String()},
 			Members: v.Live.Members, Waiting: v.Live.Waiting, InFlight: v.Live.Assigned, Bytes: v.Live.Bytes,
-			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing,
+			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing, Owner: v.Owner.String(),
 		}
 		if v.Ends != math.MaxInt64 {
 			list[i].ExpiresAt = s.cfg.Queues.SystemTime(v.Ends)

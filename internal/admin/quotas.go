@@ -48,7 +48,7 @@ func Pools() (all []Pool) {
 // Account says what somebody holds of each pool.
 type Account struct {
 	Kind  string           `json:"kind" jsonschema:"user, operator, bridge, or unknown for what was stored below machine level 7"`
-	Name  string           `json:"name" jsonschema:"of the user or bridge; empty for anonymous clients"`
+	Name  string           `json:"name" jsonschema:"of the user, the bridge or the operator's queue; empty for anonymous clients"`
 	Label string           `json:"label" jsonschema:"kind and name as the list of problems shows them"`
 	Held  map[string]int64 `json:"held" jsonschema:"by pool; those of which it holds nothing are left out"`
 	Quota map[string]int64 `json:"quota" jsonschema:"by pool; those without a quota are left out"`

@@ -19,17 +19,17 @@ type HolderKind uint8
 const (
 	UnknownHolder  HolderKind = iota // of the retained messages and queues from below LevelWithShares
 	UserHolder                       // a user; all anonymous clients are the user without a name
-	OperatorHolder                   // of what operators and programs that embed a node have made
+	OperatorHolder                   // of what operators and programs that embed a node have made; with a name, of that queue alone
 	BridgeHolder                     // of what a bridge has retained
 )
 
 // Holder is who is charged for something.
 type Holder struct {
 	Kind HolderKind
-	Name string // of a user or bridge
+	Name string // of a user, bridge or queue
 }
 
-// maxHolderName bounds the name in each record of a holder, so that messageOverhead covers it.
+// maxHolderName bounds a user's name in each of its records, so that messageOverhead covers it.
 const maxHolderName = 128
 
 // UserNamed returns the holder of a user. A long name is cut off, and ends with its hash.
@@ -53,8 +53,10 @@ func (h Holder) String() string {
 	switch {
 	case h.Kind == UnknownHolder:
 		return "(unknown)"
-	case h.Kind == OperatorHolder:
+	case h == Holder{Kind: OperatorHolder}:
 		return "(operator)"
+	case h.Kind == OperatorHolder:
+		return "(queue " + h.Name + ")"
 	case h.Kind == BridgeHolder:
 		return "(bridge " + h.Name + ")"
 	case h.Name == "":
@@ -133,8 +135,8 @@ func (l *loader) holder() (h Holder) {
 	d := &l.decoder
 	if rest, named := bytes.CutPrefix(d.rest, holderMark); named && l.machine.level >= LevelWithShares {
 		d.rest = rest
-		h = Holder{HolderKind(d.byte()), string(d.block(maxHolderName))}
-		l.check(h.Kind == UserHolder || h.Kind == BridgeHolder || h == Holder{Kind: OperatorHolder}, "holder")
+		h = Holder{HolderKind(d.byte()), string(d.block(max(maxHolderName, topic.MaxQueueName)))}
+		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "holder")
 	}
 	return h
 }

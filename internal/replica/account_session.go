@@ -1,6 +1,10 @@
 package replica
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/foxmq/foxmq/internal/share"
+)
 
 // A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.
 
@@ -30,7 +34,11 @@ func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session,
 	return cmp.Or(
 		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.nodes[node].connections)), 1-here, 1-own*connected),
 		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), one(lasting)-lasted, one(lasting)-own*lasted),
-		m.exceeds(a, PoolWillBytes, bytePool(m.limits.SessionBytes, m.counts.SessionBytes), wants-had, wants-own*had))
+		m.exceeds(a, PoolWillBytes, m.willPool(), wants-had, wants-own*had))
+}
+
+func (m *Machine) willPool() share.Pool {
+	return bytePool(m.limits.SessionBytes, m.counts.SessionBytes+m.pageBytes)
 }
 
 // exceedsResume checks the shares for what comes with another user's session. If that does not fit, the client gets a new session.
@@ -48,6 +56,7 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	}
 	count, bytes := m.waitingPools()
 	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceeds(a, PoolWaitingBytes, bytes, 0, size),
+		m.exceeds(a, PoolWillBytes, m.willPool(), 0, s.pageCost()),
 		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), 0, s.subscriptionBytes))
 }
 
@@ -62,6 +71,7 @@ func (m *Machine) chargeSession(s *session, sign int) {
 	s.account.add(PoolSessions, sign*one(s.lasting))
 	s.account.add(PoolSubscriptionBytes, sign*s.subscriptionBytes)
 	m.chargeWill(s, sign*s.cost())
+	m.chargePages(s, sign*s.pageCost())
 	s.account.pins += sign
 	m.accounts.tidy(s.account)
 }

@@ -99,15 +99,15 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks so many more jobs of a message. All queues together have a pool within that of the deliveries, without its reserve,
+// exceedsJobs is exceedsWaiting for jobs. All queues together have a pool within that of the deliveries, without its reserve,
 // so sessions keep room that queues cannot take, also those of the same user.
-func (m *Machine) exceedsJobs(a *account, b *body, n int) excess {
+func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
 	bytes = share.Of(bytes.Size-bytes.Reserve, m.work.bytes)
-	size, own := b.message.size(), n*(jobOverhead+deliveryOverhead)
-	return cmp.Or(m.exceedsWaiting(a, b, n, jobOverhead), m.exceeds(a, PoolWaiting, count, n, n),
-		m.exceeds(a, PoolWaitingBytes, bytes, own+one(b.jobs == 0)*size, own+one(!b.claims.has(a))*size))
+	size, all := b.message.size(), n*(own+deliveryOverhead)
+	return cmp.Or(m.exceedsWaiting(a, b, n, own), m.exceeds(a, PoolWaiting, count, n, n),
+		m.exceeds(a, PoolWaitingBytes, bytes, all+one(b.jobs == 0)*size, all+one(!b.claims.has(a))*size))
 }
 
 // chargeJob counts a job that is added (sign 1) or removed (sign -1).
@@ -128,8 +128,8 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 			m.chargeJob(j, sign)
 		}
 	}
-	m.subscriptionBytes += sign * subscriptionCost(q.filter)
-	q.account.add(PoolSubscriptionBytes, sign*subscriptionCost(q.filter))
+	m.subscriptionBytes += sign * SubscriptionCost(q.filter)
+	q.account.add(PoolSubscriptionBytes, sign*SubscriptionCost(q.filter))
 	q.account.add(PoolQueues, sign)
 	m.accounts.tidy(q.account)
 }
@@ -137,5 +137,5 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 // mayCreateQueue checks the account's shares for a new queue and its first member.
 func (m *Machine) mayCreateQueue(a *account, filter string) bool {
 	return m.allows(cmp.Or(m.exceeds(a, PoolQueues, countPool(m.limits.WorkQueues, len(m.work.byName)), 1, 1),
-		m.exceedsSubscriptions(a, subscriptionCost(filter)+workerCost)))
+		m.exceedsSubscriptions(a, SubscriptionCost(filter)+workerCost)))
 }

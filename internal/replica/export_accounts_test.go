@@ -23,7 +23,7 @@ func (m *Machine) Audit() error {
 		add(h, bytes, own+deliveryOverhead+one(!charged[[2]any{h, b}])*b.message.size())
 		charged[[2]any{h, b}] = true
 	}
-	parked := map[Holder]int{}
+	parked, pageBytes := map[Holder]int{}, 0
 	for _, s := range m.clients {
 		h := holderOf(s.client, s.user)
 		if s.bookmark != nil {
@@ -31,10 +31,15 @@ func (m *Machine) Audit() error {
 		}
 		add(h, PoolConnections, one(s.connected))
 		add(h, PoolSessions, one(s.lasting))
-		add(h, PoolWillBytes, s.cost())
+		pages := 0
+		for _, p := range s.unreleased {
+			pages += one(!p.gone)
+		}
+		pageBytes += max(0, pages-freePages) * pageOverhead
+		add(h, PoolWillBytes, s.cost()+max(0, pages-freePages)*pageOverhead)
 		add(h, PoolSubscriptionBytes, len(s.workers())*workerCost)
 		for filter := range s.subscriptions {
-			add(h, PoolSubscriptionBytes, subscriptionCost(filter))
+			add(h, PoolSubscriptionBytes, SubscriptionCost(filter))
 		}
 		for _, c := range s.cursors {
 			add(h, PoolSubscriptionBytes, c.cost())
@@ -50,7 +55,7 @@ func (m *Machine) Audit() error {
 	jobBytes := 0
 	for _, q := range m.work.byName {
 		add(q.account.Holder, PoolQueues, 1)
-		add(q.account.Holder, PoolSubscriptionBytes, subscriptionCost(q.filter))
+		add(q.account.Holder, PoolSubscriptionBytes, SubscriptionCost(q.filter))
 		for _, l := range q.lanes() {
 			all := maps.Clone(l.assigned)
 			for _, j := range l.waiting {
@@ -62,6 +67,9 @@ func (m *Machine) Audit() error {
 				jobs[j.body] = true
 			}
 		}
+	}
+	if m.pageBytes != pageBytes {
+		return fmt.Errorf("pages of %d bytes, want %d", m.pageBytes, pageBytes)
 	}
 	got, quotas := map[Holder]Amounts{}, 0
 	for h, a := range m.accounts {

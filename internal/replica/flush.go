@@ -122,7 +122,7 @@ func (m *Machine) gather() {
 	}
 	for _, r := range m.changes {
 		if p, ok := r.(*page); ok && p.gone {
-			delete(p.session.unreleased, p.number)
+			p.session.forgetPage(p)
 		}
 	}
 }

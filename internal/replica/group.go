@@ -175,6 +175,8 @@ func (m *Machine) handOn(s *session, res *Result) {
 	if ends {
 		least = waiting
 	}
+	m.handing = s.account
+	defer func() { m.handing = nil }()
 	q := &s.queue
 	refused := map[string]int{} // by group: size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {

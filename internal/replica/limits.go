@@ -13,7 +13,7 @@ type Limits struct {
 	Sessions             int // number of lasting sessions
 	SessionBytes         int // total size of all sessions and connections, see session.cost
 	SessionSubscriptions int // subscriptions of one session
-	SubscriptionBytes    int // total size of all subscriptions, see subscriptionCost
+	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
 
 	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the
 	// message, messageOverhead, 4 bytes for each subscription identifier, and the name of the shared subscription.

@@ -122,17 +122,16 @@ func (l *loader) subscription() record {
 func (l *loader) page() record {
 	d := &l.decoder
 	p := &page{session: l.epoch(), number: d.byte()}
-	empty := true
 	for i := range p.ids {
 		if l.check(len(d.rest) >= 8, "truncated") {
 			p.ids[i] = binary.BigEndian.Uint64(d.rest)
 			d.rest = d.rest[8:]
 		}
-		empty = empty && p.ids[i] == 0
 	}
-	if !l.check(!empty, "empty page") {
+	if !l.check(!p.empty(), "empty page") || d.err != nil {
 		return nil
 	}
+	l.machine.chargePage(p.session, 1)
 	if p.session.unreleased == nil {
 		p.session.unreleased = map[byte]*page{}
 	}

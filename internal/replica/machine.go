@@ -27,7 +27,10 @@ type Machine struct {
 	tree     tree
 	work     work
 	accounts accounts
-	quotas   int // accounts that have one
+	quotas   int      // accounts that have one
+	handing  *account // during handOn; what moves between its sessions adds nothing to what it holds
+
+	pageBytes int // of all sessions, see session.pageCost
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 

@@ -75,6 +75,9 @@ func (o *oracle) send(s *oracleSession, d oracleDelivery) {
 
 func (o *oracle) fits(s *oracleSession) bool {
 	s.forgetExpired(o.now)
+	if o.leaving != nil && o.leaving.user == s.user {
+		return len(s.queue)-s.replayed() < scriptLimits.Queue && o.queued() < o.mostQueued
+	}
 	return len(s.queue)-s.replayed() < scriptLimits.Queue && o.mayHave(s.user, replica.PoolWaiting, 1, 1)
 }
 
@@ -221,6 +224,8 @@ func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, plac
 // handOn gives away what a session had from groups at QoS 1.
 func (o *oracle) handOn(s *oracleSession, ends bool) {
 	s.forgetExpired(o.now)
+	o.leaving = s
+	defer func() { o.leaving = nil }()
 	for _, d := range slices.Clone(s.queue) {
 		given := false
 		for _, g := range o.groups {

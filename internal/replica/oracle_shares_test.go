@@ -6,15 +6,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// oracleQueued is Limits.Queued of the oracle's machines from level 7 on. Its reserve is one delivery, and the other pools are too
-// small to have any.
-const oracleQueued = 8
-
-func (o *oracle) limits() replica.Limits {
-	limits := scriptLimits
+// tighten lowers Limits.Queued from level 7 on, and returns the limits for the oracle's machines. The reserve is then one delivery, and the
+// other pools are too small to have any.
+func (o *oracle) tighten() replica.Limits {
 	if o.level >= replica.LevelWithShares {
-		limits.Queued = oracleQueued
+		o.mostQueued = 8
 	}
+	limits := scriptLimits
+	limits.Queued = o.mostQueued
 	return limits
 }
 
@@ -43,11 +42,15 @@ func (o *oracle) mayHave(user string, p replica.Pool, more, fresh int) bool {
 	if quota, ok := o.quotas[user][p]; ok && int64(after) > quota {
 		return false
 	}
-	free := oracleQueued - fresh
+	free := o.mostQueued - fresh - o.queued()
+	return p != replica.PoolWaiting || free > 0 || free == 0 && after <= o.mostQueued/2
+}
+
+func (o *oracle) queued() (n int) {
 	for _, s := range o.sessions {
-		free -= len(s.queue)
+		n += len(s.queue)
 	}
-	return p != replica.PoolWaiting || free > 0 || free == 0 && after <= oracleQueued/2
+	return n
 }
 
 // mayConnect checks the quotas for a CONNECT that takes the place of old, which may be nil.

@@ -11,25 +11,29 @@ import (
 
 // oracle is the machine said slowly: lists that are searched from end to end, and no encoding.
 type oracle struct {
-	level    int
-	now      int64
-	gaps     int64 // how much of now passed while no cluster was running
-	index    uint64
-	counters map[int][2]uint64 // node → incarnation, next number
-	sessions []*oracleSession  // in the order in which they were made
-	groups   []*oracleGroup
-	retained []oracleRetained
-	bans     []*replica.BanEntry // in the order in which they were made
-	entries  []*replica.Entry
-	suspects map[int][]int                     // suspected member → by whom
-	quotas   map[string]map[replica.Pool]int64 // by user
-	batch    int                               // retained messages that the transaction may still send
-	effects  string                            // of the transaction being applied, as show prints them
+	level      int
+	now        int64
+	gaps       int64 // how much of now passed while no cluster was running
+	index      uint64
+	counters   map[int][2]uint64 // node → incarnation, next number
+	sessions   []*oracleSession  // in the order in which they were made
+	groups     []*oracleGroup
+	retained   []oracleRetained
+	bans       []*replica.BanEntry // in the order in which they were made
+	entries    []*replica.Entry
+	suspects   map[int][]int                     // suspected member → by whom
+	quotas     map[string]map[replica.Pool]int64 // by user
+	mostQueued int                               // Limits.Queued
+	leaving    *oracleSession                    // whose deliveries are being handed on
+	batch      int                               // retained messages that the transaction may still send
+	effects    string                            // of the transaction being applied, as show prints them
 }
 
 // newOracle returns the oracle of machines of that level.
 func newOracle(level int) *oracle {
-	return &oracle{level: level, counters: map[int][2]uint64{}, suspects: map[int][]int{}, quotas: map[string]map[replica.Pool]int64{}}
+	return &oracle{
+		level: level, mostQueued: scriptLimits.Queued, counters: map[int][2]uint64{}, suspects: map[int][]int{}, quotas: map[string]map[replica.Pool]int64{},
+	}
 }
 
 type oracleSession struct {

@@ -11,6 +11,9 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && s.holds(p.PacketID) {
 		return Repeated
 	}
+	if once && !m.mayHold(s, p.PacketID) {
+		return Full
+	}
 	switch msg := &p.Message; {
 	case msg.Direct:
 		if to, b := m.sendDirect(s, msg, res); to != nil {

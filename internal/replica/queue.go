@@ -29,7 +29,8 @@ type queue struct {
 // pending.own.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
-	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) && !m.exceedsDelivery(s, b, own).found()
+	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
+		(s.account == m.handing || !m.exceedsDelivery(s, b, own).found())
 }
 
 // roomInQueue reports whether the limits for one queue allow one more delivery.

@@ -216,7 +216,7 @@ func TestLikeTheOracle(t *testing.T) {
 func likeTheOracle(t *testing.T, least int) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := newOracle(rapid.IntRange(least, level.Highest).Draw(t, "level"))
-		a, b := replica.New(members, o.limits()), replica.New(members, o.limits())
+		a, b := replica.New(members, o.tighten()), replica.New(members, o.tighten())
 		a.Raise(o.level)
 		b.Raise(o.level)
 		now := int64(1)

@@ -31,6 +31,7 @@ type session struct {
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	subscriptionBytes int // its part of Machine.subscriptionBytes
+	pages             int // those in unreleased that are not empty
 
 	willAt timer // only without a connection
 	endAt  timer // only without a connection

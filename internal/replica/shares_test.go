@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,20 +16,28 @@ import (
 // town is a machine with small pools, and clients of several users.
 type town struct {
 	*reloaded
-	drops []loss.Drop
+	drops     []loss.Drop
+	rounds    int  // of flood
+	unchecked bool // do leaves out the twin and the audit, which are slow in a large state
 }
 
 func newTown(t *testing.T, level int, change func(*replica.Limits)) *town {
 	limits := replica.DefaultLimits
 	change(&limits)
-	w := &town{reloaded: newReloaded(t, level, limits)}
+	w := &town{reloaded: newReloaded(t, level, limits), rounds: 80}
 	w.every = 37
 	return w
 }
 
 func (w *town) do(cmd replica.Command) *replica.Result {
 	w.t.Helper()
-	res := w.apply(0, cmd)
+	res := &replica.Result{}
+	if w.unchecked {
+		w.Apply(w.now, 0, cmd.Append(w.headers[0].Append(nil)), res)
+		w.headers[0].Number++
+	} else {
+		res = w.apply(0, cmd)
+	}
 	w.drops = append(w.drops, res.Drops...)
 	return res
 }
@@ -56,9 +65,12 @@ type visitor struct {
 	session  *replica.Session
 }
 
+// anonymous stands for the user without a name, so that it has topics and queues like the others.
+const anonymous = "anonymous"
+
 // enter connects a user. The client ID is a new one unless c has one.
 func (w *town) enter(user string, c replica.Connect) visitor {
-	c.Connection, c.User = w.Index()+1, user
+	c.Connection, c.User = w.Index()+1, strings.TrimPrefix(user, anonymous)
 	if c.ClientID == "" {
 		c.ClientID = fmt.Sprint(user, "-", c.Connection)
 	}
@@ -100,10 +112,14 @@ func (v visitor) send(m *replica.Message) bool {
 func (v visitor) publish(name string, size int) bool { return v.send(letter(name, size, false)) }
 func (v visitor) retain(name string, size int) bool  { return v.send(letter(name, size, true)) }
 
+func (v visitor) publishOnce(id uint16) bool {
+	return v.do(&replica.Publish{Connection: v.number, PacketID: id, Message: replica.Message{Topic: "once", QoS: 2}}).Outcome == replica.Applied
+}
+
 // flood calls f often enough to fill any pool of a town, with sizes that get smaller so that no room is left over.
-func flood(f func(i, size int)) {
-	for i := range 80 {
-		f(i, []int{4000, 4000, 500, 1}[i/20])
+func (w *town) flood(f func(i, size int)) {
+	for i := range w.rounds {
+		f(i, []int{4000, 4000, 500, 1}[4*i/w.rounds])
 	}
 }
 
@@ -117,7 +133,19 @@ func bySubscribing(filter string, sleeps bool) way {
 			v.leave()
 		}
 		publisher := w.guest(user)
-		flood(func(_, size int) { publisher.publish(user+"/t", size) })
+		w.flood(func(_, size int) { publisher.publish(user+"/t", size) })
+	}
+}
+
+// bridge starts a bridge, and returns a function that imports a message.
+func (w *town) bridge(name string) func(*replica.Message) {
+	w.do(&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: name}}})
+	w.do(&replica.SteerBridge{Name: name, Action: replica.Claim})
+	term := w.Index()
+	return func(m *replica.Message) {
+		if got := w.do(&replica.Import{Name: name, Term: term, Message: *m}).Outcome; got != replica.Applied {
+			w.t.Fatalf("an import has the outcome %d", got)
+		}
 	}
 }
 
@@ -130,7 +158,7 @@ var waysToWait = map[string]way{
 	"dead letters": func(w *town, user string) {
 		v := w.guest(user)
 		v.subscribe("$queue/" + user + "/" + user)
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			for _, e := range w.do(&replica.Publish{Connection: v.number, Message: *letter(user, size, false)}).Effects {
 				if e.Kind == replica.Assign {
 					w.do(&replica.Ack{Connection: v.number, Done: []uint64{e.Delivery.Number}, Refused: []uint64{e.Delivery.Number}})
@@ -140,21 +168,29 @@ var waysToWait = map[string]way{
 	},
 	"messages to itself": func(w *town, user string) {
 		to, v := w.resident(user).leave(), w.guest(user)
-		flood(func(_, size int) { v.publish("$to/"+to.id, size) })
+		w.flood(func(_, size int) { v.publish("$to/"+to.id, size) })
 	},
 	"messages to the modest user": func(w *town, user string) {
 		v := w.guest(user)
-		flood(func(_, size int) { v.publish("$to/sleeper", size) })
+		w.flood(func(_, size int) { v.publish("$to/sleeper", size) })
 	},
 	"wills": func(w *town, user string) {
 		v := w.resident(user)
 		v.subscribe(user)
 		v.leave()
-		flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter(user, size, false)}).leave() })
+		w.flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter(user, size, false)}).leave() })
+	},
+	"wills to the modest user": func(w *town, user string) {
+		w.flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter("$to/sleeper", size, false)}).leave() })
+	},
+	"a bridge": func(w *town, user string) {
+		w.resident(user).subscribe(user + "/far")
+		take := w.bridge(user)
+		w.flood(func(_, size int) { take(letter(user+"/far", size, false)) })
 	},
 	"retained messages for new subscriptions": func(w *town, user string) {
 		v := w.resident(user)
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			v.retain(fmt.Sprint(user, "/", i), size)
 			v.subscribe(fmt.Sprint(user, "/", i))
 		})
@@ -162,7 +198,7 @@ var waysToWait = map[string]way{
 	"the history": func(w *town, user string) {
 		v := w.resident(user)
 		v.ask(replica.Subscribe{From: &replica.Start{}}, user)
-		flood(func(_, size int) {
+		w.flood(func(_, size int) {
 			w.do(&replica.Tick{})
 			_, version := w.Reading(v.id)
 			past := replica.Past{Place: replica.Place{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false)}
@@ -171,32 +207,52 @@ var waysToWait = map[string]way{
 	},
 }
 
+// waysThroughTheOperator fill accounts that are not the user's own.
+var waysThroughTheOperator = map[string]way{
+	"a queue of the operator": func(w *town, user string) {
+		w.do(&replica.SetQueue{Name: "for-" + user, Filter: user + "/jobs"})
+		v := w.guest(user)
+		w.flood(func(_, size int) { v.publish(user+"/jobs", size) })
+	},
+	"wills beyond the limit of a queue that refuses": func(w *town, user string) {
+		w.do(&replica.SetQueue{Name: "wills-" + user, Filter: user + "/gone", AtLimit: replica.RefuseNew, Settings: replica.QueueSettings{Messages: 1}})
+		w.flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter(user+"/gone", size, false)}).leave() })
+	},
+}
+
+// together returns one way that takes all the given ones.
+func together(lists ...map[string]way) way {
+	return func(w *town, user string) {
+		for _, ways := range lists {
+			for _, name := range slices.Sorted(maps.Keys(ways)) {
+				ways[name](w, user)
+			}
+		}
+	}
+}
+
 var waysToRetain = map[string]way{
 	"publishes": func(w *town, user string) {
 		v := w.guest(user)
-		flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
+		w.flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
 	},
 	"messages that grow": func(w *town, user string) {
 		v := w.guest(user)
-		flood(func(i, _ int) { v.retain(fmt.Sprint(user, "/", i), 1) })
-		flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
+		w.flood(func(i, _ int) { v.retain(fmt.Sprint(user, "/", i), 1) })
+		w.flood(func(i, size int) { v.retain(fmt.Sprint(user, "/", i), size) })
 	},
 	"wills": func(w *town, user string) {
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			w.enter(user, replica.Connect{Will: letter(fmt.Sprint(user, "/", i), size, true)}).leave()
 		})
 	},
 	"a bridge": func(w *town, user string) {
-		w.do(&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: user}}})
-		w.do(&replica.SteerBridge{Name: user, Action: replica.Claim})
-		term := w.Index()
-		flood(func(i, size int) {
-			w.do(&replica.Import{Name: user, Term: term, Message: *letter(fmt.Sprint(user, "/", i), size, true)})
-		})
+		take := w.bridge(user)
+		w.flood(func(i, size int) { take(letter(fmt.Sprint(user, "/far/", i), size, true)) })
 	},
 	"an accomplice that takes them over": func(w *town, user string) {
 		v, accomplice := w.guest(user), w.guest("accomplice")
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			if name := fmt.Sprint(user, "/", i); v.retain(name, size) {
 				accomplice.retain(name, size)
 			}
@@ -206,7 +262,7 @@ var waysToRetain = map[string]way{
 
 func byConnecting(c func(user string, i, size int) replica.Connect, leaves bool) way {
 	return func(w *town, user string) {
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			if v := w.enter(user, c(user, i, size)); leaves {
 				v.leave()
 			}
@@ -216,7 +272,7 @@ func byConnecting(c func(user string, i, size int) replica.Connect, leaves bool)
 
 func byFilters(c replica.Subscribe, format string) way {
 	return func(w *town, user string) {
-		flood(func(i, size int) {
+		w.flood(func(i, size int) {
 			w.resident(user).ask(c, strings.NewReplacer("%u", user, "%i", fmt.Sprint(i), "%x", strings.Repeat("x", size/2+1)).Replace(format))
 		})
 	}
@@ -224,9 +280,11 @@ func byFilters(c replica.Subscribe, format string) way {
 
 var asWorker = replica.Subscribe{Queues: &replica.QueueTerms{Window: 1}}
 
-// waits is the modest use of the pool of deliveries: a message each for a sleeping session, a queue and the operator's queue.
+// waits is the modest use of the pool of deliveries: a message each for a sleeping session, a queue and the operator's queue,
+// and one to $to.
 func waits(w *town) bool {
-	sent := w.guest("bob").publish("bob/1", 1)
+	bob := w.guest("bob")
+	sent := bob.publish("bob/1", 1) && bob.publish("$to/sleeper", 1)
 	mine, _ := w.ViewWorkQueue("bobs")
 	operators, _ := w.ViewWorkQueue("operators")
 	return sent && mine.Live.Waiting == 1 && operators.Live.Waiting == 1 &&
@@ -238,37 +296,38 @@ func retains(w *town) bool {
 	return w.guest("bob").retain("bob/1", 1) && w.enter("", replica.Connect{ClientID: "$foxmq/admin"}).retain("notice", 1)
 }
 
-// Two greedy users fill a pool, one after the other. The first gets most of it, and a modest user goes on.
+// The anonymous clients fill a pool, and a greedy user after them: in each way alone, and in all together. The first get most of it, and a
+// modest user goes on.
 func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 	lasting := func(string, int, int) replica.Connect { return replica.Connect{Expiry: 1000} }
 	for _, c := range []struct {
 		pool   replica.Pool
-		limit  func(*replica.Limits)
+		limit  func(l *replica.Limits, scale int)
 		ways   map[string]way
 		modest func(*town) bool
 	}{
-		{replica.PoolWaiting, func(l *replica.Limits) { l.Queued = 80 }, waysToWait, waits},
-		{replica.PoolWaitingBytes, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 }, waysToWait, waits},
-		{replica.PoolRetained, func(l *replica.Limits) { l.Retained = 64 }, waysToRetain, retains},
-		{replica.PoolRetainedBytes, func(l *replica.Limits) { l.RetainedBytes = 128 << 10 }, waysToRetain, retains},
-		{replica.PoolConnections, func(l *replica.Limits) { l.Connections = 64 }, map[string]way{
+		{replica.PoolWaiting, func(l *replica.Limits, scale int) { l.Queued = scale * 80 }, waysToWait, waits},
+		{replica.PoolWaitingBytes, func(l *replica.Limits, scale int) { l.QueuedBytes = scale << 17 }, waysToWait, waits},
+		{replica.PoolRetained, func(l *replica.Limits, scale int) { l.Retained = scale * 64 }, waysToRetain, retains},
+		{replica.PoolRetainedBytes, func(l *replica.Limits, scale int) { l.RetainedBytes = scale << 17 }, waysToRetain, retains},
+		{replica.PoolConnections, func(l *replica.Limits, scale int) { l.Connections = scale * 64 }, map[string]way{
 			"local sessions":   byConnecting(func(string, int, int) replica.Connect { return replica.Connect{} }, false),
 			"lasting sessions": byConnecting(lasting, false),
 		}, func(w *town) bool { return w.guest("bob").admitted }},
-		{replica.PoolSessions, func(l *replica.Limits) { l.Sessions = 64 }, map[string]way{
+		{replica.PoolSessions, func(l *replica.Limits, scale int) { l.Sessions = scale * 64 }, map[string]way{
 			"connected": byConnecting(lasting, false),
 			"sleeping":  byConnecting(lasting, true),
 		}, func(w *town) bool { return w.resident("bob").admitted }},
-		{replica.PoolSessions, func(l *replica.Limits) { l.Sessions = 160 }, map[string]way{
+		{replica.PoolSessions, func(l *replica.Limits, scale int) { l.Sessions = scale * 160 }, map[string]way{
 			"an accomplice that resumes them": func(w *town, user string) {
-				for range 200 {
+				for range 3 * w.rounds {
 					if v := w.resident(user); v.admitted {
-						w.enter("", replica.Connect{ClientID: v.id, Expiry: 1000})
+						w.enter("accomplice", replica.Connect{ClientID: v.id, Expiry: 1000})
 					}
 				}
 			},
 		}, func(w *town) bool { return w.resident("bob").admitted }},
-		{replica.PoolWillBytes, func(l *replica.Limits) { l.SessionBytes = 128 << 10 }, map[string]way{
+		{replica.PoolWillBytes, func(l *replica.Limits, scale int) { l.SessionBytes = scale << 17 }, map[string]way{
 			"wills": byConnecting(func(user string, _, size int) replica.Connect {
 				return replica.Connect{Will: letter(user, size, false)}
 			}, false),
@@ -278,8 +337,19 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 			"long client ids": byConnecting(func(user string, i, size int) replica.Connect {
 				return replica.Connect{ClientID: fmt.Sprint(user, i, strings.Repeat("x", 256+size))}
 			}, false),
-		}, func(w *town) bool { return w.enter("bob", replica.Connect{Will: letter("bob/1", 1, false)}).admitted }},
-		{replica.PoolSubscriptionBytes, func(l *replica.Limits) { l.SubscriptionBytes, l.Replay = 128<<10, 1 }, map[string]way{
+			"packet ids that are never released": func(w *town, user string) {
+				for range 3 * w.rounds / 80 {
+					v := w.resident(user)
+					for page := range uint16(256) {
+						v.publishOnce(page<<8 + 1)
+					}
+				}
+			},
+		}, func(w *town) bool {
+			v := w.enter("bob", replica.Connect{Will: letter("bob/1", 1, false), Expiry: 9})
+			return v.admitted && v.publishOnce(1)
+		}},
+		{replica.PoolSubscriptionBytes, func(l *replica.Limits, scale int) { l.SubscriptionBytes, l.Replay = scale<<17, 1 }, map[string]way{
 			"filters":              byFilters(replica.Subscribe{}, "%u/%x"),
 			"shared subscriptions": byFilters(replica.Subscribe{}, "$share/g/%u/%x"),
 			"the history":          byFilters(replica.Subscribe{From: &replica.Start{}}, "%u/%x"),
@@ -302,25 +372,38 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				}
 			},
 		}, func(w *town) bool { return w.resident("bob").subscribe("bob") }},
-		{replica.PoolQueues, func(l *replica.Limits) { l.WorkQueues = 64 }, map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
+		{replica.PoolQueues, func(l *replica.Limits, scale int) { l.WorkQueues = scale * 64 }, map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
 			func(w *town) bool {
 				return w.guest("bob").subscribe("$queue/more/bob") && w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome == replica.Applied
 			}},
 	} {
-		for name, fill := range c.ways {
+		ways := maps.Clone(c.ways)
+		if ways["all ways"] = together(c.ways); c.pool == replica.PoolWaiting || c.pool == replica.PoolWaitingBytes {
+			ways["all ways"] = together(c.ways, waysThroughTheOperator)
+			ways["the operator's queues"] = together(waysThroughTheOperator)
+		}
+		for name, fill := range ways {
 			t.Run(fmt.Sprint(c.pool, " by ", name), func(t *testing.T) {
-				w := newTown(t, replica.LevelWithShares, c.limit)
+				t.Parallel()
+				scale := 1
+				if c.ways[name] == nil { // these fill several accounts, for which the reserve of a small pool is too coarse
+					scale = 16
+				}
+				w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { c.limit(l, scale) })
+				w.rounds, w.unchecked = scale*w.rounds, scale > 1
 				sleeper := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
 				sleeper.subscribe("bob/#")
 				sleeper.subscribe("$queue/bobs/bob/#")
 				sleeper.leave()
 				w.do(&replica.SetQueue{Name: "operators", Filter: "bob/#"})
 				before := w.ViewAccount(replica.UserNamed("bob"))
-				fill(w, "eve")
+				fill(w, anonymous)
 				if first, _ := w.ViewAccounts(1); first[0].Fullest < 700_000 {
 					t.Errorf("the first greedy user gets only %+v", first)
 				}
 				fill(w, "mallory")
+				w.reload()
+				w.unchecked = false
 				if after := w.ViewAccount(replica.UserNamed("bob")); after != before {
 					t.Errorf("the modest user held %v, and now %v", before.Held, after.Held)
 				}
@@ -342,9 +425,14 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 	}
 	w.do(&replica.SetQueue{Name: "operators", Filter: "jobs"})
 	eve := w.resident("eve")
-	flood(func(_, size int) { eve.publish("jobs", size) })
+	w.flood(func(_, size int) { eve.publish("jobs", size) })
 	if used := w.Counts().QueuedBytes; used > 112<<10 || used < 100<<10 {
 		t.Errorf("queues hold %d bytes; want nearly seven eighths", used)
+	}
+	bob := w.resident("bob")
+	bob.subscribe("t")
+	if w.drops = nil; !bob.publish("t", 4000) || len(w.drops) > 0 {
+		t.Errorf("the queues leave a session no room: %v", w.drops)
 	}
 
 	w = newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
@@ -353,6 +441,92 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 	v.subscribe("t")
 	if w.drops = nil; !v.publish("t", 8000) || len(w.drops) > 0 {
 		t.Errorf("the user's own queue leaves its session no room: %v", w.drops)
+	}
+}
+
+// Users who hold next to nothing can take more than greedy ones, but not all.
+func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.WorkQueues, l.Retained, l.Sessions = 64, 64, 64 })
+	for i := range 80 {
+		user := fmt.Sprint("user", i)
+		w.resident(user)
+		v := w.guest(user)
+		v.subscribe("$queue/" + user + "/t")
+		v.retain(user, 1)
+	}
+	if v := w.guest("late"); v.retain("late", 1) || v.subscribe("$queue/late/t") || w.resident("late").admitted {
+		t.Fatal("the users have not taken all that they can")
+	}
+	operator := w.enter("", replica.Connect{ClientID: "$foxmq/admin", Expiry: 9})
+	if !operator.admitted || !operator.retain("notice", 1) || w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome != replica.Applied {
+		t.Errorf("the operator is refused: %v", w.drops[len(w.drops)-1])
+	}
+}
+
+func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	first, second := w.guest("bob"), w.guest("bob")
+	first.subscribe("$share/g/t")
+	for range 3 {
+		first.publish("t", 1)
+	}
+	second.subscribe("$share/g/t")
+	w.do(quotaOf("bob", replica.PoolWaiting, 3))
+	if first.leave(); len(w.drops) > 0 || w.holds("bob", replica.PoolWaiting) != 3 {
+		t.Errorf("%d messages are left, and these are lost: %v", w.holds("bob", replica.PoolWaiting), w.drops)
+	}
+}
+
+func TestABridgeWaitsAtTheShareOfAQueueThatRefuses(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	waysToWait["a sleeping session"](w, "eve")
+	w.do(&replica.SetQueue{Name: strings.Repeat("q", 256), Filter: "t", AtLimit: replica.RefuseNew})
+	take, batches := w.bridge("in"), 0
+	for w.drops = nil; !w.RefusesImports(imports("t", 3, 100)) && len(w.drops) == 0; batches++ {
+		for range 3 {
+			take(letter("t", 100, false))
+		}
+	}
+	if w.reload(); batches == 0 || len(w.drops) > 0 {
+		t.Errorf("%d batches were imported, and this was dropped: %v", batches, w.drops)
+	}
+}
+
+func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares-1, func(*replica.Limits) {})
+	v := w.resident("eve")
+	for page := range uint16(20) {
+		v.publishOnce(page<<8 + 1)
+	}
+	w.raise(replica.LevelWithShares)
+	w.do(quotaOf("eve", replica.PoolWillBytes, 0))
+	if v.publishOnce(20<<8) || !v.publishOnce(2) {
+		t.Error("above its quota, the user can begin a page of ids, or cannot use one that it has")
+	}
+	for page := range uint16(20) {
+		w.do(&replica.Release{Connection: v.number, PacketID: page<<8 + 1})
+	}
+	w.reload()
+	for id := uint16(200); id < 200+1024; id++ {
+		if !v.publishOnce(id) {
+			t.Fatalf("id %d of a client's window is refused", id)
+		}
+	}
+}
+
+func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
+	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w.do(quotaOf("eve", replica.PoolRetained, 1))
+	to := w.resident("bob").leave()
+	eve := w.enter("eve", replica.Connect{Will: letter("$to/"+to.id, 1, false)})
+	eve.retain("state", 1)
+	eve.subscribe("$queue/q/jobs")
+	w.Resettle(4)
+	w.reload()
+	got := w.twin.ViewAccount(replica.UserNamed("eve"))
+	if got != w.ViewAccount(got.Holder) || got.Quota[replica.PoolRetained] != 1 || got.Held[replica.PoolConnections] != 0 ||
+		got.Held[replica.PoolRetained] != 1 || got.Held[replica.PoolQueues] != 1 || got.Held[replica.PoolDirect] != 1 {
+		t.Errorf("the user has %+v", got)
 	}
 }
 
@@ -471,6 +645,10 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 	if unknown := w.ViewAccount(replica.Holder{}).Held; unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
 		t.Fatalf("the unknown holder has %v", unknown)
 	}
+	w.do(&replica.SetQueue{Name: "q"})
+	if q, _ := w.ViewWorkQueue("q"); q.Owner.String() != "(queue q)" {
+		t.Errorf("a queue that the operator has set belongs to %v", q.Owner)
+	}
 	eve := w.enter("eve", replica.Connect{ClientID: "old", Expiry: 1000, Bound: true})
 	if !eve.admitted || len(eve.session.Unfinished) != 64 {
 		t.Fatalf("the session cannot be resumed by its user: %+v", eve.session)
@@ -516,7 +694,7 @@ func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
 	w.do(quotaOf("bob", replica.PoolWaiting, 10))
 	eve := w.enter("eve", replica.Connect{ClientID: "bobs", Expiry: 1000})
 	eve.subscribe("eve")
-	flood(func(_, size int) { eve.publish("eve", size) })
+	w.flood(func(_, size int) { eve.publish("eve", size) })
 	if bob := w.enter("bob", replica.Connect{ClientID: "bobs", Expiry: 1000}); !bob.admitted || bob.session.Present {
 		t.Errorf("want a new session, got %+v", bob.session)
 	}

@@ -30,8 +30,9 @@ type holding struct {
 // levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition to its name.
 const levelOverhead = 256
 
-// subscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes.
-func subscriptionCost(filter string) int {
+// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes. Brokers count
+// those of local sessions in the same way.
+func SubscriptionCost(filter string) int {
 	return 2*len(filter) + levelOverhead*(2+strings.Count(filter, "/"))
 }
 
@@ -96,12 +97,12 @@ func (c *Subscribe) allShared() bool {
 
 func (m *Machine) roomForSubscription(s *session, filter string) bool {
 	return len(s.subscriptions) < m.limits.SessionSubscriptions &&
-		m.subscriptionBytes+subscriptionCost(filter) <= m.limits.SubscriptionBytes
+		m.subscriptionBytes+SubscriptionCost(filter) <= m.limits.SubscriptionBytes
 }
 
 // maySubscribe checks the limits and the user's share for a new subscription.
 func (m *Machine) maySubscribe(s *session, filter string) bool {
-	return m.roomForSubscription(s, filter) && m.allows(m.exceedsSubscriptions(s.account, subscriptionCost(filter)))
+	return m.roomForSubscription(s, filter) && m.allows(m.exceedsSubscriptions(s.account, SubscriptionCost(filter)))
 }
 
 // set creates or replaces a subscription [MQTT-3.8.4-3].
@@ -124,7 +125,7 @@ func (m *Machine) set(s *session, filter string, sub subscription) {
 // obtain adds a new subscription to its session and, if it is shared, to the group.
 func (m *Machine) obtain(h *holding) {
 	m.counts.Subscriptions++
-	m.chargeSubscription(h.session, subscriptionCost(h.filter))
+	m.chargeSubscription(h.session, SubscriptionCost(h.filter))
 	if h.session.subscriptions == nil {
 		h.session.subscriptions = map[string]*holding{}
 	}
@@ -137,7 +138,7 @@ func (m *Machine) obtain(h *holding) {
 // drop removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
 func (m *Machine) drop(s *session, filter string) {
 	m.counts.Subscriptions--
-	m.chargeSubscription(s, -subscriptionCost(filter))
+	m.chargeSubscription(s, -SubscriptionCost(filter))
 	h := s.subscriptions[filter]
 	m.dropCursor(h)
 	m.stopReading(h)

@@ -14,6 +14,35 @@ type page struct {
 	ids     [4]uint64 // a bit each
 }
 
+// The pages of a session count in PoolWillBytes, except for as many as 1,024 consecutive identifiers need. They do not count towards
+// Limits.SessionBytes, which levels below LevelWithShares fill without them.
+const (
+	freePages    = 5
+	pageOverhead = 192
+)
+
+func (s *session) pageCost() int { return max(0, s.pages-freePages) * pageOverhead }
+
+// chargePage counts a page that gets its first identifier (sign 1) or loses its last (sign -1).
+func (m *Machine) chargePage(s *session, sign int) {
+	had := s.pageCost()
+	s.pages += sign
+	m.chargePages(s, s.pageCost()-had)
+}
+
+func (m *Machine) chargePages(s *session, bytes int) {
+	m.pageBytes += bytes
+	s.account.add(PoolWillBytes, bytes)
+}
+
+// mayHold checks the user's share for one more packet identifier.
+func (m *Machine) mayHold(s *session, id uint16) bool {
+	return s.pages < freePages || !s.unreleased[byte(id>>8)].empty() ||
+		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))
+}
+
+func (p *page) empty() bool { return p == nil || p.ids == [4]uint64{} }
+
 // bit returns where the packet identifier's bit is in its page.
 func (p *page) bit(id uint16) (word *uint64, mask uint64) {
 	return &p.ids[id>>6&3], 1 << (id & 63)
@@ -32,6 +61,9 @@ func (s *session) holds(id uint16) bool {
 func (m *Machine) hold(s *session, id uint16) {
 	number := byte(id >> 8)
 	p := s.unreleased[number]
+	if p.empty() {
+		m.chargePage(s, 1)
+	}
 	if p == nil {
 		if s.unreleased == nil {
 			s.unreleased = map[byte]*page{}
@@ -52,8 +84,17 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	word, mask := p.bit(id)
 	*word &^= mask
 	m.changes.touch(p)
-	p.gone = p.ids == [4]uint64{} // an empty page is kept for reuse until the next Flush
+	if p.gone = p.empty(); p.gone { // an empty page is kept for reuse until the next Flush
+		m.chargePage(s, -1)
+	}
 	return Applied
+}
+
+// forgetPage removes an empty page. A map keeps its memory, so it is made anew when few pages are left.
+func (s *session) forgetPage(p *page) {
+	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
+		s.unreleased = maps.Collect(maps.All(s.unreleased))
+	}
 }
 
 // waiting lists the packet identifiers that wait for PUBREL, ascending.

@@ -122,7 +122,7 @@ func (w *work) lane(name string) *lane {
 
 // roomForQueue reports whether the limits allow a new queue and its first member.
 func (m *Machine) roomForQueue(filter string) bool {
-	return len(m.work.byName) < m.limits.WorkQueues && m.subscriptionBytes+subscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
+	return len(m.work.byName) < m.limits.WorkQueues && m.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
 }
 
 func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *account) *workQueue {

@@ -32,7 +32,8 @@ func (*SetQueue) connection() uint64    { return 0 }
 func (*RemoveQueue) connection() uint64 { return 0 }
 
 func (c *SetQueue) apply(m *Machine) Outcome {
-	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{Kind: OperatorHolder})
+	// Users fill the operator's queues. With one account for all of them, whoever fills one would take the room of the others.
+	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
 	defer m.accounts.unpin(operator)
 	switch {
 	case q == nil && c.Filter == "":
@@ -44,7 +45,8 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
-	if c.AtLimit == RefuseNew && q.account != operator { // or its creator could stop all publishers by using up its own share
+	// The creator of a queue that refuses could stop all publishers by using up its own share.
+	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= LevelWithShares) {
 		m.chargeQueue(q, -1)
 		q.account = operator
 		m.chargeQueue(q, 1)

@@ -60,7 +60,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 	m.changes.touch(q)
 	var over excess
 	if l == &q.live { // a dead letter only replaces a job
-		over = m.exceedsJobs(q.account, b, 1)
+		over = m.exceedsJobs(q.account, b, 1, jobOverhead)
 	}
 	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
 	case full && l == &q.dead:

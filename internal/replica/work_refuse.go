@@ -73,15 +73,40 @@ func (m *Machine) reviewRoom(q *workQueue) {
 
 // refuses reports whether a queue that refuses has no room for the message, or the cluster has none for all its jobs.
 func (m *Machine) refuses(msg *Message) bool {
-	var owner *account // the operator, for all that refuse
-	jobs, full := 0, false
+	var matched []*workQueue
+	full := false
 	m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
-		jobs, owner = jobs+1, q.account
+		matched = append(matched, q)
 		full = full || !q.live.hasRoom(msg.size()) || q.dead.full()
 	})
+	jobs := len(matched)
 	queued, bytes := m.counts.Queued+jobs, m.counts.QueuedBytes+msg.size()+jobs*jobOverhead
 	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead() ||
-		!m.allows(m.exceedsJobs(owner, &body{message: msg}, jobs)))
+		!m.allows(m.exceedsQueues(matched, msg, jobs, jobOverhead)))
+}
+
+// exceedsQueues checks the share of each queue as if it got all the jobs, so that it does not matter which is served first.
+func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int) (first excess) {
+	b := &body{message: msg}
+	for _, q := range queues {
+		if e := m.exceedsJobs(q.account, b, jobs, own); e.found() && (!first.found() || e.holder.Name < first.holder.Name) {
+			first = e
+		}
+	}
+	return first
+}
+
+// RefusesImports reports whether a queue that refuses would get one of the Imports, and is full or has no share left for them all.
+func (m *Machine) RefusesImports(imports []Command) (full bool) {
+	var matched []*workQueue
+	size := 0
+	for _, c := range imports {
+		msg := &c.(*Import).Message
+		m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
+			matched, size, full = append(matched, q), size+msg.size(), full || q.refusing
+		})
+	}
+	return full || size > 0 && m.exceedsQueues(matched, &Message{}, len(matched), jobOverhead+size/len(matched)+1).found()
 }
 
 // QueueRefuses reports whether a queue that would take messages on the topic is full, and refuses them.

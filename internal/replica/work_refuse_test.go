@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -20,12 +21,16 @@ func sized(topic string, size int) *replica.Publish {
 	return &replica.Publish{Connection: 1, Message: replica.Message{Topic: topic, Payload: make([]byte, size), QoS: 1}}
 }
 
+func imports(topic string, n, size int) []replica.Command {
+	return slices.Repeat([]replica.Command{&replica.Import{Message: sized(topic, size).Message}}, n)
+}
+
 func TestARefusedMessageGoesNowhere(t *testing.T) {
 	r := refusing(t, replica.DefaultLimits, replica.QueueSettings{Bytes: 1000})
 	r.apply(0, &replica.SetQueue{Name: "b", Filter: "t"})
 	r.apply(0, sized("t", 500))
 	before := r.Counts()
-	if before.WorkRefusing != 1 || !r.QueueRefuses("t") || r.QueueRefuses("u") {
+	if before.WorkRefusing != 1 || !r.RefusesImports(imports("t", 1, 1)) || r.RefusesImports(imports("u", 1, 1)) {
 		t.Errorf("the queue is not known to refuse: %+v", r.ViewWorkQueues())
 	}
 	once := &replica.Publish{Connection: 1, PacketID: 7, Message: replica.Message{Topic: "t", Payload: make([]byte, 500), QoS: 2, Retain: true}}
