@@ -8,7 +8,8 @@ import (
 )
 
 func TestAnotherUserCannotTakeABoundClientID(t *testing.T) {
-	config := newTown("bob", "b", "eve", "e").config()
+	const secret = "a name that is its own password"
+	config := newTown("bob", "b", "eve", "e", secret, secret).config()
 	config.BindClientIDs, config.NamesUsers, config.Level = true, func() bool { return true }, func() uint64 { return level.Highest }
 	play(t, config, func(k *kit) {
 		k.stream.rise(k.t)
@@ -27,6 +28,9 @@ func TestAnotherUserCannotTakeABoundClientID(t *testing.T) {
 		unordered := k.join("unordered", mqtt.V5, as("bob", "b"))
 		for _, id := range []string{"sleeper", "ordered", "unordered"} {
 			intrude(id)
+		}
+		for range 2 { // the machine knows such a user by an alias
+			k.join("hidden", mqtt.V5, as(secret, secret))
 		}
 		k.stream.resume()
 		ordered.gets()

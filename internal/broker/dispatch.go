@@ -190,7 +190,7 @@ func (d *dispatcher) admit(c *client) {
 // admitUnordered connects a client before its CONNECT is ordered, unless its id is known to be bound to another user.
 func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.user) {
+		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.shownUser()) {
 			c.refuse(errIDBound)
 			return
 		}
