@@ -1,19 +1,23 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/passwords"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
 func TestQuotasHoldOnAllNodes(t *testing.T) {
-	c := cluster.Start(t, 4)
+	c := cluster.New(t, cluster.Config{Nodes: 4, Flags: []string{"--bind-client-ids", "--allow-anonymous-login"}, Files: map[string]string{
+		"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %[1]q\n[users.eve]\npassword-hash = %[1]q\n", passwords.New([]byte("secret"))),
+	}})
 	kit.Await(t, "the level that has shares", func() bool {
 		s, err := c.Status(0)
 		return err == nil && s.Node.Level.Level >= replica.LevelWithShares
@@ -23,6 +27,9 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 		var out []byte
 		if !kit.Comes(kit.Patience, func() bool {
 			args := append(strings.Fields(line), "--admin-addr", c.Nodes[node].Admin)
+			if line == "status" {
+				args = []string{line, "http://" + c.Nodes[node].Admin}
+			}
 			out, _ = exec.CommandContext(kit.Context(t), cluster.Binary(t), args...).CombinedOutput()
 			return strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) && (want != "" || len(out) == 0)
 		}) {
@@ -45,15 +52,31 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 		t.Errorf("a refusal is reported as a loss: %s", log)
 	}
 
+	logIn := func(node int, user string, want mqtt.ReasonCode) {
+		t.Helper()
+		p, ack, err := kit.Enter(c.Nodes[node].MQTT, &mqtt.Connect{
+			ClientID: "truck", SessionExpiry: 600, HasUsername: true, Username: user, HasPassword: true, Password: []byte("secret"),
+		})
+		if err != nil || ack.Code != want {
+			t.Fatalf("%s gets %+v, %v; want %v", user, ack, err, want)
+		}
+		p.Close()
+	}
+	logIn(0, "bob", mqtt.Success)
+
 	c.Kill(3)
 	c.Restart(3)
 	says(3, "quota list", "(anonymous) retained 1 1 1048576")
+	c.WaitReady(3)
+	logIn(3, "eve", mqtt.ClientIdentifierNotValid)
+	logIn(3, "bob", mqtt.Success)
 	says(3, "quota list eve/1", "POOL SIZE eve/1 sessions 0 5 1048576")
 	says(0, "quota set --anonymous --retained none", "")
 	second.gets("PUBACK", retained("b"))
 	second.gets("SUBACK 97", subscriptionTo("$queue/q/jobs"))
 	says(0, "quota remove --anonymous", "")
 	second.gets("SUBACK 01", subscriptionTo("$queue/q/jobs"))
+	says(0, "queue list --json", `"(anonymous)"`)
 
 	says(0, "quota set --sessions 1", "either a user or --anonymous")
 	says(0, "quota set eve", "at least one quota")
