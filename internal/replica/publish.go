@@ -49,6 +49,7 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}
 	old, _ := m.retained.topics.Get(msg.Topic)
 	if len(msg.Payload) == 0 {
+		m.noteReplaced(old, s.client)
 		m.retained.remove(old)
 		return true
 	}
@@ -56,6 +57,7 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 		m.counts.RetainedRefused++
 		return false
 	}
+	m.noteReplaced(old, s.client)
 	m.retained.put(old, r, m.owner(s.account))
 	return true
 }
