@@ -261,5 +261,8 @@ func (h *handshake) acceptance(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack 
 	if p.ClientID == "" {
 		ack.AssignedClientID = c.id
 	}
+	if greet := c.broker.config.Greet; greet != nil {
+		ack.UserProperties = greet(c.id)
+	}
 	return ack
 }
