@@ -50,6 +50,9 @@ func writeBridges(w io.Writer, list *bridge.Overview) error {
 		if b.Problem != "" {
 			fmt.Fprintf(t, "%s: %s\n", b.Name, b.Problem)
 		}
+		if b.LastRefusal != "" {
+			fmt.Fprintf(t, "%s: last set aside: %s\n", b.Name, b.LastRefusal)
+		}
 		if b.Refusing {
 			fmt.Fprintf(t, "%s: the backlog is at its limit, so publishers are refused\n", b.Name)
 		}

@@ -18,7 +18,7 @@ func (b *Bridges) DiscreetStatus() []Status {
 	all := b.Status()
 	for i := range all {
 		if s := &all[i]; s.Running {
-			s.Problem = Discreet(s.Problem)
+			s.Problem, s.LastRefusal = Discreet(s.Problem), Discreet(s.LastRefusal)
 		}
 	}
 	return all
@@ -28,7 +28,7 @@ func (b *Bridges) DiscreetStatus() []Status {
 func (o Overview) Discreet() Overview {
 	for i := range o.Bridges {
 		b := &o.Bridges[i]
-		b.Problem = Discreet(b.Problem)
+		b.Problem, b.LastRefusal = Discreet(b.Problem), Discreet(b.LastRefusal)
 	}
 	return o
 }

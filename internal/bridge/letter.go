@@ -32,6 +32,7 @@ type details struct {
 	QoS    byte    `json:"qos"`
 	Retain bool    `json:"retain,omitzero"`
 	Expiry *uint32 `json:"expiry,omitzero"`
+	Empty  bool    `json:"empty,omitzero"`
 
 	// Of what leaves.
 	Time   time.Time `json:"time,omitzero"`
@@ -52,7 +53,7 @@ type details struct {
 func (l *letter) seal() (payload, properties []byte) {
 	const longest = 60_000 // a property has at most 65,535 bytes
 	m, d := &l.Message, l.details
-	if d.QoS, d.Retain = m.QoS, m.Retain; m.HasExpiry {
+	if d.QoS, d.Retain, d.Empty = m.QoS, m.Retain, len(m.Payload) == 0; m.HasExpiry {
 		d.Expiry = &m.Expiry
 	}
 	text, _ := json.Marshal(d) // none of these types can fail
@@ -84,7 +85,7 @@ func readLetter(kept *replica.Message) (l letter) {
 	l.Reason = next(reasonNote)
 	detailed := json.Unmarshal([]byte(next(detailsNote)), &l.details) == nil
 	m.Topic, l.Client = next(replica.RefusedFrom), next(clientNote)
-	if string(m.Payload) == "-" && next(emptyNote) != "" {
+	if (l.Empty || !detailed && string(m.Payload) == "-") && next(emptyNote) != "" {
 		m.Payload = nil
 	}
 	if !detailed {
