@@ -7,8 +7,6 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
-
-	"github.com/foxmq/foxmq/internal/inspect"
 )
 
 func newRetained() *cobra.Command {
@@ -24,7 +22,10 @@ func newRetained() *cobra.Command {
 
 func listRetained(cmd *cobra.Command, node *adminClient, args []string) error {
 	for query := (url.Values{"filter": args, "limit": {"1000"}, "payload_limit": {"0"}}); ; {
-		var page inspect.Scroll[inspect.Message]
+		var page struct {
+			Data []struct{ Topic string }
+			Meta struct{ Cursor string }
+		}
 		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/retained?"+query.Encode(), nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &page)
@@ -32,7 +33,7 @@ func listRetained(cmd *cobra.Command, node *adminClient, args []string) error {
 		for _, m := range page.Data {
 			fmt.Fprintln(cmd.OutOrStdout(), printable(m.Topic))
 		}
-		if query.Set("cursor", page.Meta.Cursor); err != nil || !page.Meta.HasNext {
+		if query.Set("cursor", page.Meta.Cursor); err != nil || page.Meta.Cursor == "" {
 			return err
 		}
 	}

@@ -117,11 +117,6 @@ func (in *inbox) refuse(m *side.Incoming, to replica.Message, cause error) (*rep
 	return in.retain(incomingID+rand.Text(), &l)
 }
 
-// deadLetter is for the inbox.
-func (o *owner) deadLetter(id string, m side.Message, client string, cause error) (*replica.Import, error) {
-	return o.retain(id, &letter{Message: inward(&m), Client: client, Reason: cause.Error()})
-}
-
 // retain returns the command that retains a message under an ID. Repeating it has no effect.
 func (o *owner) retain(id string, l *letter) (*replica.Import, error) {
 	cmd := &replica.Import{Name: o.spec.Name, Term: o.term, IfAbsent: true, Message: replica.Message{

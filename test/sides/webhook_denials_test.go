@@ -13,7 +13,7 @@ import (
 )
 
 func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
-	each(t, "webhook webhook-batch", func(t *testing.T, s *WebhookServer, b *bridge) {
+	each(t, "webhook batches", func(t *testing.T, s *WebhookServer, b *bridge) {
 		for _, status := range []int{401, 403, 404, 405, 407} {
 			conn, batch := b.dial(), records(1, 300)
 			for i := range batch[50:] {
@@ -35,7 +35,7 @@ func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
 }
 
 func TestWebhookFindsWhatIsForbidden(t *testing.T) {
-	each(t, "webhook webhook-batch", func(t *testing.T, s *WebhookServer, b *bridge) {
+	each(t, "webhook batches", func(t *testing.T, s *WebhookServer, b *bridge) {
 		conn := b.dial()
 		s.Answer(func(g Got) int {
 			if g.Target == "forbidden" {
