@@ -33,6 +33,7 @@ var (
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
 		regexp.MustCompile(`(?i)([?&][\w.-]*(?:token|key|secret|password|passwd|pwd|sig|signature|auth)=)[^\s&"]+`),
+		regexp.MustCompile(`(?i)(\b(?:password|pwd)=)[^\s&;"]+`), // in a DSN
 		regexp.MustCompile(`((?:Bearer|Basic) )[\w.~+/=-]{16,}`),
 	}
 )

@@ -26,6 +26,7 @@ func TestNoFieldShowsACredential(t *testing.T) {
 		for _, text := range []string{
 			"eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.SECRET", "devices/eyJhbGciOiJIUzI1NiJ9.e30.SECRET/state", "ewogICJhbGciOiAiSFMyNTYiCn0.eyJzdWIiOiJhbm4ifQ.SECRET",
 			"dial mqtt://ann:SECRET@host:1883", "redis://:SEC@RET@host", "GET /mqtt?a=1&access_token=SECRET&b=2", "got Bearer SECRETSECRETSECRET",
+			"host=db password=SECRET dbname=mqtt",
 		} {
 			out.Reset()
 			log.With(zap.String("with", text)).Info("line", zap.String("string", text), zap.Error(errors.New(text)),

@@ -61,3 +61,12 @@ func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
 		}
 	}
 }
+
+func TestADSNIsRefusedWithoutBeingQuoted(t *testing.T) {
+	for _, dsn := range []string{"postgres://u:hunter22@localhost/db", "u:hunter22@tcp(localhost:1)/db", "host=localhost password=hunter22"} {
+		_, err := load(t, "[[source]]\ntype = 'postgresql'\npreset = 'emqx'\nserver = '"+dsn+"'\n")
+		if err == nil || !strings.HasSuffix(err.Error(), "want HOST or HOST:PORT") || strings.Contains(err.Error(), "hunter22") {
+			t.Errorf("%s: %v", dsn, err)
+		}
+	}
+}

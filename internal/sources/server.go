@@ -39,7 +39,7 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 		host, number = s.Address, port
 	}
 	parsed, err := strconv.ParseUint(number, 10, 16)
-	if e.host, e.port = host, uint16(parsed); err != nil || host == "" || strings.ContainsAny(host, "/@[") {
+	if e.host, e.port = host, uint16(parsed); err != nil || host == "" || strings.ContainsAny(host, "/@[= ") {
 		return e, t.fail("server", "want HOST or HOST:PORT")
 	}
 	if s.Password != nil {
