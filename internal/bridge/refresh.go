@@ -33,8 +33,9 @@ type refresh struct {
 func (in *inbox) Begin() bool {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
-	if s := in.state(); in.began == 0 {
-		in.inStepAt, in.place = s.InStepAt, s.Place
+	if in.began == 0 {
+		in.inStepAt = in.state().InStepAt
+		in.place, _ = in.window.progress()
 	}
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		if m.Level() >= replica.LevelWithRefresh {

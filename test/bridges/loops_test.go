@@ -2,9 +2,15 @@ package bridges_test
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/sides"
 )
@@ -63,4 +69,88 @@ func TestInvalidTopicIsSetAside(t *testing.T) {
 			t.Errorf("set aside %q with %q, want %q", p.Payload, p.Forward, topic)
 		}
 	}
+}
+
+// exchange has each of two sites publish twice, in turns, and fails unless both get each message as often as they should.
+func exchange(t *testing.T, a, b embedded, echoes int) {
+	watchers := []*watcher{watch(t, a.Addr(0), "t/#"), watch(t, b.Addr(0), "t/#")}
+	for n := range 4 {
+		kit.Publish(t, watchers[n%2].Client, "t/x", fmt.Sprint(n), 1, false)
+		watchers[0].await(fmt.Sprint("t/x=", n))
+		watchers[1].await(fmt.Sprint("t/x=", n))
+	}
+	for _, w := range watchers {
+		for message, n := range w.counts() {
+			if n > 1+echoes {
+				t.Errorf("%s came %d times", message, n)
+			}
+		}
+	}
+}
+
+// Each cluster writes and reads with bridges of their own, so only the marks can end the circle.
+func TestClustersShareAStream(t *testing.T) {
+	t.Parallel()
+	for kind, settings := range map[string]func(*testing.T) string{
+		"kafka": func(t *testing.T) string { return fmt.Sprintf("kafka.brokers = [%q]", sides.Kafka(t, kfake.SeedTopics(1, "shared")).Addr) },
+		"redis": func(t *testing.T) string { return fmt.Sprintf("redis.server = %q", sides.Redis(t).Addr) },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			a, b, server := embed(t), embed(t), settings(t)
+			for _, c := range []embedded{a, b} {
+				c.apply(`bridge = [{ name = "o", out = [{ filter = "t/#", to = "shared" }], %s }, { name = "i", in = [{ from = "shared" }], %[1]s }]`, server)
+			}
+			exchange(t, a, b, 0)
+		})
+	}
+}
+
+// The receiver knows the sender's cluster from its client ID. The other way, the first cluster's mark is lost, and it gets one echo.
+func TestRingWithOneUnmarkedLink(t *testing.T) {
+	t.Parallel()
+	a, b := embed(t), embed(t)
+	const config = `bridge = [{ name = "next", out = [{ filter = "t/#" }], mqtt = { url = "mqtt://%s", version = %q } }]`
+	a.apply(config, b.Addr(0), "5")
+	b.apply(config, a.Addr(0), "3.1.1")
+	exchange(t, a, b, 1)
+}
+
+func TestMarksThatPublishersWrite(t *testing.T) {
+	t.Parallel()
+	s, broker := embed(t), sides.Mosquitto(t)
+	retain(t, broker.Client, "t/ready=1")
+	s.apply(`bridge = [{ name = "b", in = [{ from = "t/#" }], mqtt.url = "mqtt://%s" }]`, broker.Addr)
+	here, aside := watch(t, s.Addr(0), "t/#"), watch(t, s.Addr(0), "$foxmq/refused/b/+")
+	here.await("t/ready=1")
+	send := func(c *client.Client, name string, properties []byte) error {
+		answer := make(chan error, 1)
+		if err := c.Send(&mqtt.Publish{Topic: "t/" + name, Payload: []byte(name), QoS: 1, Forward: properties}, func(err error) { answer <- err }); err != nil {
+			return err
+		}
+		return <-answer
+	}
+	route := func(n int) (via mqtt.UserProperties) {
+		for i := range n {
+			via = via.Add(side.ViaMark, fmt.Sprintf("%016x", i))
+		}
+		return via
+	}
+	for name, marks := range map[string][]byte{
+		"far": route(side.MaxRoute - 1), "too-far": route(side.MaxRoute), "back": here.properties("t/ready"),
+		"junk": mqtt.UserProperties(nil).Add(side.ViaMark, strings.Repeat("x", 5000)+strings.Repeat(",a", 5000)),
+	} {
+		if err := send(broker.Client, name, marks); err != nil {
+			t.Fatal(err)
+		}
+	}
+	broker.Put("t/last", "1")
+	if err := send(here.Client, "answer", here.properties("t/ready")); err != nil {
+		t.Error(err)
+	}
+	if err := send(here.Client, "too-far", route(side.MaxRoute)); err == nil {
+		t.Error("a message that has passed too many clusters was taken")
+	}
+	here.once("t/ready=1", "t/far=far", "t/junk=junk", "t/last=1", "t/answer=answer")
+	kit.Await(t, "one message to be set aside", func() bool { return len(aside.counts()) == 1 })
 }

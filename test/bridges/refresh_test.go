@@ -1,0 +1,130 @@
+package bridges_test
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/sides"
+)
+
+// house is a cluster with a bridge to a Mosquitto.
+type house struct {
+	embedded
+	broker *sides.MosquittoServer
+}
+
+func newHouse(t *testing.T, version, rules string) house {
+	h := house{embed(t), sides.Mosquitto(t)}
+	h.apply("[[bridge]]\nname = 'b'\nretry-max = '100ms'\n%s\nmqtt = { url = 'mqtt://%s', version = %q, client-id = 'b' }", rules, h.broker.Addr, version)
+	return h
+}
+
+// cut returns when the bridge has noticed that the broker is away.
+func (h house) cut() {
+	h.broker.Stop()
+	kit.Await(h.t, "the bridge to fail", func() bool { return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte("failing")) })
+}
+
+func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
+	t.Parallel()
+	for _, version := range []string{"5", "3.1.1"} {
+		t.Run(version, func(t *testing.T) { t.Parallel(); test(t, version) })
+	}
+}
+
+// The broker queues nothing at QoS 0. A deletion is the last thing that a bridge catches up on.
+func TestRetainedMessagesAfterOutages(t *testing.T) {
+	eachVersion(t, func(t *testing.T, version string) {
+		h := newHouse(t, version, "in = [{ from = 'there/#', to = 'here/{#}', qos = 0 }]")
+		retain(t, h.broker.Client, "there/same=0", "there/changed=0", "there/gone/0=0", "there/gone/1=0", "there/gone/2=0", "there/gone/3=0")
+		for n, outage := range []func(meanwhile func()){
+			func(meanwhile func()) { h.cut(); meanwhile(); h.broker.Start() },
+			func(meanwhile func()) { // the session is lost
+				h.cut()
+				kit.Dial(t, h.broker.Direct, client.Options{ClientID: "b"}).Disconnect()
+				meanwhile()
+				h.broker.Start()
+			},
+			func(meanwhile func()) { h.broker.Stop(); h.Stop(0); meanwhile(); h.Restart(0) },
+		} {
+			watch(t, h.Addr(0), "#").await("here/gone/3=0", fmt.Sprint("here/changed=", n), fmt.Sprintf("here/gone/%d=0", n), "here/same=0")
+			var w *watcher
+			outage(func() {
+				retain(t, h.broker.Client, fmt.Sprint("there/changed=", n+1), fmt.Sprintf("there/new/%d=x", n), fmt.Sprintf("there/gone/%d=", n))
+				if n < 2 {
+					w = watchNews(t, h.Addr(0))
+				}
+			})
+			if w == nil {
+				w = watchNews(t, h.Addr(0))
+				h.broker.Start()
+			}
+			w.once(fmt.Sprint("here/changed=", n+1), fmt.Sprintf("here/new/%d=x", n), fmt.Sprintf("here/gone/%d=", n))
+		}
+	})
+}
+
+// watchNews watches everything but what is retained already.
+func watchNews(t *testing.T, addr string) *watcher {
+	w := watch(t, addr, "#")
+	retain(t, w.Client, "zz=last")
+	kit.Subscribe(t, w.Client, "zz", 1) // its retained message comes behind those of the first filter
+	kit.Await(t, "the retained messages", func() bool { return w.counts()["zz=last"] == 2 })
+	retain(t, w.Client, "zz=")
+	w.await("zz=")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clear(w.got)
+	return w
+}
+
+// settle returns when the bridge is in step with the broker.
+func (h house) settle(values ...string) {
+	retain(h.t, h.broker.Client, append(values, "v/gone/0=0", "v/gone/1=0")...)
+	w := watch(h.t, h.Addr(0), "#")
+	w.await(append(values, "v/gone/0=0", "v/gone/1=0")...)
+	h.cut()
+	kit.Dial(h.t, h.broker.Direct, client.Options{ClientID: "b"}).Disconnect()
+	retain(h.t, h.broker.Client, "v/gone/0=")
+	h.broker.Start()
+	w.await("v/gone/0=")
+}
+
+func TestWhatIsNewerHereStays(t *testing.T) {
+	eachVersion(t, func(t *testing.T, version string) {
+		h := newHouse(t, version, "in = [{ from = 'v/#', qos = 0 }]")
+		h.settle("v/replaced=0", "v/deleted=0", "v/before=0", "v/during=0")
+		here := kit.Dial(t, h.Addr(0), client.Options{})
+		retain(t, here, "v/replaced=ours", "v/deleted=", "v/before=ours", "v/only=ours")
+		h.cut()
+		retain(t, h.broker.Client, "v/before=1", "v/during=1", "v/gone/1=")
+		retain(t, here, "v/during=ours")
+		w := watchNews(t, h.Addr(0))
+		h.broker.Start()
+		w.once("v/before=1", "v/gone/1=")
+	})
+}
+
+func TestBothWaysAgreeAfterAnOutage(t *testing.T) {
+	eachVersion(t, func(t *testing.T, version string) {
+		h := newHouse(t, version, "in = [{ from = 'v/#', qos = 0 }, { from = 'q/#' }]\nout = [{ filter = '#' }]")
+		h.settle("v/lamp=off", "v/deleted=0", "q/both=0")
+		here, there := kit.Dial(t, h.Addr(0), client.Options{}), watch(t, h.broker.Direct, "#")
+		retain(t, here, "v/lamp=on", "v/sent=ours")
+		there.await("v/lamp=on", "v/sent=ours")
+		kit.Await(t, "the acknowledgements", func() bool { return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte(`"lag_messages":0`)) })
+		h.cut()
+		retain(t, h.broker.Client, "v/lamp=off", "q/both=theirs", "v/gone/1=") // the second one is queued
+		retain(t, here, "v/deleted=", "q/both=ours")
+		w := watchNews(t, h.Addr(0))
+		h.broker.Start()
+		w.once("v/lamp=off", "q/both=theirs", "q/both=ours", "v/gone/1=")
+		for _, addr := range []string{h.Addr(0), h.broker.Direct} {
+			kit.ExpectRetained(t, addr, "q/both", "ours")
+		}
+	})
+}
