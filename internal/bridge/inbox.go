@@ -109,7 +109,7 @@ func (in *inbox) drop(name string, cause error) {
 // the offset past it.
 func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		refuses = slices.ContainsFunc(imports, func(c replica.Command) bool { return m.QueueRefuses(c.(*replica.Import).Message.Topic) })
+		refuses = m.RefusesImports(imports)
 	})
 	return refuses
 }

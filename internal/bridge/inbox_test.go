@@ -4,18 +4,20 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
 	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/event"
 	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// cramped is a cluster of one machine with room for one retained message.
+// cramped is a cluster of one machine with little room for retained messages.
 type cramped struct {
 	machine   *replica.Machine
 	header    replica.Header
@@ -38,3 +40,42 @@ func (c *cramped) Order(_ context.Context, _ fair.Key, commands ...replica.Comma
 func (c *cramped) Check(*replica.Message) error      { return nil }
 func (c *cramped) Do(f func(*replica.Machine)) error { f(c.machine); return nil }
 func (c *cramped) Ready() (bool, string)             { return true, "" }
+
+func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
+	for _, level := range []uint64{replica.LevelWithRefresh - 1, replica.LevelWithRefresh} {
+		limits := replica.DefaultLimits
+		limits.RetainedBytes = 64 << 10
+		c := &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}
+		c.machine.Trust(func(*event.Word) bool { return true })
+		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`}
+		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: level, Words: []event.Word{{Level: level}}},
+			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
+		b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
+		b.view.Store(c.machine.Bridges())
+		b.runners.Store(new([]*runner))
+		in := &inbox{owner: b.newRunner(b.state("b")).newOwner(b.state("b"), time.Now())}
+		if in.Begin() != (level == replica.LevelWithRefresh) {
+			t.Fatalf("level %d: the inbox has the wrong mode", level)
+		}
+		take := func(messages ...string) {
+			var batch []side.Incoming
+			for _, name := range messages {
+				m := side.Message{Topic: name, Payload: []byte("x"), Retain: true}
+				if strings.HasSuffix(name, "large") {
+					m.Payload = make([]byte, limits.RetainedBytes)
+				}
+				batch = append(batch, side.Incoming{Message: m, Stored: true})
+			}
+			if err := in.Take(t.Context(), batch); err != nil {
+				t.Fatalf("level %d: %v", level, err)
+			}
+		}
+		take("a", "large", "$large", "b", "$twice", "$twice")
+		in.aside.count = maxAside
+		take("$late", "c", "a")
+		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
+		if lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count; fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
+			t.Errorf("level %d: delivered %v and told of %d losses", level, c.delivered, lost)
+		}
+	}
+}
