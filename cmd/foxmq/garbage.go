@@ -12,7 +12,7 @@ import (
 // that has changed. So a node would hold three or four times what its limits count.
 const (
 	ampleGarbage = 384 << 20 // bytes of garbage that need no second thought
-	leastPercent = 40        // of the live heap; less would make the collector run too often
+	leastPercent = 30        // of the live heap; less would make the collector run too often
 	quietBytes   = 8 << 20   // a process that allocates less between two looks has time to collect
 	garbageLook  = time.Second
 )

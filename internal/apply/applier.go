@@ -81,6 +81,7 @@ type Applier struct {
 	round   uint64            // the last one that was applied
 	time    int64             // consensus time of the last transaction up to there; an event without any counts as one
 	changes map[string][]byte // see Changes
+	changed int               // see ChangedBytes
 
 	results []replica.Result              // the batch so far, with the Effects' memory kept beyond its length
 	loans   [batchResults]replica.Publish // space for its messages

@@ -20,10 +20,17 @@ func (a *Applier) Machine() *replica.Machine { return a.machine }
 // Round returns the last round that was applied, and the consensus time of the last transaction up to there.
 func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
 
+// changeOverhead is the memory that one of the Changes takes beside its key and value, in bytes.
+const changeOverhead = 96
+
 // Collect brings the machine's hash and the Changes up to date.
 func (a *Applier) Collect() {
 	a.machine.Flush(func(key, value []byte) {
 		if a.cfg.Durable {
+			old, known := a.changes[string(key)]
+			if a.changed += len(value) - len(old); !known {
+				a.changed += len(key) + changeOverhead
+			}
 			a.changes[string(key)] = value
 		}
 	})
@@ -41,9 +48,12 @@ func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Posi
 // means that the record is gone. The caller may add to them.
 func (a *Applier) Changes() map[string][]byte { return a.changes }
 
+// ChangedBytes returns how much memory the Changes take.
+func (a *Applier) ChangedBytes() int { return a.changed }
+
 // TakeChanges returns the Changes for a checkpoint, and forgets them.
 func (a *Applier) TakeChanges() map[string][]byte {
 	taken := a.changes
-	a.changes = map[string][]byte{}
+	a.changes, a.changed = map[string][]byte{}, 0
 	return taken
 }

@@ -74,12 +74,13 @@ func (c *checkpointer) giveBack(later map[string][]byte) {
 	}
 }
 
-// lookEvery is how often the checkpointer checks for damage of the state on the disk, and for erasures.
+// lookEvery is how often the checkpointer calls look, and checks for erasures.
 const lookEvery = time.Second
 
-// look causes a checkpoint if the state on the disk is damaged: an idle cluster makes none. It returns when to check again.
+// look causes a checkpoint if the state on the disk is damaged, or many changes wait in memory: an idle cluster makes none. It returns
+// when to check again.
 func (c *checkpointer) look() time.Duration {
-	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() {
+	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.node.unwritten.Load() {
 		return lookEvery
 	}
 	c.node.nudge()

@@ -179,6 +179,7 @@ type Node struct {
 	shared    atomic.Bool // a connected peer runs on this machine
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
+	unwritten      atomic.Bool  // the changes that wait for a checkpoint have reached unwrittenBytes; set by the applier
 	checkpointTook atomic.Int64 // how long the last one took to write, in ns
 
 	purged atomic.Uint64 // the round up to which the driver is to drop events; set by the purger, reset by the loop

@@ -19,6 +19,10 @@ const (
 	unkeptBytes        = 4 * checkpointBytes // may be written to the log while a checkpoint fails
 )
 
+// unwrittenBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state, and writing
+// them takes more.
+const unwrittenBytes = 32 << 20
+
 // persist writes the events in Ready to the log, in a new segment if a checkpoint is due.
 func (l *loop) persist(r *driver.Ready) error {
 	if why := l.node.unkept.Load(); why != nil && l.logged >= unkeptBytes {
@@ -95,11 +99,12 @@ const slowWrite = int64(5 * time.Millisecond)
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
-	due := now >= l.checkpointed+n.checkpointPause() || l.logged >= checkpointBytes
+	urgent := n.unwritten.Load()
+	due := urgent || now >= l.checkpointed+n.checkpointPause() || l.logged >= checkpointBytes
 	if n.cfg.Disk == nil || n.assembly.Settled() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
 		return 0, nil
 	}
-	if l.logged < min(baseShare*heavyBase(r), unkeptBytes) && now < l.checkpointed+checkpointLongest {
+	if !urgent && l.logged < min(baseShare*heavyBase(r), unkeptBytes) && now < l.checkpointed+checkpointLongest {
 		return 0, nil
 	}
 	segment, err := n.cfg.Disk.Rotate()

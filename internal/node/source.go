@@ -5,6 +5,10 @@ import "github.com/foxmq/foxmq/internal/apply"
 // source is the pool for the driver. It is empty while the applier lags, and when the graph has ended.
 type source struct{ node *Node }
 
+// slowPayload limits an event while many changes wait for a checkpoint. Otherwise clients could change the state faster than the disk
+// takes it, and each checkpoint would be larger than the last. The pool is fair, so those who send little go on as before.
+const slowPayload = 2 << 10
+
 // Waiting implements driver.Source.
 func (s source) Waiting() bool {
 	return s.node.backlog.Bytes() < apply.SoftBacklog && !s.node.ended() && s.node.pool.Waiting()
@@ -14,6 +18,9 @@ func (s source) Waiting() bool {
 func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	if s.node.backlog.Bytes() >= apply.SoftBacklog || s.node.ended() {
 		return dst
+	}
+	if s.node.unwritten.Load() {
+		limit = min(limit, slowPayload)
 	}
 	return s.node.pool.Fill(dst, incarnation, limit)
 }

@@ -58,7 +58,7 @@ func (n watcher) Vote(a *apply.Applier, s *apply.Stage) {
 	earlier := n.ballots.own()
 	n.keepPosition(p)
 	n.vote(p.Round, p.Digest())
-	if s.Segment == 0 {
+	if n.unwritten.Store(s.Segment == 0 && a.ChangedBytes() >= unwrittenBytes); s.Segment == 0 {
 		return
 	}
 	m := p.Meta(earlier)

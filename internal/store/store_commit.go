@@ -15,6 +15,7 @@ type Checkpoint struct {
 	Base    []byte // what the log builds on; not nil
 	Meta    []byte // any further data
 	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is empty.
+	// Commit replaces the values by equal ones, so nobody else may use the map meanwhile.
 	Changes map[string][]byte
 	// Full means that Changes has all records. They replace those on disk, which may be damaged.
 	Full bool
@@ -114,6 +115,7 @@ func storedChanges(records map[string][]byte) (changes []change, size int) {
 			at := len(arena)
 			arena = appendStored(arena, []byte(key), value)
 			c.value = arena[at:]
+			records[key] = arena[len(arena)-len(value):] // so that the original need not stay in memory
 		}
 		changes = append(changes, c)
 	}
