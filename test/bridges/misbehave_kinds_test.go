@@ -35,7 +35,7 @@ type otherSide struct {
 const (
 	oldPassword = "old-password"
 	newPassword = "new-password"
-	bridgeLogin = `username = "bridge", password.file = "password", timeout = "1s"`
+	bridgeLogin = `username = "bridge", password.file = "password"`
 )
 
 var otherSides = map[string]func(*rowRun) otherSide{
@@ -64,7 +64,7 @@ func (r *rowRun) mosquittoSide(v mqtt.Version, name string) otherSide {
 	refusal := (&mqtt.Connack{Code: mqtt.BadUserNameOrPassword}).Append(nil, v)
 	return otherSide{
 		relay: s.Relay, version: v, arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
-		settings: fmt.Sprintf(`mqtt = { url = "mqtt://%s", version = %q, client-id = "NAME", keep-alive = "2s", %s }`, s.Addr, name, bridgeLogin),
+		settings: fmt.Sprintf(`mqtt = { url = "mqtt://%s", version = %q, client-id = "NAME", keep-alive = "2s", timeout = "1s", %s }`, s.Addr, name, bridgeLogin),
 		revoke:   func() { s.Misbehave(sides.Fault{At: oldPassword, Answer: string(refusal)}) },
 	}
 }
@@ -91,7 +91,7 @@ func (r *rowRun) kafkaSide(transactions bool) otherSide {
 	return otherSide{
 		relay: s.Relay, kafka: s, exact: transactions, arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
 		// Without compression the relay sees the payloads.
-		settings: fmt.Sprintf(`kafka = { brokers = [%q], transactions = %t, %s compression = "none", %s }`, s.Addr, transactions, id, bridgeLogin),
+		settings: fmt.Sprintf(`kafka = { brokers = [%q], transactions = %t, %s compression = "none", timeout = "2s", %s }`, s.Addr, transactions, id, bridgeLogin),
 		revoke:   func() { password.Store(newPassword) },
 	}
 }
@@ -102,7 +102,7 @@ func (r *rowRun) redisSide(mode string) otherSide {
 	r.allow("on", ">"+oldPassword, "+@all", "allkeys", "allchannels")
 	return otherSide{
 		relay: s.Relay, redis: s, exact: mode == "streams", arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
-		settings: fmt.Sprintf(`redis = { server = %q, mode = %q, %s }`, s.Addr, mode, bridgeLogin),
+		settings: fmt.Sprintf(`redis = { server = %q, mode = %q, timeout = "1s", %s }`, s.Addr, mode, bridgeLogin),
 		revoke:   func() { r.allow("resetpass", ">"+newPassword) },
 	}
 }

@@ -58,7 +58,7 @@ func (l *payloadList) all() []string {
 }
 
 func runRow(t *testing.T, kind string, row misbehaviour) {
-	r := &rowRun{site: start(t, 1, "--max-packet-size", "65536"), row: row, sent: map[string][]string{}}
+	r := &rowRun{site: start(t, 1, row.flags...), row: row, sent: map[string][]string{}}
 	r.otherSide = otherSides[kind](r)
 	r.client = kit.Dial(t, r.Nodes[0].MQTT, client.Options{KeepAlive: 600, OnMessage: func(p *mqtt.Publish) {
 		if strings.HasPrefix(p.Topic, "in/") {
@@ -135,18 +135,19 @@ func hitsOne(r *rowRun) {
 	r.configure([]string{"both"})
 	end := r.row.fault(r)
 	r.round()
-	r.send("odd", oneMessage)
+	odd := oneMessage + strings.Repeat(" ", r.row.padding)
+	r.send("odd", odd)
 	r.round()
 	r.arrive()
 	r.told("both")
 	r.round()
 	r.arrive()
 	end()
-	r.until("the one message to arrive or be set aside", func() bool { return slices.Contains(append(r.arrived(), r.aside.all()...), oneMessage) })
+	r.until("the one message to arrive or be set aside", func() bool { return slices.Contains(append(r.arrived(), r.aside.all()...), odd) })
 	if r.row.target != sides.Refused {
 		r.next("sent-after", func(payload string) { r.send("odd", payload) })
 	}
-	r.finish(oneMessage)
+	r.finish(odd)
 }
 
 // hitsOneReceived expects a message that cannot be published to be set aside.

@@ -20,12 +20,14 @@ import (
 
 // misbehaviour is a row of the table.
 type misbehaviour struct {
-	name   string
-	kinds  string        // those of otherSides to which it applies
-	hits   func(*rowRun) // whom it hits, and so what is expected
-	fault  rowFault
-	cause  string // a regular expression for what `foxmq bridge list` says
-	target string // of the one message; default: "odd"
+	name    string
+	kinds   string        // those of otherSides to which it applies
+	hits    func(*rowRun) // whom it hits, and so what is expected
+	fault   rowFault
+	cause   string   // a regular expression for what `foxmq bridge list` says
+	target  string   // of the one message; default: "odd"
+	padding int      // bytes added to the one message
+	flags   []string // of the node
 }
 
 // rowFault begins a fault.
@@ -37,8 +39,8 @@ const (
 	redisKinds   = "streams channels requests "
 	webhookKinds = "webhook batch-webhook "
 	allKinds     = brokerKinds + kafkaKinds + redisKinds + webhookKinds
-
-	nonsense = "SSH-2.0-OpenSSH_9.6\r\n"
+	// passingKinds can tell any message that breaks the connection, because others pass it. Streams can only tell it by its size.
+	passingKinds = brokerKinds + kafkaKinds + "channels requests " + webhookKinds
 
 	saysClosed   = "closed|closes|EOF|reset|broken pipe"
 	saysSilent   = "no answer|timeout|timed out|keep.alive"
@@ -47,10 +49,10 @@ const (
 
 var misbehaviours = []misbehaviour{
 	{name: "all/is away", kinds: allKinds, hits: hitsAll, fault: goesAway, cause: "connection refused"},
-	{name: "all/closes", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{}), cause: saysClosed},
-	{name: "all/closes at each message", kinds: allKinds, hits: hitsAllSent, fault: relays(sides.Fault{At: anyMessage}), cause: saysClosed},
-	{name: "all/hangs", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{Hang: true}), cause: saysSilent},
-	{name: "all/answers nonsense", kinds: allKinds, hits: hitsAll, fault: relays(sides.Fault{Answer: nonsense, Hang: true}), cause: saysNonsense},
+	{name: "all/closes", kinds: allKinds, hits: hitsAll, fault: closesAt(""), cause: saysClosed},
+	{name: "all/closes at each message", kinds: allKinds, hits: hitsAllSent, fault: closesAt(anyMessage), cause: saysClosed},
+	{name: "all/hangs", kinds: allKinds, hits: hitsAll, fault: hangsAt(""), cause: saysSilent},
+	{name: "all/answers nonsense", kinds: allKinds, hits: hitsAll, fault: answersNonsenseAt(""), cause: saysNonsense},
 	{name: "all/changes the password", kinds: allKinds, hits: hitsAll, fault: changesPassword, cause: "password|SASL_AUTHENTICATION_FAILED|401"},
 	{name: "all/refuses", kinds: brokerKinds, hits: hitsAll, fault: refusesConnect, cause: "server unavailable"},
 	{name: "all/refuses", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("out", kerr.NotEnoughReplicas), cause: "NOT_ENOUGH_REPLICAS"},
@@ -75,10 +77,14 @@ var misbehaviours = []misbehaviour{
 	{name: "one/forbids", kinds: "channels", hits: hitsOne, fault: forbids("resetchannels", "&out", "&both"), cause: "NOPERM"},
 	{name: "one/forbids", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "403 Forbidden"), cause: "403"},
 	{name: "one/lacks the topic", kinds: kafkaKinds, hits: hitsOne, fault: hidesTopic("odd"), cause: "UNKNOWN_TOPIC"},
-	{name: "one/closes", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage}), cause: saysClosed},
-	{name: "one/hangs", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage, Hang: true}), cause: saysSilent},
-	{name: "one/answers nonsense", kinds: allKinds, hits: hitsOne, fault: relays(sides.Fault{At: oneMessage, Answer: nonsense, Hang: true}), cause: saysNonsense},
-	{name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes"},
+	{name: "one/closes", kinds: passingKinds, hits: hitsOne, fault: closesAt(oneMessage), cause: saysClosed},
+	{name: "one/hangs", kinds: passingKinds, hits: hitsOne, fault: hangsAt(oneMessage), cause: saysSilent},
+	{name: "one/answers nonsense", kinds: passingKinds, hits: hitsOne, fault: answersNonsenseAt(oneMessage), cause: saysNonsense},
+	{name: "one/closes", kinds: "streams", hits: hitsOne, fault: limitsLength, padding: 1 << 20, cause: saysClosed + "|bulk length"},
+	{name: "one/hangs", kinds: "streams", hits: hitsOne, fault: hangsAt(oneMessage), padding: 1 << 20, cause: saysSilent},
+	{name: "one/answers nonsense", kinds: "streams", hits: hitsOne, fault: answersNonsenseAt(oneMessage), padding: 1 << 20, cause: saysNonsense},
+	{name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes",
+		flags: []string{"--max-packet-size", "65536"}},
 
 	{name: "source/refuses", kinds: brokerKinds, hits: hitsSource, fault: refusesFilter, cause: oneSource},
 	{name: "source/refuses", kinds: kafkaKinds, hits: hitsSource, fault: hidesTopic(oneSource), cause: oneSource},
@@ -109,13 +115,20 @@ func noFault(*rowRun) func() { return func() {} }
 
 func relays(f sides.Fault) rowFault {
 	return func(r *rowRun) func() {
-		if r.replies && f.At != "" { // requests have their payloads in Base64, where a multiple of three bytes always looks the same
-			f := f
+		f := f
+		if r.replies { // requests have their payloads in Base64, where a multiple of three bytes always looks the same
 			f.At = base64.StdEncoding.EncodeToString([]byte(f.At[:len(f.At)/3*3]))
-			return r.relay.Misbehave(f)
 		}
 		return r.relay.Misbehave(f)
 	}
+}
+
+func closesAt(at string) rowFault { return relays(sides.Fault{At: at}) }
+
+func hangsAt(at string) rowFault { return relays(sides.Fault{At: at, Hang: true}) }
+
+func answersNonsenseAt(at string) rowFault {
+	return relays(sides.Fault{At: at, Answer: "SSH-2.0-OpenSSH_9.6\r\n", Hang: true})
 }
 
 func goesAway(r *rowRun) func() {
@@ -189,11 +202,20 @@ func forbids(rules ...string) rowFault {
 	}
 }
 
+func (r *rowRun) setInRedis(key, value string) {
+	r.check(r.redis.Client.ConfigSet(r.t.Context(), key, value).Err())
+}
+
 func runsOutOfMemory(r *rowRun) func() {
-	limit := func(bytes string) { r.check(r.redis.Client.ConfigSet(r.t.Context(), "maxmemory", bytes).Err()) }
 	r.lossy = true // the test cannot add entries either
-	limit("1")
-	return func() { limit("0") }
+	r.setInRedis("maxmemory", "1")
+	return func() { r.setInRedis("maxmemory", "0") }
+}
+
+// limitsLength has Redis close the connection at a value of more than 1 MiB.
+func limitsLength(r *rowRun) func() {
+	r.setInRedis("proto-max-bulk-len", "1mb")
+	return func() { r.setInRedis("proto-max-bulk-len", "512mb") }
 }
 
 // losesRedisState removes the bridge's hash and its subscriptions, as a restart without persistence does.
