@@ -56,6 +56,21 @@ func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
 	})
 }
 
+func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
+	each(t, "redis", func(t *testing.T, _ *RedisServer, b *bridge) {
+		conn, batch := b.dial(), records(3, 5)
+		batch[2].Target = "other"
+		send(t, conn, record(1))
+		_, err := conn.Send(kit.Context(t), batch, side.Place{})
+		must(t, err)
+		conn = b.dial()
+		equal(t, conn.Committed(), record(1).Place)
+		equal(t, conn.(side.Passer).Ahead(), map[string]side.Place{"out": batch[1].Place, "other": batch[2].Place})
+		b.Rules = "others"
+		equal(t, len(b.dial().(side.Passer).Ahead()), 0)
+	})
+}
+
 func TestRedisReadsTheStreamsThatItCan(t *testing.T) {
 	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
 		s.login(b, "~in", "~changed", "~foxmq-*", "%W~forbidden")

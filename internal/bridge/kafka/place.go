@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -20,9 +19,7 @@ import (
 // itself is a serial number, which tells the newest place among those of several topics.
 //
 // While records wait for a topic, the place cannot move. Each topic that is written to then gets "PLACE LAST RULES", where LAST
-// is its own last record, and RULES a hash of the rules. Under other rules a record that waits could belong to this topic.
-
-func (c *conn) rules() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(c.bridge.Rules))) }
+// is its own last record, and RULES is Bridge.RulesHash.
 
 // loadPlace reads the newest place.
 func (c *conn) loadPlace(ctx context.Context) error {
@@ -49,7 +46,7 @@ func (c *conn) loadPlace(ctx context.Context) error {
 
 func (c *conn) parsePlace(topic string, serial int64, metadata string) (err error) {
 	place, rest, _ := strings.Cut(metadata, " ")
-	if last, same := strings.CutSuffix(rest, " "+c.rules()); same {
+	if last, same := strings.CutSuffix(rest, " "+c.bridge.RulesHash()); same {
 		c.ahead[topic], err = side.ParsePlace(last)
 	}
 	if err == nil && serial > c.serial {
@@ -64,7 +61,7 @@ func (c *conn) places(batch []entry, through side.Place) map[string]string {
 	if through != (side.Place{}) {
 		return map[string]string{batch[0].Topic: through.String()}
 	}
-	places, rules := map[string]string{}, c.rules()
+	places, rules := map[string]string{}, c.bridge.RulesHash()
 	for i := len(batch) - 1; i >= 0; i-- {
 		if e := &batch[i]; places[e.Topic] == "" {
 			places[e.Topic] = fmt.Sprintf("%s %s %s", c.committed, e.place, rules)

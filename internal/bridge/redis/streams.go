@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -16,6 +17,7 @@ import (
 const (
 	ownerField = "owner" // the token of the newest connection, which alone may write
 	placeField = "place"
+	aheadField = "place:" // and a stream that has passed a waiting record: its own place, and Bridge.RulesHash
 )
 
 var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")
@@ -24,15 +26,27 @@ var errFenced = errors.New("another node has taken over the bridge, or Redis has
 type streams struct {
 	*conn
 	token string
+	ahead map[string]side.Place
 }
 
 func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
-	c := &streams{base, rand.Text()}
+	c := &streams{base, rand.Text(), map[string]side.Place{}}
 	if !c.bridge.Out {
 		return c, nil
 	}
 	if err := c.client.HSet(ctx, c.bridge.ID(), ownerField, c.token).Err(); err != nil {
 		return nil, fmt.Errorf("key %s: %w", c.bridge.ID(), err)
+	}
+	fields, err := c.client.HGetAll(ctx, c.bridge.ID()).Result()
+	if err != nil && !redis.HasErrorPrefix(err, "NOPERM") { // without the command, records may be repeated
+		return nil, err
+	}
+	rules := " " + c.bridge.RulesHash()
+	for field, value := range fields {
+		stream, own := strings.CutPrefix(field, aheadField)
+		if last, same := strings.CutSuffix(value, rules); own && same {
+			c.ahead[stream], _ = side.ParsePlace(last) // zero skips nothing
+		}
 	}
 	place, err := c.client.HGet(ctx, c.bridge.ID(), placeField).Result()
 	if errors.Is(err, redis.Nil) {
@@ -43,6 +57,8 @@ func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
 	}
 	return c, err
 }
+
+func (c *streams) Ahead() map[string]side.Place { return c.ahead }
 
 func (c *streams) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
@@ -95,7 +111,19 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []side.Recor
 		r.Headers(c.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
 		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
 	}
-	stored := pipe.Do(ctx, "HSET", c.bridge.ID(), placeField, through.String())
+	places := map[string]string{placeField: through.String()}
+	if through == (side.Place{}) {
+		clear(places)
+		rules := " " + c.bridge.RulesHash()
+		for i := range records {
+			places[aheadField+records[i].Target] = records[i].Place.String() + rules
+		}
+	}
+	store := []any{"HSET", c.bridge.ID()}
+	for field, place := range places {
+		store = append(store, field, place)
+	}
+	stored := pipe.Do(ctx, store...)
 	added, err := pipe.Exec(ctx)
 	if err != nil && stored.Val() == nil {
 		for i := range records { // check cannot see that the user may only read a key
