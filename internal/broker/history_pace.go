@@ -146,7 +146,7 @@ func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	defer o.mu.Unlock()
 	late := false
 	defer time.AfterFunc(within, func() { o.whileConnected(func() { late = true; o.change.Broadcast() }) }).Stop()
-	empty := func() bool { return o.session.Empty() && !(written && o.writing) }
+	empty := func() bool { return o.session.Empty() && (!written || !o.writing) }
 	for o.phase == connected && !empty() && !late {
 		o.change.Wait()
 	}

@@ -69,7 +69,7 @@ func TestACredentialInANameIsNotLogged(t *testing.T) {
 			})
 			got := fmt.Sprint(logs.All())
 			if strings.Contains(got, test.secret) || !strings.Contains(got, "client_id") ||
-				login == "admitted" && !(strings.Contains(got, "gone/") && strings.Contains(got, "denied/")) {
+				login == "admitted" && (!strings.Contains(got, "gone/") || !strings.Contains(got, "denied/")) {
 				t.Errorf("%+v, %s: the log is %s", test, login, got)
 			}
 		}
