@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"io"
 	"net"
 	"time"
@@ -17,8 +18,10 @@ const (
 	mostBreaks = 4
 	// largeRecord is the least that Redis can be set to close the connection for. Kafka's bound is higher.
 	largeRecord = 1 << 20
-	// recentWitness is how long a message may be repeated as a witness although nothing waits behind the suspect.
-	recentWitness = time.Minute
+	// recent is how long a break makes the bridge wary, and a message may be repeated although nothing waits behind the suspect.
+	recent = time.Minute
+	// maxPassed bounds the keys that are known to have passed.
+	maxPassed = 1 << 16
 )
 
 // suspicion is what speaks against a record. It only counts while that is the first of its lane.
@@ -32,19 +35,30 @@ func (l *lane) suspected() bool { return len(l.records) > 0 && l.records[0] == l
 
 // evidence is what an owner knows about the other side as a whole.
 type evidence struct {
-	healthy bool          // a record has passed since the last break
-	last    *side.Record  // that has passed, unless it has been repeated
-	wanted  bool          // a suspect only lacks a witness
-	largest int           // of the records that have passed
-	owed    time.Duration // to the other keys, for the time that a suspect has taken
-	turn    time.Time     // until then the other keys go first
+	healthy bool            // a record has passed since the last break
+	last    *side.Record    // that has passed, unless it has been repeated
+	wanted  bool            // a suspect only lacks a witness
+	largest int             // of the records that have passed
+	keys    map[uint64]bool // their hashes
+	broke   time.Time       // when the last break was
+	wary    bool            // it was not the first of late, so keys that have passed before go first
+	owed    time.Duration   // to the other keys, for the time that a suspect has taken
+	turn    time.Time       // until then the other keys go first
 }
 
-func (e *evidence) passed(r *side.Record) {
+var keySeed = maphash.MakeSeed()
+
+func (e *evidence) passed(key string, r *side.Record) {
+	if e.keys == nil || len(e.keys) == maxPassed {
+		e.keys = map[uint64]bool{}
+	}
+	e.keys[maphash.String(keySeed, key)] = true
 	e.healthy, e.last, e.largest = true, r, max(e.largest, sizeOf(r))
 }
 
-// unanswered reports whether an outcome says that the other side has closed or hung, for sides that go on after that.
+func (e *evidence) hasPassed(key string) bool { return e.keys[maphash.String(keySeed, key)] }
+
+// unanswered reports whether an outcome says that the other side has closed or hung.
 func unanswered(outcome error) bool {
 	_, network := errors.AsType[net.Error](outcome)
 	return network || errors.Is(outcome, io.EOF) || errors.Is(outcome, io.ErrUnexpectedEOF)
@@ -58,6 +72,11 @@ func (o *owner) nextBatch(now time.Time) []*side.Record {
 	}
 	if now.After(e.turn) {
 		if batch := o.window.takeSuspect(now); batch != nil {
+			return batch
+		}
+	}
+	if now.Before(e.turn) && e.wary {
+		if batch := o.window.takeKeys(now, o.batchSize, e.hasPassed); len(batch) > 0 {
 			return batch
 		}
 	}
@@ -91,23 +110,27 @@ func (o *owner) callWitness(ctx context.Context, conn side.Conn) error {
 
 // blame counts a break against a record of the batch, and returns its outcome: a refusal if it is the cause.
 func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke error) error {
-	e, commits := &o.evidence, o.plan.Traits.Commits
-	witnessed := e.healthy
-	if commits { // nothing can pass the suspect or be repeated, so only its size can tell
+	e, kafka := &o.evidence, o.plan.Kafka != nil
+	witnessed, bySize := e.healthy, o.window.serial || kafka // nothing can pass, or one partition may be away
+	if bySize {
 		witnessed = e.largest > 0 && sizeOf(r) > max(e.largest, largeRecord)
 	}
-	s, followed := o.window.accuse(r, alone && witnessed)
-	if s.breaks > 1 {
+	silent := unanswered(broke) || o.plan.MQTT != nil // an error code of another side is a reason to wait
+	s, followed := o.window.accuse(r, alone && silent && witnessed)
+	if e.wary, e.broke = time.Since(e.broke) < recent, time.Now(); e.wary || s.breaks > 1 {
 		e.owed = max(took, o.plan.RetryMin.Duration())
 	}
 	if s.witnessed {
 		o.redial.reset() // the side is there, and the other keys wait
 	}
-	e.wanted = !commits && !s.witnessed && s.breaks >= mostBreaks-1 && e.last != nil && (followed || time.Since(e.last.Time) < recentWitness)
-	if !alone || !s.witnessed || s.breaks < mostBreaks {
+	e.wanted = silent && !s.witnessed && s.breaks >= mostBreaks-1 && !kafka && !o.plan.Traits.Commits &&
+		e.last != nil && (followed || time.Since(e.last.Time) < recent)
+	if !alone || !silent || !s.witnessed || s.breaks < mostBreaks {
 		return broke
 	}
-	o.window.suspectNext(r)
+	if !bySize {
+		o.window.suspectNext(r)
+	}
 	return &side.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + broke.Error()}
 }
 
@@ -159,7 +182,7 @@ func (w *window) accuse(r *side.Record, witnessed bool) (_ suspicion, followed b
 func (w *window) suspectNext(r *side.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if l := w.laneOf(r); !w.serial && len(l.records) > 0 && l.records[0].Target == r.Target {
+	if l := w.laneOf(r); len(l.records) > 0 && l.records[0].Target == r.Target {
 		l.suspicion = suspicion{record: l.records[0], breaks: mostBreaks - 2, witnessed: true}
 	}
 }

@@ -23,7 +23,7 @@ const (
 
 var (
 	errDeposed = errors.New("the other members have declared this node dead")
-	errSlow    = errors.New("this node's commands take longer to be ordered than its lease lasts")
+	errSlow    = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
 	errChanged = errors.New("the bridge was changed or removed")
 	errPaused  = errors.New("the bridge is paused")
 )

@@ -86,7 +86,7 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 		switch outcomes[at] = answers[i]; {
 		case answers[i] == nil:
 			o.sent.Add(1)
-			o.evidence.passed(batch[at])
+			o.evidence.passed(o.window.key(batch[at]), batch[at])
 		case side.Refused(answers[i]):
 			refused = append(refused, at)
 		case err != nil || errors.Is(answers[i], side.ErrUnsent):

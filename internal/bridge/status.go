@@ -75,7 +75,7 @@ func (o *owner) describe(s *Status) {
 		s.Problem = o.partial.after(o.problem.get())
 	}
 	if !o.leased() {
-		s.Problem = "the owner's lease has expired, because its commands are not ordered"
+		s.Problem = "the owner's lease has expired, because its commands are not ordered within half of --node-timeout"
 	}
 	s.Running, s.Failing, s.Aside, s.LastRefusal = true, s.Problem != "", o.aside.len(), o.aside.last()
 	records, oldest := o.window.lag()

@@ -96,13 +96,18 @@ func (w *window) add(records []*side.Record, next uint64) {
 
 // take returns the next batch of at most size records, without suspects. Unless it is empty, it has to be settled before the next call.
 func (w *window) take(now time.Time, size int) []*side.Record {
+	return w.takeKeys(now, size, func(string) bool { return true })
+}
+
+// takeKeys is take for some keys. The records of the others wait in their lanes.
+func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*side.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	bytes := 0
 	fits := func() bool { return len(w.flight) < size && bytes < batchBytes }
 	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
 	for key, l := range w.lanes {
-		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits(); n-- {
+		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits() && wanted(key); n-- {
 			board(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 		}
@@ -115,7 +120,8 @@ func (w *window) take(now time.Time, size int) []*side.Record {
 	}
 	for ; w.fresh.Len() > 0 && fits(); w.fresh.Pop() {
 		r := *w.fresh.First()
-		if l := w.lanes[w.key(r)]; l != nil {
+		if key := w.key(r); w.lanes[key] != nil || !wanted(key) {
+			l := w.laneOf(r)
 			l.records = append(l.records, r)
 		} else {
 			board(r)
