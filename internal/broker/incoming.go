@@ -52,11 +52,11 @@ func (c *client) awaitIncoming(bytes int) error {
 	return errNoRoomToReceive
 }
 
-// releasePacket returns what countPacket has taken.
-func (c *client) releasePacket() {
-	if c.input.packet != 0 {
-		c.charge(PoolIncomingBytes, -int(c.input.packet))
-		c.input.packet = 0
+// releasePacket returns what countPacket has taken beyond so many bytes.
+func (c *client) releasePacket(keep int32) {
+	if c.input.packet > keep {
+		c.charge(PoolIncomingBytes, int(keep-c.input.packet))
+		c.input.packet = keep
 	}
 }
 

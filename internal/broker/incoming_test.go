@@ -97,6 +97,24 @@ func TestLongPacketsWaitForRoom(t *testing.T) {
 	})
 }
 
+func TestAReceivedPacketCountsOnlyItsLength(t *testing.T) {
+	const clients, size = 200, 100_000
+	play(t, smallIncoming(), func(k *kit) {
+		for i := range clients {
+			k.join(fmt.Sprint(i), mqtt.V5, asEve)
+		}
+		k.stream.freeze()
+		k.stream.limit(0)
+		for _, p := range k.peers {
+			p.publish("eve", strings.Repeat("x", size), 0, 0)
+			k.settle()
+		}
+		if held, read := k.holds("eve", broker.PoolIncomingBytes), k.broker.Stats().BytesReceived; held > clients*(size+100) || read < clients*size {
+			t.Errorf("%d bytes are counted, %d were read", held, read)
+		}
+	})
+}
+
 func TestLongConnectsLeaveRoomForUsers(t *testing.T) {
 	play(t, smallIncoming(), func(k *kit) {
 		bob := k.join("bob", mqtt.V5, asBob)

@@ -300,7 +300,7 @@ func (u *publisher) postpone(token replica.Token) {
 		size:     len(m.Topic) + len(m.Payload) + len(m.Properties),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.releasePacket() // the backlog counts it now
+	c.releasePacket(0) // the backlog counts it now
 	c.awaitBacklog(c.backlogLimit())
 }
 

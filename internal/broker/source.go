@@ -36,7 +36,7 @@ type source struct {
 type waiter interface {
 	countRead(bytes int)
 	countPacket(bytes int) error
-	releasePacket()
+	releasePacket(keep int32)
 	wakeAcked()     // before waiting for input
 	wakeReplied()   // before any wait
 	forgetMessage() // when the buffer is released
@@ -114,13 +114,15 @@ func (s *source) setPatience(d time.Duration) {
 func (s *source) next() (mqtt.Packet, error) {
 	if s.part != 0 {
 		s.part = 0
-		s.client.releasePacket()
+		s.client.releasePacket(0)
 	}
 	if err := s.awaitInput(); err != nil {
 		return nil, err
 	}
 	packet, err := s.reader.Next()
-	s.waiting = false
+	if s.waiting = false; s.part != 0 {
+		s.client.releasePacket(s.part)
+	}
 	s.turn.Spend(packetWork)
 	if err == nil {
 		err = mqtt.FromClient(packet)

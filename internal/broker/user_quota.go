@@ -130,7 +130,7 @@ func (h *handshake) openQuota() error {
 	if c.program != nil {
 		user.Kind = replica.OperatorHolder
 	}
-	c.releasePacket() // CONNECT was charged to the strangers
+	c.releasePacket(0) // CONNECT was charged to the strangers
 	var ok bool
 	if c.userQuota, ok = b.userQuotas.enter(user, c.shownUser(), c.id, h.granted); !ok {
 		b.counters.crowdedUsers.Add(1)
@@ -162,7 +162,7 @@ func (b *Broker) replacesOwn(c *client) bool {
 
 // leaveQuota is called when the connection begins to close. That may take seconds, in which no share bounds it.
 func (c *client) leaveQuota() {
-	c.releasePacket()
+	c.releasePacket(0)
 	if c.userQuota != nil {
 		c.broker.markStranger(c, 0)
 		c.charge(PoolConnections, -1)
