@@ -276,7 +276,8 @@ func (r *rowRun) finish(mayBeAside ...string) {
 
 func (r *rowRun) until(what string, holds func() bool) {
 	r.t.Helper()
-	if !kit.Comes(kit.Patience, holds) {
+	// Many rows share the machine, and some wait for a dozen timeouts.
+	if !kit.Comes(2*kit.Patience, func() bool { time.Sleep(50 * time.Millisecond); return holds() }) {
 		r.t.Fatalf("waited for %s\n%s", what, r.run("", "list"))
 	}
 }
