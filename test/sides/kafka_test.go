@@ -251,6 +251,14 @@ func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
 	})
 }
 
+func TestKafkaNamesWhyItRepeatsRecords(t *testing.T) {
+	each(t, "plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+		s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
+		b.set(`timeout = "500ms"`)
+		kit.Await(t, "the code", func() bool { return strings.Contains(fmt.Sprint(b.attempt()), "NOT_ENOUGH_REPLICAS") })
+	})
+}
+
 func TestLibrdkafkaMock(t *testing.T) {
 	t.Parallel()
 	for _, transactions := range []bool{true, false} {

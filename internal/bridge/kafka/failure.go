@@ -1,24 +1,34 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// retried finds the code for which the client repeats records. It names that only in its summary of an answer, at the level debug.
+var retried = regexp.MustCompile(`retrying@[^(]*\((.*?)\)}`)
+
 // lastFailure keeps the latest error after which the client has tried again, which it only shows to loggers and hooks.
 type lastFailure struct{ atomic.Pointer[error] }
 
 // Level implements kgo.Logger.
-func (*lastFailure) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (*lastFailure) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 
 // Log implements kgo.Logger.
-func (f *lastFailure) Log(_ kgo.LogLevel, _ string, fields ...any) {
+func (f *lastFailure) Log(level kgo.LogLevel, message string, fields ...any) {
 	for _, field := range fields {
-		if err, ok := field.(error); ok {
-			f.Store(&err)
+		if err, ok := field.(error); ok && level != kgo.LogLevelDebug {
+			f.Store(new(err))
+		} else if summary, _ := field.(string); message == "produced" && strings.Contains(summary, "retrying@") {
+			if found := retried.FindStringSubmatch(summary); found != nil {
+				f.Store(new(errors.New(found[1])))
+			}
 		}
 	}
 }
