@@ -50,6 +50,7 @@ func TestRefusedMessages(t *testing.T) {
 		hook.Answer(func(sides.Got) int { return http.StatusOK })
 		b.follow("Send again")
 		b.sees("Sent again: 1.")
+		b.open("/refused", "archive")
 		b.follow("Delete")
 		b.sees("Deleted.")
 		b.follow("Send all again")
