@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/tokens"
 )
@@ -163,7 +164,7 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 			cmd.Limits[p] = limit
 		}
 	}
-	note(ctx, "user", holder.String())
+	note(ctx, "user", logging.HideRandom(holder.String()))
 	note(ctx, "quota", fmt.Sprint(b.Quota))
 	outcome, err := s.cfg.Quotas.Set(ctx, cmd)
 	if outcome == replica.Full {
