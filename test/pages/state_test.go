@@ -45,7 +45,7 @@ func (b tour) queues() {
 }
 
 func (b tour) quotas() {
-	b.open("/quotas", "(anonymous)", "(queue "+name+")", "queues")
+	b.open("/quotas", "machines", "(queue "+name+")", "queues")
 	b.fill("name", name, "pool", "retained_bytes", "quota", "much")
 	b.click("Save")
 	b.await(`$("output.bad")`)
