@@ -108,9 +108,3 @@ func (m *Machine) RefusesImports(imports []Command) (full bool) {
 	}
 	return full || size > 0 && m.exceedsQueues(matched, &Message{}, len(matched), jobOverhead+size/len(matched)+1).found()
 }
-
-// QueueRefuses reports whether a queue that would take messages on the topic is full, and refuses them.
-func (m *Machine) QueueRefuses(name string) (found bool) {
-	m.work.refusing.Match(name, func(q *workQueue, _ struct{}) { found = found || q.refusing })
-	return found
-}
