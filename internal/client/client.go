@@ -237,6 +237,7 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 		return err
 	}
 	c.connack = answer.(*mqtt.Connack)
+	c.connack.UserProperties = bytes.Clone(c.connack.UserProperties) // the next packet overwrites the reader's buffer
 	if c.connack.Code != mqtt.Success {
 		return &RefusedError{Packet: mqtt.TypeConnect, Code: c.connack.Code}
 	}
