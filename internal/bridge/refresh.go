@@ -45,6 +45,9 @@ func (in *inbox) Begin() bool {
 	return in.began != 0
 }
 
+// Retains implements side.Mirror.
+func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
+
 // condition sets when the import of a Stored message takes effect, and reports whether it ever can.
 func (in *inbox) condition(cmd *replica.Import, m *side.Incoming, returns bool) bool {
 	in.ordering.Lock()
@@ -55,8 +58,8 @@ func (in *inbox) condition(cmd *replica.Import, m *side.Incoming, returns bool) 
 		in.confirmed[maphash.String(seed, cmd.Message.Topic)] = true
 	}
 	switch out := in.plan.Match(cmd.Message.Topic); {
-	case !cmd.Message.Retain: // it would be delivered after every outage
-		return false
+	case !cmd.Message.Retain: // there is nothing to compare it with
+		return !returns
 	case in.began == 0:
 		cmd.IfAbsent = true
 		return !returns
@@ -134,13 +137,13 @@ func (in *inbox) origins(ours string) (names []string) {
 }
 
 // Finish implements side.Mirror.
-func (in *inbox) Finish(ctx context.Context, asked []string) error {
+func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) error {
 	var commands []replica.Command
 	for _, name := range asked {
 		if ours := in.arrival(name); in.unconfirmed(ours) {
 			commands = append(commands, &replica.Import{
 				Name: in.spec.Name, Term: in.term, Refresh: replica.OwnOnly, Since: in.began + 1,
-				Message: replica.Message{Topic: ours, Properties: side.Fetched(nil, in.cfg.Cluster), QoS: 1, Retain: true},
+				Message: replica.Message{Topic: ours, Properties: side.Fetched(nil, cluster, in.cfg.Cluster), QoS: 1, Retain: true},
 			})
 		}
 	}

@@ -17,8 +17,8 @@ type house struct {
 	broker *sides.MosquittoServer
 }
 
-func newHouse(t *testing.T, version, rules string) house {
-	h := house{embed(t), sides.Mosquitto(t)}
+func newHouse(t *testing.T, version, rules string, config ...string) house {
+	h := house{embed(t), sides.Mosquitto(t, config...)}
 	h.apply("[[bridge]]\nname = 'b'\nretry-max = '100ms'\n%s\nmqtt = { url = 'mqtt://%s', version = %q, client-id = 'b' }", rules, h.broker.Addr, version)
 	return h
 }
@@ -127,4 +127,60 @@ func TestBothWaysAgreeAfterAnOutage(t *testing.T) {
 			kit.ExpectRetained(t, addr, "q/both", "ours")
 		}
 	})
+}
+
+// Mosquitto drops the part of its store that exceeds its window and queue.
+func TestAValueThatWasNotSentIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, "3.1.1", "in = [{ from = 'v/#' }, { from = 'single' }]", "max_inflight_messages 2", "max_queued_messages 2")
+	h.settle("single=0")
+	w := watch(t, h.Addr(0), "#")
+	for n := range 10 {
+		retain(t, h.broker.Client, fmt.Sprintf("v/%d=0", n))
+		w.await(fmt.Sprintf("v/%d=0", n))
+	}
+	h.cut()
+	kit.Dial(t, h.broker.Direct, client.Options{ClientID: "b"}).Disconnect()
+	retain(t, h.broker.Client, "v/9=1", "v/gone/1=")
+	w = watchNews(t, h.Addr(0))
+	h.broker.Start()
+	w.once("v/9=1", "v/gone/1=")
+}
+
+func TestRetainedMessagesOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	here, there := embed(t), embed(t)
+	const config = `bridge = [{ name = "b", in = [{ from = "v/#", qos = 0 }], mqtt.url = "mqtt://%s" }]`
+	publisher := kit.Dial(t, there.Addr(0), client.Options{})
+	retain(t, publisher, "v/same=0", "v/changed=0", "v/gone=0")
+	here.apply(config, there.Addr(0))
+	there.apply(config, here.Addr(0))
+	watch(t, here.Addr(0), "#").await("v/same=0", "v/changed=0", "v/gone=0")
+	here.Stop(0)
+	retain(t, publisher, "v/changed=1", "v/gone=")
+	echoes := watchNews(t, there.Addr(0))
+	here.Restart(0)
+	kit.Await(t, "the deletion", func() bool {
+		return !bytes.Contains(here.call(http.MethodGet, "/v1/retained", nil), []byte("v/gone"))
+	})
+	watch(t, here.Addr(0), "#").once("v/same=0", "v/changed=1")
+	retain(t, kit.Dial(t, here.Addr(0), client.Options{}), "v/back=0")
+	echoes.once("v/back=0")
+}
+
+func TestARuleThatClearsRetainRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, "5", "in = [{ from = 'event/#', retain = false }, { from = 'v/#', qos = 0 }]")
+	h.settle()
+	w := watch(t, h.Addr(0), "event/#")
+	kit.Publish(t, h.broker.Client, "event/a", "0", 0, true) // at QoS 1 the cut could repeat it
+	w.await("event/a=0")
+	h.cut()
+	retain(t, h.broker.Client, "event/b=0", "v/gone/1=")
+	w = watchNews(t, h.Addr(0))
+	h.broker.Start()
+	w.await("event/b=0", "v/gone/1=")
+	if n := w.counts()["event/a=0"]; n > 0 {
+		t.Errorf("a stored message came %d more times", n)
+	}
 }

@@ -32,13 +32,13 @@ log_dest file %s
 log_type subscribe
 `
 
-// Mosquitto runs one until the test ends.
-func Mosquitto(t testing.TB) *MosquittoServer {
+// Mosquitto runs one until the test ends, with further lines of configuration.
+func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 	dir, addr := t.TempDir(), freeAddr(t)
 	_, port, _ := net.SplitHostPort(addr)
 	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
 	must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
-	must(t, os.WriteFile(config, fmt.Appendf(nil, mosquittoConfig, port, acl, log), 0o600))
+	must(t, os.WriteFile(config, append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
 	run(t, addr, "/usr/sbin/mosquitto", "-c", config)
 	s := &MosquittoServer{Relay: newRelay(t, addr), log: log}
 	s.Client = kit.Dial(t, addr, client.Options{ClientID: "test", KeepAlive: 600, Ping: true, OnMessage: s.arrive})

@@ -28,7 +28,10 @@ func (c *conn) refresh(ctx context.Context, mirror side.Mirror) error {
 		}
 		c.replay.end()
 		mirror.Begin()
-		c.session.Filters = strays // so that the wanted ones are sent again
+		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from side.From) bool { // so that they are sent again
+			at := slices.Index(c.bridge.In, from)
+			return at >= 0 && mirror.Retains(at)
+		})
 	}
 	if err := c.fetch(ctx, false); err != nil {
 		return err
@@ -44,7 +47,7 @@ func (c *conn) refresh(ctx context.Context, mirror side.Mirror) error {
 			asked = append(asked, answered...)
 		}
 	}
-	return mirror.Finish(ctx, asked)
+	return mirror.Finish(ctx, asked, c.cluster())
 }
 
 // awaitBacklog lets the session's queue pass, whose retained messages would be taken for the store.
@@ -66,10 +69,10 @@ const probeMark = 3
 // probe asks for the retained messages of single topics, and returns those for which the broker has answered. That a wildcard did
 // not bring them proves nothing: Mosquitto drops what exceeds its queue, and some clouds send none for wildcards.
 func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ error) {
-	var probes []side.From
+	var probes, filters []side.From // a topic that is a filter of the bridge is asked for with that filter's options
 	for _, name := range names {
-		if slices.ContainsFunc(c.bridge.In, func(from side.From) bool { return from.Name == name }) {
-			asked = append(asked, name) // its own filter has asked
+		if at := slices.IndexFunc(c.bridge.In, func(from side.From) bool { return from.Name == name }); at >= 0 {
+			filters = append(filters, c.bridge.In[at])
 		} else {
 			probes = append(probes, side.From{Name: name, QoS: probeMark})
 		}
@@ -79,11 +82,16 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 	if err := c.note(ctx, probing); err != nil {
 		return nil, err
 	}
-	c.replay.expect(probes)
-	err := c.request(ctx, probes, func(ctx context.Context, name string) error {
-		err := c.client.SubscribeWith(ctx, mqtt.Subscription{Filter: name, RetainAsPublished: c.settings.v5()})
+	filters = append(filters, probes...)
+	c.replay.expect(filters)
+	err := c.request(ctx, filters, func(ctx context.Context, from side.From) error {
+		s := mqtt.Subscription{Filter: from.Name, RetainAsPublished: c.settings.v5()}
+		if from.QoS != probeMark {
+			s.QoS, s.NoLocal = from.QoS, c.settings.v5()
+		}
+		err := c.client.SubscribeWith(ctx, s)
 		if err == nil {
-			asked = append(asked, name)
+			asked = append(asked, from.Name)
 		}
 		return err
 	})
@@ -91,7 +99,7 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 		err = c.catchUp(ctx)
 	}
 	if err == nil {
-		err = c.request(ctx, probes, c.client.Unsubscribe)
+		err = c.request(ctx, probes, func(ctx context.Context, from side.From) error { return c.client.Unsubscribe(ctx, from.Name) })
 	}
 	if err != nil {
 		return nil, err
@@ -100,11 +108,11 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 }
 
 // request makes a request for each filter, and passes over refusals.
-func (c *conn) request(ctx context.Context, filters []side.From, send func(context.Context, string) error) error {
+func (c *conn) request(ctx context.Context, filters []side.From, send func(context.Context, side.From) error) error {
 	ctx, cancel := c.settings.limit(ctx)
 	defer cancel()
 	for _, from := range filters {
-		err := send(ctx, from.Name)
+		err := send(ctx, from)
 		if _, refused := errors.AsType[*client.RefusedError](err); err != nil && !refused {
 			return err
 		}

@@ -90,10 +90,13 @@ type Mirror interface {
 	// Begin comes before the first Take, and again after a backlog. If it returns false, Stored messages only fill topics on which
 	// nothing is retained, and the other methods must not be called.
 	Begin() bool
+	// Retains reports whether the messages of a position in Bridge.In are retained here.
+	Retains(from int) bool
 	// Unconfirmed returns the other side's names of the values that came from there, and that no Stored message has confirmed.
 	Unconfirmed() []string
 	// Finish deletes the values that were asked for by these names and are still unconfirmed. It records that the sides are in step.
-	Finish(ctx context.Context, asked []string) error
+	// The cluster is as in Incoming.
+	Finish(ctx context.Context, asked []string, cluster string) error
 }
 
 // ByKey returns the positions of the records, grouped by key, in the order in which the keys first appear.
