@@ -250,8 +250,9 @@ func (r *rowRun) told(bridges ...string) {
 	for _, name := range bridges {
 		cause := regexp.MustCompile("(?im)^" + name + ": .*(" + r.row.cause + ")")
 		r.until("the list to match "+cause.String(), func() bool {
-			time.Sleep(300 * time.Millisecond) // each look starts a process
-			return cause.MatchString(r.run("", "list"))
+			time.Sleep(100 * time.Millisecond)
+			b := r.await(name, "the bridge", func(*bridge.Bridge) bool { return true }) // the API costs less than the command
+			return cause.MatchString(name+": "+b.Problem+b.LastRefusal) && cause.MatchString(r.run("", "list"))
 		})
 	}
 }

@@ -39,8 +39,6 @@ const (
 	redisKinds   = "streams channels requests "
 	webhookKinds = "webhook batch-webhook "
 	allKinds     = brokerKinds + kafkaKinds + redisKinds + webhookKinds
-	// passingKinds can tell any message that breaks the connection, because others pass it. Streams can only tell it by its size.
-	passingKinds = brokerKinds + kafkaKinds + "channels requests " + webhookKinds
 
 	saysClosed   = "closed|closes|EOF|reset|broken pipe"
 	saysSilent   = "no answer|timeout|timed out|keep.alive"
@@ -77,12 +75,10 @@ var misbehaviours = []misbehaviour{
 	{name: "one/forbids", kinds: "channels", hits: hitsOne, fault: forbids("resetchannels", "&out", "&both"), cause: "NOPERM"},
 	{name: "one/forbids", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "403 Forbidden"), cause: "403"},
 	{name: "one/lacks the topic", kinds: kafkaKinds, hits: hitsOne, fault: hidesTopic("odd"), cause: "UNKNOWN_TOPIC"},
-	{name: "one/closes", kinds: passingKinds, hits: hitsOne, fault: closesAt(oneMessage), cause: saysClosed},
-	{name: "one/hangs", kinds: passingKinds, hits: hitsOne, fault: hangsAt(oneMessage), cause: saysSilent},
-	{name: "one/answers nonsense", kinds: passingKinds, hits: hitsOne, fault: answersNonsenseAt(oneMessage), cause: saysNonsense},
-	{name: "one/closes", kinds: "streams", hits: hitsOne, fault: limitsLength, padding: 1 << 20, cause: saysClosed + "|bulk length"},
-	{name: "one/hangs", kinds: "streams", hits: hitsOne, fault: hangsAt(oneMessage), padding: 1 << 20, cause: saysSilent},
-	{name: "one/answers nonsense", kinds: "streams", hits: hitsOne, fault: answersNonsenseAt(oneMessage), padding: 1 << 20, cause: saysNonsense},
+	{name: "one/closes", kinds: allKinds, hits: hitsOne, fault: closesAt(oneMessage), cause: saysClosed},
+	{name: "one/hangs", kinds: allKinds, hits: hitsOne, fault: hangsAt(oneMessage), cause: saysSilent},
+	{name: "one/answers nonsense", kinds: allKinds, hits: hitsOne, fault: answersNonsenseAt(oneMessage), cause: saysNonsense},
+	{name: "one/is too large", kinds: "streams", hits: hitsOne, fault: limitsLength, padding: 1 << 20, cause: saysClosed + "|bulk length"},
 	{name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes",
 		flags: []string{"--max-packet-size", "65536"}},
 
