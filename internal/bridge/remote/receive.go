@@ -56,7 +56,7 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 	mirrors = mirrors && mirror.Begin()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, seen, batch) })
+		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, mirrors, seen, batch) })
 	})
 	group.Go(func() error {
 		if mirrors {
@@ -76,12 +76,12 @@ func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
 	return group.Wait()
 }
 
-// take has a batch ordered, and then acknowledges it.
-func (c *conn) take(ctx context.Context, inbox side.Inbox, seen recent, batch []delivery) error {
+// take has a batch ordered, and then acknowledges it. A mirror also gets the stored messages that came from here.
+func (c *conn) take(ctx context.Context, inbox side.Inbox, mirrors bool, seen recent, batch []delivery) error {
 	var messages []side.Incoming
 	cluster := c.cluster()
 	for _, d := range batch {
-		if d.From >= 0 && (d.Stored || !side.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
+		if d.From >= 0 && (mirrors && d.Stored || !side.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
 			d.Cluster = cluster
 			messages = append(messages, d.Incoming)
 		}
