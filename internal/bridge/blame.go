@@ -111,8 +111,8 @@ func (o *owner) callWitness(ctx context.Context, conn side.Conn) error {
 // blame counts a break against a record of the batch, and returns its outcome: a refusal if it is the cause.
 func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke error) error {
 	e, kafka := &o.evidence, o.plan.Kafka != nil
-	witnessed, bySize := e.healthy, o.window.serial || kafka // nothing can pass, or one partition may be away
-	if bySize {
+	witnessed := e.healthy
+	if kafka { // one partition may be away
 		witnessed = e.largest > 0 && sizeOf(r) > max(e.largest, largeRecord)
 	}
 	silent := unanswered(broke) || o.plan.MQTT != nil // an error code of another side is a reason to wait
@@ -128,7 +128,7 @@ func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke erro
 	if !alone || !silent || !s.witnessed || s.breaks < mostBreaks {
 		return broke
 	}
-	if !bySize {
+	if !kafka {
 		o.window.suspectNext(r)
 	}
 	return &side.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + broke.Error()}

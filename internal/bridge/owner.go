@@ -52,10 +52,9 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	retry := backoff{least: r.plan.RetryMin.Duration(), most: r.plan.RetryMax.Duration()}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
-		window: newWindow(s.Place, retry, r.plan.Traits.Commits && !r.plan.Traits.Passes), redial: retry, batchSize: *r.plan.BatchSize,
+		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
 		partial: troubles{causes: map[string]string{}},
 	}
-	o.window.byTarget = r.plan.Traits.Passes
 	o.renewed.Store(&claimed)
 	return o
 }

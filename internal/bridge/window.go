@@ -21,7 +21,6 @@ const (
 // in their order. A key that has failed waits in a lane of its own while others pass. It is safe for concurrent use.
 type window struct {
 	retry         backoff
-	serial        bool // all records count as one key
 	byTarget      bool // a record's target counts as its key
 	filled, freed signal
 
@@ -47,8 +46,8 @@ type lane struct {
 	suspicion suspicion
 }
 
-func newWindow(place uint64, retry backoff, serial bool) *window {
-	return &window{retry: retry, serial: serial, filled: newSignal(), freed: newSignal(), next: place, lanes: map[string]*lane{}}
+func newWindow(place uint64, retry backoff, byTarget bool) *window {
+	return &window{retry: retry, byTarget: byTarget, filled: newSignal(), freed: newSignal(), next: place, lanes: map[string]*lane{}}
 }
 
 func sizeOf(r *side.Record) int {
@@ -60,9 +59,6 @@ func before(a, b side.Place) bool {
 }
 
 func (w *window) key(r *side.Record) string {
-	if w.serial {
-		return ""
-	}
 	if w.byTarget {
 		return r.Target
 	}
@@ -135,7 +131,7 @@ func (w *window) quota(l *lane, now time.Time) int {
 	switch {
 	case now.Before(l.due) || l.suspected():
 		return 0
-	case l.due.IsZero() || w.serial:
+	case l.due.IsZero():
 		return len(l.records)
 	case l.doubted:
 		return side.Doubted

@@ -77,7 +77,7 @@ var descriptions = [...]Description{
 		Remedy: "Find the largest sessions and queues, and empty or remove them.",
 	},
 	RetainedFull: {
-		Name: "retained_full", Fault: true, Cause: "Wills or messages from a bridge were delivered, but there was no room to retain them.",
+		Name: "retained_full", Fault: true, Cause: "There was no room to retain wills or messages from a bridge.",
 		Remedy: "Delete retained messages that are no longer needed.",
 	},
 	ClientSlow: {
@@ -106,7 +106,7 @@ var descriptions = [...]Description{
 	},
 	BridgeRefused: {
 		Name: "bridge_refused", Fault: true, Cause: "A bridge set aside messages that it could not pass on; they are deleted after 7 days.",
-		Remedy: "Read them and the reason from $foxmq/refused/NAME/+, and publish them again.",
+		Remedy: "`foxmq bridge refused list` has the reasons; mend them, then `foxmq bridge refused resend`.",
 	},
 	HistoryGap: {
 		Name: "history_gap", Fault: true, AtMost: true, Cause: "The history no longer had messages that a subscriber was about to read.",

@@ -47,7 +47,7 @@ func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
 		}
 	}
 	invalid := func(broker string) bool { return side.Address(broker, "9092") == "" }
-	traits := side.Traits{Servers: s.Brokers, Commits: s.transactional(), Passes: s.transactional(), EndsLoops: true, Events: true}
+	traits := side.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
 	if s.TransactionalID != "" {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}

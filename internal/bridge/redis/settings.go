@@ -29,7 +29,7 @@ var modes = map[string]struct {
 	traits side.Traits
 	open   func(context.Context, *conn) (side.Conn, error)
 }{
-	"streams":  {side.Traits{Commits: true, Passes: true, EndsLoops: true, Events: true}, openStreams},
+	"streams":  {side.Traits{Commits: true, EndsLoops: true, Events: true}, openStreams},
 	"channels": {side.Traits{Events: true}, openChannels},
 	"requests": {side.Traits{EndsLoops: true, Replies: true}, openRequests},
 }

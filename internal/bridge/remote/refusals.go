@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/client"
@@ -39,14 +38,9 @@ func check(p *mqtt.Publish) error {
 		texts = append(texts, name, value)
 	}
 	for _, text := range texts {
-		if strings.ContainsFunc(text, disallowed) {
+		if strings.ContainsFunc(text, side.Disallowed) {
 			return &side.Refusal{Reason: fmt.Sprintf("%.60q has a control character or a noncharacter", text)}
 		}
 	}
 	return nil
-}
-
-// disallowed reports whether a broker may take a string with the character for malformed (MQTT 5, section 1.5.4), as Mosquitto does.
-func disallowed(r rune) bool {
-	return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Passer is the Conn of a side with Traits.Passes. Its Send may leave out the records of a target and commit the others. While
+// Passer is the Conn of a side that commits. Its Send may leave out the records of a target and commit the others. While
 // some earlier record is not finished, through is zero, and the side stores a place for each target that it writes to.
 type Passer interface {
 	// Ahead returns those places as they were when the connection was made, if they were stored under the same Bridge.Rules.

@@ -62,10 +62,8 @@ type From struct {
 type Traits struct {
 	// Servers are the addresses to connect to, as the settings have them.
 	Servers []string
-	// Commits says that a batch is written entirely or not at all, together with its place. See Conn.Send.
+	// Commits says that a batch is written entirely or not at all, together with its place. See Conn.Send and Passer.
 	Commits bool
-	// Passes says that a side which commits lets targets pass one that has to wait. See Passer.
-	Passes bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
 	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
