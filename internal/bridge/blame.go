@@ -60,6 +60,9 @@ func (e *evidence) hasPassed(key string) bool { return e.keys[maphash.String(key
 
 // unanswered reports whether an outcome says that the other side has closed or hung.
 func unanswered(outcome error) bool {
+	if failed, ok := errors.AsType[*net.OpError](outcome); ok && failed.Op == "dial" { // the message has not left
+		return false
+	}
 	_, network := errors.AsType[net.Error](outcome)
 	return network || errors.Is(outcome, io.EOF) || errors.Is(outcome, io.ErrUnexpectedEOF)
 }
@@ -128,7 +131,7 @@ func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke erro
 	if !alone || !silent || !s.witnessed || s.breaks < mostBreaks {
 		return broke
 	}
-	if !kafka {
+	if o.plan.MQTT != nil { // only brokers forbid a topic by closing
 		o.window.suspectNext(r)
 	}
 	return &side.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + broke.Error()}
