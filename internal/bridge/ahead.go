@@ -43,3 +43,12 @@ func (w *window) through(batch []side.Record) (last side.Place) {
 	}
 	return last
 }
+
+// holdsUp reports whether a record that later ones have passed is about to stop them too, since the place cannot move beyond it.
+func (o *owner) holdsUp(r *side.Record) bool {
+	if last := o.evidence.last; !o.plan.Traits.Commits || last == nil || !before(r.Place, last.Place) {
+		return false
+	}
+	_, full := o.window.unread()
+	return full || o.bridges.backlog(o.state()) > o.plan.Limit.Bytes()/2
+}

@@ -91,6 +91,8 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 			refused = append(refused, at)
 		case err != nil || errors.Is(answers[i], side.ErrUnsent):
 			outcomes[at] = side.ErrUnsent
+		case open < 0 && o.holdsUp(batch[at]):
+			refused = append(refused, at)
 		default:
 			o.retried.Add(1)
 			failure = answers[i]
