@@ -29,7 +29,7 @@ test: build ## every test that a change must pass, in about 10 minutes on 2 core
 
 .PHONY: test-race
 test-race: ## the concurrent packages under the race detector
-	$(GO) test -race -short -timeout 15m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/quiclistener/... ./internal/users/...
+	$(GO) test -race -short -timeout 15m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/listener/quic/... ./internal/users/...
 
 .PHONY: test-long
 test-long: build ## soaks, 100 kills of one node and 50 of all, many more seeds and graphs, a minute of every fuzzer

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/inuse"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // listenAdmin opens the admin listener with its tokens and its certificate. If nobody has chosen its port, a free one will do.
@@ -22,7 +22,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	cfg.TLS = i.listeners.AdminTLS()
 	s, err := admin.Listen(cfg)
 	if err != nil && i.options.AdminFallback {
-		holder := inuse.Holder(err)
+		holder := listener.PortHolder(err)
 		host, _, _ := net.SplitHostPort(admin.DefaultAddr)
 		cfg.Addr = net.JoinHostPort(host, "0")
 		if s, err = admin.Listen(cfg); err == nil {
@@ -31,7 +31,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		}
 	}
 	if err != nil {
-		return nil, inuse.Explain(err, "admin-addr")
+		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
 	if cfg.Open {
 		i.keepToken(s)
@@ -47,7 +47,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 func (i *instance) noteFallback(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
-		return atomicfile.Write(atomicfile.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
+		return files.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
 	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/backup"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/node/backup"
 )
 
 // backup is the admin.Backup of this node.

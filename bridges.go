@@ -9,10 +9,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge"
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // newBridges returns the bridges. Node, broker and history must exist.
@@ -24,7 +24,7 @@ func (i *instance) newBridges() *bridge.Bridges {
 	})
 }
 
-func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, plan.SecretsDir) }
+func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, spec.SecretsDir) }
 
 // admit, greet and held are for the parts that are made before the bridges.
 func (i *instance) admit(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
@@ -33,15 +33,15 @@ func (i *instance) held(m *replica.Machine) uint64                   { return i.
 
 // checkBridges checks bridges.toml if there is one, and warns of secrets that this node lacks.
 func (i *instance) checkBridges() error {
-	file := filepath.Join(i.options.Dir, plan.File)
-	text, err := textfile.Read(file)
+	file := filepath.Join(i.options.Dir, spec.File)
+	text, err := files.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	plans, err := plan.Parse(file, text)
+	plans, err := spec.Parse(file, text)
 	for _, p := range plans {
 		if _, err := p.Load("", i.secretsDir(), nil); err != nil {
 			i.log.Warn("this node cannot take the bridge", zap.String("bridge", p.Name), zap.Error(err))

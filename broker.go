@@ -4,9 +4,9 @@ import (
 	"strconv"
 
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/build"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 // brokerConfig is what the settings make of the broker. It works on the node.
@@ -15,7 +15,7 @@ func (i *instance) brokerConfig() broker.Config {
 	c := broker.Config{
 		Stream: i.node.Pool(), State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
 		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
-		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= ledger.Level },
+		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= leaf.Level },
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
@@ -67,7 +67,7 @@ func (i *instance) system() []broker.SystemValue {
 		quorum = "1"
 	}
 	return []broker.SystemValue{
-		{Name: "version", Value: build.Version()},
+		{Name: "version", Value: buildinfo.Version()},
 		{Name: "clients/total", Value: strconv.Itoa(s.Machine.Connections)},
 		{Name: "sessions/lasting", Value: strconv.Itoa(s.Machine.Sessions)},
 		{Name: "subscriptions/replicated", Value: strconv.Itoa(s.Machine.Subscriptions)},

@@ -9,14 +9,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/identity"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/logging"
-	"github.com/foxmq/foxmq/internal/ports"
-	"github.com/foxmq/foxmq/internal/sources"
+	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // Check reads the files that a Server with valid options would read, and returns all that is wrong with them, not only the first mistake.
@@ -31,9 +31,9 @@ func (o *Options) Check(ctx context.Context) error {
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
 	found.Close()
 	_, tokenErr := o.adminToken()
-	doors := ports.Config{Log: i.log}
+	doors := listener.Config{Log: i.log}
 	config.Copy(&doors, o)
-	return errors.Join(dirErr, sourcesErr, tokenErr, ports.Check(doors))
+	return errors.Join(dirErr, sourcesErr, tokenErr, listener.Check(doors))
 }
 
 // checkDir checks the files of the configuration directory.

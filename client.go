@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Client publishes and subscribes for the program that holds the server. It needs no login and no socket, and everything is

@@ -10,15 +10,15 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/clusterusers"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
 // newClusterUsers returns the users whom the cluster keeps in its state. The broker must exist when they are changed.
-func (i *instance) newClusterUsers() *clusterusers.Store {
-	return clusterusers.New(clusterusers.Config{
+func (i *instance) newClusterUsers() *replicated.Store {
+	return replicated.New(replicated.Config{
 		Passwords: i.users, Open: i.sources.ClusterOpen, Log: i.log.Named("users"),
 		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) { return i.broker.Put(ctx, cmd) },
 	})
@@ -26,7 +26,7 @@ func (i *instance) newClusterUsers() *clusterusers.Store {
 
 // entry passes an entry of the cluster's state to the part that it is for, and reports whether that concerns connected clients.
 func (i *instance) entry(e *replica.Entry) (usersChanged bool) {
-	if !strings.HasPrefix(e.Key, clusterusers.Space) {
+	if !strings.HasPrefix(e.Key, replicated.Space) {
 		return false
 	}
 	before := i.ignoresNames()
@@ -34,7 +34,7 @@ func (i *instance) entry(e *replica.Entry) (usersChanged bool) {
 }
 
 // clusterUsers shows the users of the cluster to the admin listener.
-type clusterUsers struct{ store *clusterusers.Store }
+type clusterUsers struct{ store *replicated.Store }
 
 // List implements admin.Users.
 func (c clusterUsers) List(after string) admin.UserList {
@@ -46,7 +46,7 @@ func (c clusterUsers) List(after string) admin.UserList {
 	return list
 }
 
-func (c clusterUsers) show(name string, u *clusterusers.User) admin.User {
+func (c clusterUsers) show(name string, u *replicated.User) admin.User {
 	return admin.User{
 		Name: name, Superuser: u.Superuser, ACL: sources.WriteACL(u.Rules), MaxConnections: u.Connections,
 		PublishRate: u.PublishRate, PublishBytes: u.PublishBytes, MayNothing: c.store.MayNothing(u),
@@ -55,7 +55,7 @@ func (c clusterUsers) show(name string, u *clusterusers.User) admin.User {
 
 // Add implements admin.Users.
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
-	var u clusterusers.User
+	var u replicated.User
 	secret, err := settle(&u, &request)
 	if err == nil {
 		err = c.store.Add(ctx, request.Name, &u)
@@ -68,7 +68,7 @@ func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, 
 // Change implements admin.Users.
 func (c clusterUsers) Change(ctx context.Context, name string, change func(*admin.User) error) (admin.User, error) {
 	var changed admin.User
-	err := c.store.Change(ctx, name, func(u *clusterusers.User) error {
+	err := c.store.Change(ctx, name, func(u *replicated.User) error {
 		request := c.show(name, u)
 		if err := change(&request); err != nil {
 			return err
@@ -90,14 +90,14 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 var hashing sync.Mutex
 
 // settle gives a user what a request says, and returns the secret if it has generated one.
-func settle(u *clusterusers.User, request *admin.User) (secret string, err error) {
+func settle(u *replicated.User, request *admin.User) (secret string, err error) {
 	switch {
 	case request.Password != "" && request.Hash != "":
-		return "", fmt.Errorf("%w: give a password or a hash, not both", clusterusers.ErrInvalid)
+		return "", fmt.Errorf("%w: give a password or a hash, not both", replicated.ErrInvalid)
 	case request.Secret != "":
-		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret", clusterusers.ErrInvalid)
+		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret", replicated.ErrInvalid)
 	case request.GenerateSecret && request.Password+request.Hash != "":
-		return "", fmt.Errorf("%w: generate-secret takes the place of a password or a hash", clusterusers.ErrInvalid)
+		return "", fmt.Errorf("%w: generate-secret takes the place of a password or a hash", replicated.ErrInvalid)
 	case request.GenerateSecret:
 		secret, request.Hash = users.NewSecret()
 	case request.Password != "":
@@ -115,7 +115,7 @@ func settle(u *clusterusers.User, request *admin.User) (secret string, err error
 		return secret, nil
 	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {
-		return "", fmt.Errorf("%w: %w", clusterusers.ErrInvalid, err)
+		return "", fmt.Errorf("%w: %w", replicated.ErrInvalid, err)
 	}
 	return secret, nil
 }
@@ -123,11 +123,11 @@ func settle(u *clusterusers.User, request *admin.User) (secret string, err error
 // userError returns the error that the admin listener knows.
 func userError(err error) error {
 	switch {
-	case errors.Is(err, clusterusers.ErrUnknown):
+	case errors.Is(err, replicated.ErrUnknown):
 		return admin.ErrNoUser
-	case errors.Is(err, clusterusers.ErrInvalid):
+	case errors.Is(err, replicated.ErrInvalid):
 		return fmt.Errorf("%w: %w", admin.ErrBadUser, err)
-	case errors.Is(err, clusterusers.ErrExists), errors.Is(err, clusterusers.ErrChanged), errors.Is(err, clusterusers.ErrFull):
+	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged), errors.Is(err, replicated.ErrFull):
 		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
 	case errors.Is(err, broker.ErrLevel):
 		return fmt.Errorf("%w: %w", admin.ErrLevel, err)

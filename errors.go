@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 

@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/bridge"
-	"github.com/foxmq/foxmq/internal/build"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/inspect"
-	"github.com/foxmq/foxmq/internal/membership"
-	"github.com/foxmq/foxmq/internal/offload"
-	"github.com/foxmq/foxmq/internal/status"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 // newMembers returns the way to ask the members, who ask this node too whether it has an admin listener or not.
-func (i *instance) newMembers() *ask.Members {
-	return ask.New(ask.Config{
+func (i *instance) newMembers() *rpc.Members {
+	return rpc.New(rpc.Config{
 		Self: i.id.Self, Numbers: i.numbers,
 		Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 			return i.node.Node().Request(ctx, peer, request)
@@ -34,8 +34,8 @@ func (i *instance) numbers() []int { return membership.Numbers(i.node.Node().Lis
 func (i *instance) defineQuestions() {
 	i.monitor = status.NewMonitor(i.readStatus, workQueues{i}.List, i.log.Named("problems"))
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
-	i.offload = offload.Node{
-		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: offload.Share(i.members, i.load), Log: i.log.Named("offload"),
+	i.offload = drain.Node{
+		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.Share(i.members, i.load), Log: i.log.Named("offload"),
 	}
 }
 
@@ -62,7 +62,7 @@ func (i *instance) status() status.Status { return i.monitor.Status() }
 // readStatus returns the status without the problems, which the monitor finds in it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
-		Version: build.Version(), Member: i.id.Self, Alone: i.alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
+		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
 		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
 		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
@@ -91,10 +91,10 @@ func (i *instance) reading() inspect.Reading {
 
 func (i *instance) memberList() admin.MemberList { return new(i.status()).Members(i.list()) }
 
-func (i *instance) load() offload.Load {
+func (i *instance) load() drain.Load {
 	o, s := i.server.limits.options(), i.broker.Stats()
 	ready, _ := i.Ready()
-	return offload.Load{
+	return drain.Load{
 		Reference: o.ServerReference, Ready: ready,
 		// Connections without a login do not count: whoever opens many must not drive out those who have one.
 		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),

@@ -10,31 +10,30 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/status"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/build"
-	"github.com/foxmq/foxmq/internal/clock"
-	"github.com/foxmq/foxmq/internal/clusterusers"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip"
-	"github.com/foxmq/foxmq/internal/guard"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/identity"
-	"github.com/foxmq/foxmq/internal/inspect"
-	"github.com/foxmq/foxmq/internal/inuse"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/liveness"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/offload"
-	"github.com/foxmq/foxmq/internal/ports"
-	"github.com/foxmq/foxmq/internal/sources"
-	"github.com/foxmq/foxmq/internal/status"
+	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/internal/tokens"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
+	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
 // drainWithin is how long a node that stops waits until it has everything that was acknowledged before, and until the ends of its
@@ -50,9 +49,9 @@ type instance struct {
 	id      *identity.Identity
 
 	users        *users.Store
-	clusterUsers *clusterusers.Store
+	clusterUsers *replicated.Store
 	sources      *sources.Sources
-	guard        *guard.Guard
+	guard        *iplimit.Guard
 	store        *store.Store
 	history      *history.Store
 	kept         history.Settings
@@ -61,13 +60,13 @@ type instance struct {
 	gossip       *peers
 	broker       *broker.Broker
 	bridges      *bridge.Bridges
-	listeners    *ports.Set    // for MQTT clients
+	listeners    *listener.Set // for MQTT clients
 	admin        *admin.Server // nil: off
 	tokens       *tokens.Store // of admin
-	members      *ask.Members
+	members      *rpc.Members
 	cluster      *inspect.Cluster
 	monitor      *status.Monitor
-	offload      offload.Node
+	offload      drain.Node
 	liveness     *liveness.Monitor
 	tracer       *trace.Tracer
 }
@@ -75,7 +74,7 @@ type instance struct {
 // open opens the data directory and makes the parts. After an error nothing is open.
 func (s *Server) open(id *identity.Identity) (*instance, error) {
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, sources: s.sources}
-	i.guard = guard.New(guard.Config{
+	i.guard = iplimit.New(iplimit.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
 		Log: i.log.Named("mqtt::guard"),
 	})
@@ -164,7 +163,7 @@ func (i *instance) assemble() error {
 		Absent: i.node.Absent, Questions: i.members, Listen: listen, Log: i.log.Named("gossip"),
 	})
 	if err != nil {
-		return inuse.Explain(err, "cluster-addr")
+		return listener.ExplainInUse(err, "cluster-addr")
 	}
 	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
 		return err
@@ -177,7 +176,7 @@ func (i *instance) assemble() error {
 	i.server.limits.apply(i.options, i.broker)
 	i.defineQuestions()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
-		zap.String("version", build.Version()), zap.String("data_dir", id.DataDir))
+		zap.String("version", buildinfo.Version()), zap.String("data_dir", id.DataDir))
 	return nil
 }
 
@@ -214,12 +213,12 @@ func (i *instance) riseAfter() time.Duration {
 
 // listen opens the listeners, so that an address in use is an error before anything runs.
 func (i *instance) listen() error {
-	c := ports.Config{
+	c := listener.Config{
 		Key: i.id.Key, KeyDir: i.id.KeyDir, Node: i.id.Self, Guard: i.guard, Silent: i.silent, Log: i.log,
 	}
 	config.Copy(&c, i.options)
 	var err error
-	if i.listeners, err = ports.Open(c); err != nil {
+	if i.listeners, err = listener.Open(c); err != nil {
 		return err
 	}
 	if i.options.AdminAddr != "" {
@@ -233,7 +232,7 @@ func (i *instance) listen() error {
 // run runs the parts and stops them in order: the broker first, which tells its clients; then, when the node is drained or
 // drainWithin has passed, everything else. A node that still reads what its disk holds has nothing to drain, and its clients
 // wait for it: there everything stops at once. The first error stops all; run returns after the last goroutine has.
-func (i *instance) run(ctx context.Context, inside *ports.Inside) error {
+func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)
 	defer stopCore()

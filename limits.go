@@ -8,7 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/ports"
+	"github.com/foxmq/foxmq/internal/listener"
 )
 
 // limits are the options with what operators have changed while the server runs. They outlive its instances.
@@ -53,7 +53,7 @@ func (l *limits) Change(values map[string]string) error {
 	if err := config.ChangeLive(&next, values); err != nil {
 		return err
 	}
-	if most := ports.Affordable(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
+	if most := listener.Affordable(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
 		return fmt.Errorf("max-connections: the limit of open files (ulimit -n) leaves room for %d", most)
 	}
 	if err := next.agree(); err != nil {

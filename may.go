@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/sources"
-	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
 // may tells what a client may do once it has logged in, by whoever would decide about its login.

@@ -8,11 +8,11 @@ import (
 	"net/http"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/status"
+	"github.com/foxmq/foxmq/internal/admin/web"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/pages"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/status"
 )
 
 // openAdmin opens the listener for operators.
@@ -26,7 +26,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Backup: i.backup,
 		Queues: workQueues{i}, Quotas: quotas{i},
 		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
-		Pages: func(api *admin.Server) http.Handler { return pages.New(api, &i.server.sessions) },
+		Pages: func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
 	}
 	cfg.Note = func() string {
 		if i.alone() {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/receipt"
 )
 
 // Receipt is what a valid receipt proves: a supermajority of the members signed that the message has this place.

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/receipt"
 	"github.com/foxmq/foxmq/test/kit"
 )
 

@@ -8,12 +8,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/gossip"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // live runs one instance after the other until ctx ends or one of them fails. A node that has fetched a checkpoint starts again
@@ -25,7 +25,7 @@ func (s *Server) live(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.MaxConnections = ports.Affordable(o.MaxConnections, s.log)
+	o.MaxConnections = listener.Affordable(o.MaxConnections, s.log)
 	for {
 		i, err := s.open(id)
 		if err == nil {

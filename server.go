@@ -11,13 +11,13 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/web"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/logging"
-	"github.com/foxmq/foxmq/internal/offload"
-	"github.com/foxmq/foxmq/internal/pages"
-	"github.com/foxmq/foxmq/internal/pipe"
-	"github.com/foxmq/foxmq/internal/ports"
-	"github.com/foxmq/foxmq/internal/sources"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/listener/inproc"
+	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // Server is one node: an MQTT broker, alone or as a member of a cluster. New makes it, Run runs it. Its methods may be called from
@@ -25,15 +25,15 @@ import (
 type Server struct {
 	options Options // resolved; fixed once Run has been called, but for ports that were chosen
 	log     *zap.Logger
-	inside  *ports.Inside // the program's own connections
+	inside  *listener.Inside // the program's own connections
 	sources *sources.Sources
 	made    time.Time
 
 	// What operators have done outlives the instances.
 	token     string // that the node has made itself; only Run uses it
 	limits    limits
-	offloader offload.Offloader
-	sessions  pages.Sessions
+	offloader drain.Offloader
+	sessions  web.Sessions
 
 	mu      sync.Mutex
 	ran     bool
@@ -48,7 +48,7 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	s := &Server{options: o, log: logging.Zap(o.Logger), inside: ports.NewInside(), made: time.Now(), changed: make(chan struct{})}
+	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewInside(), made: time.Now(), changed: make(chan struct{})}
 	if o.SourcesFile != "" {
 		var err error
 		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
@@ -194,7 +194,7 @@ func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx
 
 // dial connects a program that is to be trusted, if it has a name.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
-	ours, theirs := pipe.New(program)
+	ours, theirs := inproc.New(program)
 	switch err := s.inside.Take(ctx, theirs); {
 	case errors.Is(err, net.ErrClosed):
 		return nil, &dialError{s.failure()}

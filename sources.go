@@ -6,8 +6,8 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
 // askSources leaves the users of users.toml, and those whom no source knows, to users.toml.

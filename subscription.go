@@ -12,7 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Handler takes the messages of a subscription, one at a time and in their order. If it returns an error or panics, which is

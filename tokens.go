@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // adminToken returns the token that the operator has set, if the address may do with that.

@@ -9,10 +9,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/identity"
-	"github.com/foxmq/foxmq/internal/sources"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
 // checkAccess returns what is wrong with the node's identity or users, and logs a warning if no client can log in of whom the files

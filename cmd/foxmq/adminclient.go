@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // adminClient asks the admin listener of a node.

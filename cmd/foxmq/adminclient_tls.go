@@ -14,8 +14,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // direct asks nodes without a proxy, whatever HTTP_PROXY says: a proxy would read the token.
@@ -31,7 +31,7 @@ func newHTTPClient(config *tls.Config) *http.Client {
 
 // trusting returns a client that trusts the certificates in a file, and no others.
 func trusting(file string) (*http.Client, error) {
-	data, err := textfile.ReadPEM(file)
+	data, err := files.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("--admin-ca-file: %w", err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/backup"
+	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 const backupLong = `Write a backup of the whole cluster to FILE, or to standard output if FILE is -.
@@ -60,7 +60,7 @@ func writeNew(path string, write func(to io.Writer) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return usagef("%s is not a regular file; foxmq backup - writes to standard output", path)
 	}
-	return atomicfile.WriteStream(path, 0o600, write)
+	return files.WriteStream(path, 0o600, write)
 }
 
 // saveBackup writes the backup that a node answers with, and says what it is.

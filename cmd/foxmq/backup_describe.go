@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/backup"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/node/backup"
 )
 
 // describeBackup says in a line what is in a backup.

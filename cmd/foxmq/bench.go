@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
 const benchLong = `Measure how many messages per second are delivered, how long a message takes and what it costs, on loopback and

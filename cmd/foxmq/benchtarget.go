@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/bench"
-	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/client/bench"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // The names of our own targets.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/bridge"
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 func newBridge() *cobra.Command {
@@ -41,16 +41,16 @@ func newBridgeApply() *cobra.Command {
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "apply [FILE]",
 		Short: "Give the bridges of a file to the whole cluster",
-		Long: "Give the bridges of a file to the whole cluster, at one index. FILE is " + config.DefaultDir + "/" + plan.File + " by default.\n\n" +
+		Long: "Give the bridges of a file to the whole cluster, at one index. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
 			"A new bridge sends what is published from now on. One that keeps its name keeps its place.",
 		Args: arguments(0, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		file := append(args, filepath.Join(config.DefaultDir, plan.File))[0]
-		text, err := textfile.Read(file)
+		file := append(args, filepath.Join(config.DefaultDir, spec.File))[0]
+		text, err := files.ReadText(file)
 		if err != nil {
 			return err
 		}
-		plans, err := plan.Parse(file, text) // the node would not know the file's name
+		plans, err := spec.Parse(file, text) // the node would not know the file's name
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func newBridgeApply() *cobra.Command {
 func newBridgeConfig() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "config",
-		Short: "Print the cluster's bridges as a " + plan.File,
+		Short: "Print the cluster's bridges as a " + spec.File,
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var answer admin.BridgeConfig

@@ -15,8 +15,8 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/logging"
+	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // lookupTimeout is how long foxmq check waits for the addresses of host names.

@@ -8,8 +8,8 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/inuse"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const (
@@ -80,7 +80,7 @@ func (l devListener) notFree(port int, err error) error {
 		choice = "--" + short + " " + other
 	}
 	return hint.With(fmt.Errorf("port %d is not free: %w", port, err),
-		"stop %s, or choose where the ports begin: foxmq dev %s", inuse.Holder(err), choice)
+		"stop %s, or choose where the ports begin: foxmq dev %s", listener.PortHolder(err), choice)
 }
 
 func listen(network, addr string) (io.Closer, error) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/offload"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const drainLong = `Send a node's clients to the other nodes, before it is stopped or removed. It goes on ordering.
@@ -56,7 +56,7 @@ const drainPatience = 5 * time.Second
 func awaitDrained(cmd *cobra.Command, node *adminClient) error {
 	well := time.Now() // when the node last had no problem
 	for told := 0; ; time.Sleep(250 * time.Millisecond) {
-		var p offload.Progress
+		var p drain.Progress
 		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/drain", nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &p)

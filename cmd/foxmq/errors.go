@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // usageError is a wrong command line.

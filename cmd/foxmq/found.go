@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/assembly"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
 const foundLong = `Start the cluster without missing members, or without missing data.
@@ -54,7 +54,7 @@ func newFound() *cobra.Command {
 		ctx, cancel := context.WithTimeout(cmd.Context(), node.timeout)
 		defer cancel()
 		if _, err := askReady(ctx, node.addr); err != nil {
-			if _, others, waits := strings.Cut(err.Error(), assembly.AwaitsFound); waits {
+			if _, others, waits := strings.Cut(err.Error(), recovery.AwaitsFound); waits {
 				fmt.Fprintln(cmd.ErrOrStderr(), "the cluster starts when you have run foxmq found on", others, "too")
 			}
 		}

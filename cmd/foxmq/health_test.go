@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/status"
 )
 
 func TestHealth(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq"
-	"github.com/foxmq/foxmq/internal/build"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 // version is set by the linker. Without that the version is the module's.
@@ -29,7 +29,7 @@ const (
 )
 
 func main() {
-	build.Stamped = version
+	buildinfo.Stamped = version
 	os.Exit(run(context.Background(), os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr}))
 }
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // outlook is what a change can count on, given who takes part in the cluster now. Members are named by their numbers.

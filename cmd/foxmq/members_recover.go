@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq"
-	"github.com/foxmq/foxmq/internal/backup"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/identity"
-	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const recoverLong = `Make a new cluster of what a stopped node has, when so many members are gone for good that nothing is ordered any more.

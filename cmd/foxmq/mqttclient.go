@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/mqttcli"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/client/cli"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // withConnection makes an MQTT client of a command that has its other flags. Work gets the arguments without the properties that
 // stand among them. That it is interrupted, or that nobody reads its output any more, is no error.
-func withConnection(cmd *cobra.Command, c *mqttcli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
+func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args, err := c.Properties.Rest(args)
@@ -42,7 +42,7 @@ func withConnection(cmd *cobra.Command, c *mqttcli.Connection, work func(context
 }
 
 // link returns how to connect; see mqttcli.Connection.
-func link(cmd *cobra.Command, c *mqttcli.Connection, resume bool) (client.Link, error) {
+func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, error) {
 	l, err := c.Link(resume, func(what string) { warn(cmd.ErrOrStderr(), what) })
 	if err != nil {
 		err = &usageError{err}

@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqttcli"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 const pubLong = `Publish messages, to one server or to several that take over from each other.
@@ -33,7 +33,7 @@ User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD an
 
 // publication is what the command line asks for.
 type publication struct {
-	connection mqttcli.Connection
+	connection cli.Connection
 	publicationSettings
 }
 

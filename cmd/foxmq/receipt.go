@@ -16,10 +16,10 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/mqttcli"
-	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/history/receipt"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const receiptLong = `Get and verify proofs that a supermajority of the members signed a message's place.
@@ -37,7 +37,7 @@ func newReceipt() *cobra.Command {
 }
 
 func newReceiptGet() *cobra.Command {
-	var connection mqttcli.Connection
+	var connection cli.Connection
 	var o struct {
 		Output   string        `flag:"output" short:"o" help:"file to write (default the standard output)"`
 		Detached bool          `flag:"detached" help:"leave the payload out; verify then needs --payload"`

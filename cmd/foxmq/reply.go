@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqttcli"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 const replyLong = `Reply to requests, as foxmq request and other MQTT 5 clients make them: with a text, with the output of a command, or else
@@ -27,8 +27,8 @@ the variable MQTT_TOPIC. Of several processes with one $share/GROUP/FILTER, one 
 
 // replier is what the command line asks for.
 type replier struct {
-	connection mqttcli.Connection
-	printer    mqttcli.Printer
+	connection cli.Connection
+	printer    cli.Printer
 	replierSettings
 }
 
@@ -84,7 +84,7 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		if err != nil {
 			return err
 		}
-		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, mqttcli.NewMessage(&m.Publish, false))); err != nil {
+		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(&m.Publish, false))); err != nil {
 			return err
 		}
 		p, _ := mqtt.ParseForward(m.Forward)

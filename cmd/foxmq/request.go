@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqttcli"
 )
 
 const requestLong = `Publish a request and print the reply.
@@ -22,8 +22,8 @@ request and with its correlation data.
 
 // request is what the command line asks for.
 type request struct {
-	connection mqttcli.Connection
-	printer    mqttcli.Printer
+	connection cli.Connection
+	printer    cli.Printer
 	requestSettings
 }
 
@@ -97,7 +97,7 @@ func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publis
 		if p, _ := mqtt.ParseForward(reply.Forward); string(p.CorrelationData) != key {
 			continue
 		}
-		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, mqttcli.NewMessage(&reply.Publish, false))); err != nil {
+		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(&reply.Publish, false))); err != nil {
 			return err
 		}
 		count++

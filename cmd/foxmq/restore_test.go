@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/backup"
-	"github.com/foxmq/foxmq/internal/identity"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/node/backup"
 )
 
 // TestWhoTakesABackup: a node of another cluster has to be told to, unless neither had other nodes.

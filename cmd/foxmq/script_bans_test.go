@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/status"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/status"
-	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // banList starts the admin listener of a node that keeps two bans at most, and returns its address. It is the year 2026

@@ -9,9 +9,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/assembly"
+	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/status"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
 // writeTable writes a line for each node that answered, and if verbose, one for each of its peers.
@@ -88,11 +88,11 @@ func writeProblems(w io.Writer, answers []answer) {
 }
 
 func writeNode(w io.Writer, s *status.Status, lag uint64) {
-	state, _, _ := strings.Cut(s.Reason, assembly.HowToFound)
+	state, _, _ := strings.Cut(s.Reason, recovery.HowToFound)
 	switch {
 	case s.Ready:
 		state = "ready"
-	case strings.HasPrefix(state, assembly.AllLost):
+	case strings.HasPrefix(state, recovery.AllLost):
 		state = "no data"
 	}
 	n := &s.Node

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqttcli"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 const subLong = `Print the messages of topics, of one server or of several that take over from each other.
@@ -28,8 +28,8 @@ User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD an
 
 // subscription is what the command line asks for.
 type subscription struct {
-	connection mqttcli.Connection
-	printer    mqttcli.Printer
+	connection cli.Connection
+	printer    cli.Printer
 	topics     []string
 	without    []string
 	leave      []string
@@ -189,7 +189,7 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 		case r != nil:
 			r.add(len(m.Payload))
 		default:
-			out.text = s.printer.Append(out.text, mqttcli.NewMessage(&m.Publish, s.printer.Order))
+			out.text = s.printer.Append(out.text, cli.NewMessage(&m.Publish, s.printer.Order))
 		}
 		count++
 	}

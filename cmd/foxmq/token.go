@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const tokenLong = `Manage who may use the admin listener, its API and its pages.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 func newTokenGenerate() *cobra.Command {
@@ -23,7 +23,7 @@ func newTokenGenerate() *cobra.Command {
 			if !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-			if err := atomicfile.WriteAll([]atomicfile.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
+			if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
 				return err
 			}
 			fmt.Fprintln(cmd.ErrOrStderr(), "wrote a token to", path)

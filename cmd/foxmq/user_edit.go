@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/hint"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // usersFile adds the flag for the path of the users file.

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/passwords"
-	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 func newUserImport() *cobra.Command {
@@ -65,7 +65,7 @@ func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
 // readPasswordFile returns the hashes in a file by user, and how many are weak. Of two lines of a user the last counts, as in
 // Mosquitto.
 func readPasswordFile(path string) (hashes map[string]string, weak int, err error) {
-	data, err := textfile.Users.Read(path)
+	data, err := files.Users.Read(path)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // secretFlags ask for generated secrets instead of a password.
@@ -96,9 +96,9 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 	var data []byte
 	if path == "-" {
 		path = "standard input"
-		data, err = textfile.Users.ReadAll(path, cmd.InOrStdin())
+		data, err = files.Users.ReadAll(path, cmd.InOrStdin())
 	} else {
-		data, err = textfile.Users.Read(path)
+		data, err = files.Users.Read(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read names: %w", err)

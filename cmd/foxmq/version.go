@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/build"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 func newVersion() *cobra.Command {
@@ -22,5 +22,5 @@ func newVersion() *cobra.Command {
 
 // versionLine is what the command and the flag print.
 func versionLine() string {
-	return fmt.Sprintf("foxmq %s %s/%s %s", build.Version(), runtime.GOOS, runtime.GOARCH, runtime.Version())
+	return fmt.Sprintf("foxmq %s %s/%s %s", buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }

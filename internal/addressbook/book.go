@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Member is one node of the cluster.

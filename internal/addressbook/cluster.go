@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A cluster is identified by the hash of its founding book, and its members by their keys and their places in that

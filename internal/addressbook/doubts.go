@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 var (
@@ -50,6 +50,6 @@ func hostOf(addr string) netip.Addr {
 
 // Locate adds to an error about a member of a book the file and the line.
 func Locate(path string, err error) error {
-	data, _ := textfile.Read(path) // no line will do
+	data, _ := files.ReadText(path) // no line will do
 	return locate(path, data, err)
 }

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 var (
@@ -22,7 +22,7 @@ var (
 
 // LoadKey reads a node's private key from a PEM file, in SEC 1 or PKCS #8 form.
 func LoadKey(path string) (*ecdsa.PrivateKey, error) {
-	data, err := textfile.ReadPEM(path)
+	data, err := files.ReadPEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
 	}
@@ -35,7 +35,7 @@ func LoadKey(path string) (*ecdsa.PrivateKey, error) {
 
 // LoadPublicKey reads a node's public key from a PEM file.
 func LoadPublicKey(path string) (*ecdsa.PublicKey, error) {
-	data, err := textfile.ReadPEM(path)
+	data, err := files.ReadPEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("read public key: %w", err)
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/foxmq/foxmq/internal/textfile"
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // file is the form of address-book.toml.
@@ -20,7 +20,7 @@ type file struct {
 
 // Load reads and checks an address book. Errors about its content, one for each wrong member, name the file and the line.
 func Load(path string) (*Book, error) {
-	data, err := textfile.Read(path)
+	data, err := files.ReadText(path)
 	if err != nil {
 		return nil, fmt.Errorf("read address book: %w", err)
 	}

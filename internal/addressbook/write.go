@@ -8,20 +8,20 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all
 // files or none. Existing files are replaced, or without replace cause an error for which IsExist is true.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
-	files, err := encode(dir, b, keys)
+	written, err := encode(dir, b, keys)
 	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
-	return atomicfile.WriteAll(files, replace)
+	return files.WriteAll(written, replace)
 }
 
 // WriteKey writes a private key into dir, which it creates if necessary, and returns the file's path and the public key as PEM. The
@@ -38,24 +38,24 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 		return "", nil, fmt.Errorf("make directory: %w", err)
 	}
 	path = filepath.Join(dir, "key_"+Fingerprint(&key.PublicKey)+".pem")
-	return path, public, atomicfile.WriteAll([]atomicfile.File{{Path: path, Data: private, Mode: 0o600}}, false)
+	return path, public, files.WriteAll([]files.File{{Path: path, Data: private, Mode: 0o600}}, false)
 }
 
 // IsExist reports whether an error of Write is about an existing file.
 func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 // encode returns the files. The book is the last one, since it needs its keys.
-func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (files []atomicfile.File, _ error) {
+func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File, _ error) {
 	for _, key := range keys {
 		private, err := encodeKey(key)
 		if err != nil {
 			return nil, err
 		}
 		index, _ := b.Find(&key.PublicKey)
-		files = append(files, atomicfile.File{Path: filepath.Join(dir, KeyFile(b.Number(index))), Data: private, Mode: 0o600})
+		written = append(written, files.File{Path: filepath.Join(dir, KeyFile(b.Number(index))), Data: private, Mode: 0o600})
 	}
 	text, err := b.Text()
-	return append(files, atomicfile.File{Path: filepath.Join(dir, "address-book.toml"), Data: text, Mode: 0o644}), err
+	return append(written, files.File{Path: filepath.Join(dir, "address-book.toml"), Data: text, Mode: 0o644}), err
 }
 
 // KeyFile returns the name of the file with the private key of the member with that number.

@@ -25,11 +25,11 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
-	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/inspect"
-	"github.com/foxmq/foxmq/internal/offload"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -72,7 +72,7 @@ type Config struct {
 	Members   func() MemberList                       // set with Cluster
 	Changes   Changes                                 // for changing them
 	Settings  Settings                                // for /v1/settings
-	Offloader *offload.Offloader                      // for /v1/drain
+	Offloader *drain.Offloader                        // for /v1/drain
 	Files     func() users.Files                      // for /v1/permissions
 	Clients   Clients                                 // for disconnecting them
 	History   History                                 // the stream that the node keeps

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/logging"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // Errors of Bans.

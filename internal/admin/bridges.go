@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/bridge"
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // BridgeConfig is the configuration of all bridges.
@@ -57,7 +57,7 @@ func (s *Server) bridgeConfig(context.Context, *none) (BridgeConfig, error) {
 }
 
 func (s *Server) applyBridges(ctx context.Context, in *bridgeConfigBody) (bridge.Applied, error) {
-	plans, err := plan.Parse(plan.File, []byte(strings.TrimPrefix(in.Body.TOML, "\ufeff")))
+	plans, err := spec.Parse(spec.File, []byte(strings.TrimPrefix(in.Body.TOML, "\ufeff")))
 	if err != nil {
 		return bridge.Applied{}, badRequest("%v", err)
 	}

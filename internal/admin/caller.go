@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Caller is who makes a request. It is zero without a token.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/foxmq/foxmq/internal/inspect"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Errors of Clients, beside ErrLevel.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/offload"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 type drainQuery struct {
@@ -17,9 +17,9 @@ func (s *Server) drainRoutes() []route {
 	o := s.cfg.Offloader
 	return when(o != nil,
 		operation("GET /v1/drain", tokens.Viewer, "Whether this node drains, and how far it is",
-			func(context.Context, *none) (offload.Progress, error) { return o.Progress(), nil }),
+			func(context.Context, *none) (drain.Progress, error) { return o.Progress(), nil }),
 		operation("POST /v1/drain", tokens.Administrator, "Send this node's clients elsewhere",
-			func(_ context.Context, q *drainQuery) (offload.Progress, error) {
+			func(_ context.Context, q *drainQuery) (drain.Progress, error) {
 				o.Drain(q.Rate, time.Duration(q.Wait)*time.Second)
 				return o.Progress(), nil
 			}),

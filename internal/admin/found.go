@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Founded is the answer to POST /v1/found.

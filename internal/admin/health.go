@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Node tells how far the node is. Its methods must be quick and safe for concurrent use.

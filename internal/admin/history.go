@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // ErrNoMessage is an error of History.Erase, beside ErrLevel.

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Level manages the upgrade of the replicated machine to its next level. Its methods must be safe for concurrent use.

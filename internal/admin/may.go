@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/users"
 )
 

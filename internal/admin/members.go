@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Changes takes the operator's word on the next list of members. Its methods must be safe for concurrent use.

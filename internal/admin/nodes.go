@@ -3,8 +3,8 @@ package admin
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/membership"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
 // MemberList is the answer to GET /v1/members.

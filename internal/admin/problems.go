@@ -1,6 +1,6 @@
 package admin
 
-import "github.com/foxmq/foxmq/internal/tokens"
+import "github.com/foxmq/foxmq/internal/admin/tokens"
 
 func (s *Server) problemRoutes() []route {
 	return when(s.cfg.Cluster != nil,

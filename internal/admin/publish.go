@@ -13,11 +13,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/tokens"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // maxBulk bounds the messages of one request.

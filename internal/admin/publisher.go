@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/tokens"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // Queues manages the work queues of the cluster. Its methods must be safe for concurrent use.

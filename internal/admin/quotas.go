@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // Quotas manages what users may hold in the cluster. Its methods must be safe for concurrent use.

@@ -7,10 +7,10 @@ import (
 	"math"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/tokens"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 type refusedQuery struct {

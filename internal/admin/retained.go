@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 type topicPath struct {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // orderTimeout is how long a request waits for its change to be ordered.

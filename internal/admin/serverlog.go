@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/logging"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // serverLog takes the lines that net/http logs. Anybody can cause a failed TLS handshake, so those lines are limited.

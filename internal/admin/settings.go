@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/tokens"
 )
 
 // Settings has the limits that can be changed while the node runs. Its methods must be safe for concurrent use.

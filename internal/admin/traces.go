@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 func (s *Server) traceRoutes() []route {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/foxmq/foxmq/internal/tokens"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
 // Errors of Users, beside ErrLevel.

@@ -9,12 +9,12 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/tokens"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 const (

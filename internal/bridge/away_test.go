@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -18,14 +18,14 @@ func TestMessageThatHasNotLeftIsNotBlamed(t *testing.T) {
 	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis = { server = "localhost", mode = "channels" } }]`}
 	for broke, blamed := range map[error]bool{io.EOF: true, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}: false} {
 		b, state := &Bridges{cfg: Config{Log: zap.NewNop()}}, &replica.Bridge{BridgeSpec: spec}
-		o, r := b.newRunner(state).newOwner(state, time.Now()), &side.Record{Key: "a"}
-		o.window.laneOf(r).records = []*side.Record{{Key: "a"}}
+		o, r := b.newRunner(state).newOwner(state, time.Now()), &connector.Record{Key: "a"}
+		o.window.laneOf(r).records = []*connector.Record{{Key: "a"}}
 		var outcome error
 		for range mostBreaks {
-			o.evidence.passed("b", &side.Record{Key: "b", Time: time.Now()})
+			o.evidence.passed("b", &connector.Record{Key: "b", Time: time.Now()})
 			outcome = o.blame(r, true, 0, broke)
 		}
-		if side.Refused(outcome) != blamed || o.evidence.wanted {
+		if connector.Refused(outcome) != blamed || o.evidence.wanted {
 			t.Errorf("after %v: outcome %v, repeats a message: %t", broke, outcome, o.evidence.wanted)
 		}
 		if o.window.laneOf(r).suspected() {

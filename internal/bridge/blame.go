@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // Some sides refuse a message by closing the connection, or by never answering. A side that is away or refuses everything looks the
@@ -26,7 +26,7 @@ const (
 
 // suspicion is what speaks against a record. It only counts while that is the first of its lane.
 type suspicion struct {
-	record    *side.Record
+	record    *connector.Record
 	breaks    int
 	witnessed bool
 }
@@ -35,20 +35,20 @@ func (l *lane) suspected() bool { return len(l.records) > 0 && l.records[0] == l
 
 // evidence is what an owner knows about the other side as a whole.
 type evidence struct {
-	healthy bool            // a record has passed since the last break
-	last    *side.Record    // that has passed, unless it has been repeated
-	wanted  bool            // a suspect only lacks a witness
-	largest int             // of the records that have passed
-	keys    map[uint64]bool // their hashes
-	broke   time.Time       // when the last break was
-	wary    bool            // it was not the first of late, so keys that have passed before go first
-	owed    time.Duration   // to the other keys, for the time that a suspect has taken
-	turn    time.Time       // until then the other keys go first
+	healthy bool              // a record has passed since the last break
+	last    *connector.Record // that has passed, unless it has been repeated
+	wanted  bool              // a suspect only lacks a witness
+	largest int               // of the records that have passed
+	keys    map[uint64]bool   // their hashes
+	broke   time.Time         // when the last break was
+	wary    bool              // it was not the first of late, so keys that have passed before go first
+	owed    time.Duration     // to the other keys, for the time that a suspect has taken
+	turn    time.Time         // until then the other keys go first
 }
 
 var keySeed = maphash.MakeSeed()
 
-func (e *evidence) passed(key string, r *side.Record) {
+func (e *evidence) passed(key string, r *connector.Record) {
 	if e.keys == nil || len(e.keys) == maxPassed {
 		e.keys = map[uint64]bool{}
 	}
@@ -68,7 +68,7 @@ func unanswered(outcome error) bool {
 }
 
 // nextBatch returns a suspect whose time has come, or else other records. Suspects get at most half of the time that others need.
-func (o *owner) nextBatch(now time.Time) []*side.Record {
+func (o *owner) nextBatch(now time.Time) []*connector.Record {
 	e := &o.evidence
 	if e.owed > 0 {
 		e.turn, e.owed = now.Add(e.owed), 0
@@ -90,7 +90,7 @@ func (o *owner) nextBatch(now time.Time) []*side.Record {
 }
 
 // callWitness repeats the last message that has passed, if a suspect only lacks a witness and no other has come.
-func (o *owner) callWitness(ctx context.Context, conn side.Conn) error {
+func (o *owner) callWitness(ctx context.Context, conn connector.Conn) error {
 	e := &o.evidence
 	if !e.wanted || e.healthy || e.last == nil {
 		return nil
@@ -99,7 +99,7 @@ func (o *owner) callWitness(ctx context.Context, conn side.Conn) error {
 		return nil
 	}
 	e.wanted = false
-	records, _ := o.sendable([]*side.Record{e.last})
+	records, _ := o.sendable([]*connector.Record{e.last})
 	if len(records) == 0 {
 		e.last = nil
 		return nil
@@ -112,7 +112,7 @@ func (o *owner) callWitness(ctx context.Context, conn side.Conn) error {
 }
 
 // blame counts a break against a record of the batch, and returns its outcome: a refusal if it is the cause.
-func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke error) error {
+func (o *owner) blame(r *connector.Record, alone bool, took time.Duration, broke error) error {
 	e, kafka := &o.evidence, o.plan.Kafka != nil
 	witnessed := e.healthy
 	if kafka { // one partition may be away
@@ -134,7 +134,7 @@ func (o *owner) blame(r *side.Record, alone bool, took time.Duration, broke erro
 	if o.plan.MQTT != nil { // only brokers forbid a topic by closing
 		o.window.suspectNext(r)
 	}
-	return &side.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + broke.Error()}
+	return &connector.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + broke.Error()}
 }
 
 // ready reports whether records wait that have not failed.
@@ -150,7 +150,7 @@ func (w *window) ready() bool {
 }
 
 // takeSuspect is take for the suspect that has been due for longest.
-func (w *window) takeSuspect(now time.Time) []*side.Record {
+func (w *window) takeSuspect(now time.Time) []*connector.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var first *lane
@@ -160,14 +160,14 @@ func (w *window) takeSuspect(now time.Time) []*side.Record {
 		}
 	}
 	if first != nil {
-		w.flight = []*side.Record{first.records[0]}
+		w.flight = []*connector.Record{first.records[0]}
 		first.records[0], first.records = nil, first.records[1:]
 	}
 	return w.flight
 }
 
 // accuse counts a break against a record in flight. It returns the suspicion, and whether records wait behind that one.
-func (w *window) accuse(r *side.Record, witnessed bool) (_ suspicion, followed bool) {
+func (w *window) accuse(r *connector.Record, witnessed bool) (_ suspicion, followed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.laneOf(r)
@@ -182,7 +182,7 @@ func (w *window) accuse(r *side.Record, witnessed bool) (_ suspicion, followed b
 }
 
 // suspectNext passes a proven suspicion on to the record that waits behind, if it has the same target: that may be forbidden.
-func (w *window) suspectNext(r *side.Record) {
+func (w *window) suspectNext(r *connector.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l := w.laneOf(r); len(l.records) > 0 && l.records[0].Target == r.Target {

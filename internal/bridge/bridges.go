@@ -10,11 +10,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Config connects the bridges to their node.
@@ -26,7 +26,7 @@ type Config struct {
 	Stream  Stream
 	Node    Node
 	History *history.Store
-	Members *ask.Members
+	Members *rpc.Members
 	Losses  *loss.Ledger
 	Log     *zap.Logger
 }
@@ -48,7 +48,7 @@ type Node interface {
 // Bridges are the bridges as one node runs them.
 type Bridges struct {
 	cfg     Config
-	status  *ask.Question[struct{}, []Status]
+	status  *rpc.Question[struct{}, []Status]
 	view    atomic.Pointer[replica.Bridges]
 	changed signal                    // the view has changed
 	runners atomic.Pointer[[]*runner] // by name
@@ -61,7 +61,7 @@ func New(cfg Config) *Bridges {
 	b := &Bridges{cfg: cfg, changed: newSignal(), leave: newSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))
-	b.status = ask.Define(cfg.Members, "bridges", func(context.Context, *struct{}) ([]Status, error) { return b.Status(), nil })
+	b.status = rpc.Define(cfg.Members, "bridges", func(context.Context, *struct{}) ([]Status, error) { return b.Status(), nil })
 	return b
 }
 

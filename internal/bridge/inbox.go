@@ -14,12 +14,12 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/fair"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // maxInvalid is how much is kept of the payload of a message that cannot be published.
@@ -29,7 +29,7 @@ const maxInvalid = 64 << 10
 const programReplies = "$foxmq/+/reply"
 
 var (
-	errLongRoute = fmt.Errorf("it has passed %d clusters", side.MaxRoute)
+	errLongRoute = fmt.Errorf("it has passed %d clusters", connector.MaxRoute)
 	errNoRoom    = errors.New("the cluster has no room for another retained message")
 )
 
@@ -54,7 +54,7 @@ func (in *inbox) close() {
 }
 
 // Take implements side.Inbox. It waits while a queue, or another bridge, refuses one of the messages.
-func (in *inbox) Take(ctx context.Context, messages []side.Incoming) error {
+func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
 		cmd := in.command(&messages[i])
@@ -115,37 +115,37 @@ func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 }
 
 // Offsets implements side.Inbox. Its tick waits behind the imports that an earlier connection has left in the pool.
-func (in *inbox) Offsets(ctx context.Context) (map[string]side.Offset, error) {
+func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, error) {
 	if _, err := in.cfg.Stream.Order(ctx, in.submitter(), &replica.Tick{}); err != nil {
 		return nil, err
 	}
-	offsets := map[string]side.Offset{}
+	offsets := map[string]connector.Offset{}
 	return offsets, in.cfg.Node.Do(func(m *replica.Machine) {
-		m.BridgeOffsets(in.spec.Name, func(source string, last replica.Offset) { offsets[source] = side.Offset(last) })
+		m.BridgeOffsets(in.spec.Name, func(source string, last replica.Offset) { offsets[source] = connector.Offset(last) })
 	})
 }
 
 // command returns what publishes a message, or sets it aside if no client could have published it. Nil means neither.
-func (in *inbox) command(m *side.Incoming) *replica.Import {
+func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: inward(&m.Message)}
 	to := &cmd.Message
 	if m.From >= 0 {
 		rule := &in.plan.In[m.From]
-		to.Topic, to.QoS = rule.Map(plan.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)
+		to.Topic, to.QoS = rule.Map(spec.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)
 		to.Retain = rule.RetainOf(to.Retain)
 	}
-	route := side.Route(m.Properties, side.ViaMark, side.FetchedMark)
+	route := connector.Route(m.Properties, connector.ViaMark, connector.FetchedMark)
 	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.condition(cmd, m, returns) || !m.Stored && returns {
 		return nil
 	}
 	invalid := in.cfg.Stream.Check(to)
 	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
 		invalid = errors.New("the topic begins with $")
-	} else if len(route) == side.MaxRoute {
+	} else if len(route) == connector.MaxRoute {
 		invalid = errLongRoute
 	}
 	if m.From >= 0 { // a worker's reply is a new message
-		to.Properties = side.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
+		to.Properties = connector.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
 	}
 	if invalid != nil {
 		var err error

@@ -10,11 +10,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // cramped is a cluster of one machine with little room for retained messages.
@@ -58,13 +58,13 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 			t.Fatalf("level %d: the inbox has the wrong mode", level)
 		}
 		take := func(messages ...string) {
-			var batch []side.Incoming
+			var batch []connector.Incoming
 			for _, name := range messages {
-				m := side.Message{Topic: name, Payload: []byte("x"), Retain: true}
+				m := connector.Message{Topic: name, Payload: []byte("x"), Retain: true}
 				if strings.HasSuffix(name, "large") {
 					m.Payload = make([]byte, limits.RetainedBytes)
 				}
-				batch = append(batch, side.Incoming{Message: m, Stored: true})
+				batch = append(batch, connector.Incoming{Message: m, Stored: true})
 			}
 			if err := in.Take(t.Context(), batch); err != nil {
 				t.Fatalf("level %d: %v", level, err)

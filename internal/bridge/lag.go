@@ -1,8 +1,8 @@
 package bridge
 
 import (
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // bucketSpan is how many indexes a tally counts together. After a skip, the lag is too high by less than that.
@@ -11,7 +11,7 @@ const bucketSpan = 1024
 // tally counts records by their indexes, without keeping them.
 type tally struct {
 	next    uint64 // the first index that has not been counted
-	buckets queues.FIFO[bucket]
+	buckets container.FIFO[bucket]
 	total   int
 }
 
@@ -64,7 +64,7 @@ func (w *window) tally(indexes []uint64, next uint64) {
 }
 
 // lag returns how many records are not finished, and the oldest one or nil.
-func (w *window) lag() (records int, oldest *side.Record) {
+func (w *window) lag() (records int, oldest *connector.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.count + w.beyond.total, w.oldest()

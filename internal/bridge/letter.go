@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -90,9 +90,9 @@ func readLetter(kept *replica.Message) (l letter) {
 	}
 	if !detailed {
 		l.QoS, l.Cut = 1, len(m.Payload) == maxInvalid
-		if m.Payload == nil && m.Topic == side.Connected {
+		if m.Payload == nil && m.Topic == connector.Connected {
 			l.Event = m.Topic
-		} else if m.Payload == nil && m.Topic == side.Disconnected {
+		} else if m.Payload == nil && m.Topic == connector.Disconnected {
 			l.Event, l.Ending = m.Topic, "closed"
 		}
 	}

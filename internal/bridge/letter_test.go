@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -33,7 +33,7 @@ func TestLettersOfLevel6AreRead(t *testing.T) {
 	if want := (replica.Message{Topic: "t", Payload: []byte("x"), Properties: own, QoS: 1}); !reflect.DeepEqual(l.Message, want) || l.User != "" {
 		t.Errorf("got %+v", l)
 	}
-	if l = readLetter(&replica.Message{Payload: []byte("-"), Properties: notes(side.Connected).Add("foxmq-empty", "1")}); l.Event != side.Connected {
+	if l = readLetter(&replica.Message{Payload: []byte("-"), Properties: notes(connector.Connected).Add("foxmq-empty", "1")}); l.Event != connector.Connected {
 		t.Errorf("got %+v", l)
 	}
 }

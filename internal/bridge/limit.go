@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -18,10 +18,10 @@ func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	if len(*b.runners.Load()) == 0 {
 		return mqtt.Success, true
 	}
-	switch via := side.Route(m.Properties, side.ViaMark); {
+	switch via := connector.Route(m.Properties, connector.ViaMark); {
 	case slices.Contains(via, b.cfg.Cluster): // another cluster's bridge brings back what has left here
 		return mqtt.Success, false
-	case len(via) >= side.MaxRoute: // the bridge that brings it sets it aside
+	case len(via) >= connector.MaxRoute: // the bridge that brings it sets it aside
 		return mqtt.NotAuthorized, false
 	case b.refuses(m.Topic, nil):
 		return mqtt.QuotaExceeded, false
@@ -31,10 +31,10 @@ func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 
 // Greet tells the bridges of other clusters which cluster this is, so that they can mark what they fetch from here.
 func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
-	if side.ClusterOf(clientID) == "" {
+	if connector.ClusterOf(clientID) == "" {
 		return nil
 	}
-	return mqtt.UserProperties(nil).Add(side.ClusterProperty, b.cfg.Cluster)
+	return mqtt.UserProperties(nil).Add(connector.ClusterProperty, b.cfg.Cluster)
 }
 
 // refuses reports whether a bridge that would send a message has no room for it.
@@ -65,7 +65,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 		}
 		lost, warned = s.Lost, bytes > limit/2 || warned && bytes > limit/4
 		switch full := bytes > limit; {
-		case r.plan.AtLimit == plan.Refuse:
+		case r.plan.AtLimit == spec.Refuse:
 			if was := r.refusing.Swap(full); full && !was {
 				r.log.Warn("bridge's backlog is at its limit; refusing its topics", zap.Int64("limit", limit))
 			}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -30,7 +30,7 @@ type Applied struct {
 }
 
 // Apply makes the plans the cluster's bridges. It removes others only if that is allowed.
-func (b *Bridges) Apply(ctx context.Context, plans []*plan.Plan, remove bool) (Applied, error) {
+func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (Applied, error) {
 	if err := b.catchUp(ctx); err != nil {
 		return Applied{}, err
 	}
@@ -46,7 +46,7 @@ func (b *Bridges) Apply(ctx context.Context, plans []*plan.Plan, remove bool) (A
 		}
 	}
 	for _, s := range b.view.Load().All {
-		if !slices.ContainsFunc(plans, func(p *plan.Plan) bool { return p.Name == s.Name }) {
+		if !slices.ContainsFunc(plans, func(p *spec.Plan) bool { return p.Name == s.Name }) {
 			a.Removed = append(a.Removed, s.Name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -93,7 +93,7 @@ func (o *owner) renew(ctx context.Context) error {
 		if s.Term != o.term {
 			return errDeposed
 		}
-		o.window.skip(side.Place{Index: s.Place})
+		o.window.skip(connector.Place{Index: s.Place})
 		place, finished := o.window.progress()
 		moved := place > s.Place && (finished > reported || o.farApart(s.Place, place))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
@@ -144,7 +144,7 @@ func (o *owner) connect(ctx, alive context.Context) error {
 
 // exchange sends and receives until the connection fails, the bridge is paused or ctx ends. What is under way then may still finish,
 // so that it is not repeated.
-func (o *owner) exchange(ctx, alive context.Context, conn side.Conn) error {
+func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error {
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
 	ctx, fail := context.WithCancelCause(ctx)

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // cursor reads the history, and seeks only if it is not where it is wanted.
@@ -24,7 +24,7 @@ type cursor struct {
 }
 
 // scan waits for an index, calls f with the entries from there on, and returns the index after them.
-func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *ledger.Entry)) (next uint64, err error) {
+func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *leaf.Entry)) (next uint64, err error) {
 	if c.reader == nil || c.reader.Index() != from {
 		c.reader = c.store.Read(from)
 	}
@@ -43,15 +43,15 @@ func (o *owner) read(ctx context.Context) error {
 			o.window.freed.wait(ctx, time.Second)
 			continue
 		}
-		var records []*side.Record
-		next, err := c.scan(ctx, from, func(index uint64, e *ledger.Entry) { records = o.appendRecords(records, index, e) })
+		var records []*connector.Record
+		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) { records = o.appendRecords(records, index, e) })
 		switch s := o.state(); {
 		case s.Config != o.spec.Config: // the next runner reads on with the new rules
 			return errChanged
 		case err == nil:
 			o.window.add(records, next)
 		case s.Place > from:
-			o.window.skip(side.Place{Index: s.Place})
+			o.window.skip(connector.Place{Index: s.Place})
 		case ctx.Err() == nil:
 			return fmt.Errorf("read the stream: %w", err)
 		}
@@ -70,7 +70,7 @@ func (o *owner) count(ctx context.Context) {
 			continue
 		}
 		found = found[:0]
-		next, err := c.scan(ctx, from, func(index uint64, e *ledger.Entry) {
+		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) {
 			for i := range e.Items {
 				item, _ := o.unwrap(&e.Items[i], e.Time)
 				if _, wanted := o.wants(item); wanted {
@@ -85,16 +85,16 @@ func (o *owner) count(ctx context.Context) {
 }
 
 // clientEvents has EMQX's names for events and their reasons.
-var clientEvents = map[ledger.Kind]struct{ name, reason string }{
-	ledger.Connected:  {side.Connected, ""},
-	ledger.Ended:      {side.Disconnected, "closed"},
-	ledger.Superseded: {side.Disconnected, "takenover"},
-	ledger.Dismissed:  {side.Disconnected, "kicked"},
+var clientEvents = map[leaf.Kind]struct{ name, reason string }{
+	leaf.Connected:  {connector.Connected, ""},
+	leaf.Ended:      {connector.Disconnected, "closed"},
+	leaf.Superseded: {connector.Disconnected, "takenover"},
+	leaf.Dismissed:  {connector.Disconnected, "kicked"},
 }
 
 // wants reports whether the bridge sends an item, and by which rule if it is a message.
-func (o *owner) wants(item *ledger.Item) (*plan.Out, bool) {
-	if item.Kind != ledger.Message {
+func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
+	if item.Kind != leaf.Message {
 		return nil, slices.Contains(o.plan.Events, clientEvents[item.Kind].name)
 	}
 	if item.Erased || item.ClientID == o.client { // No Local
@@ -105,7 +105,7 @@ func (o *owner) wants(item *ledger.Item) (*plan.Out, bool) {
 }
 
 // refusedTwice reports whether a message is the set-aside copy of a set-aside copy. Two bridges could refuse each other's for ever.
-func refusedTwice(item *ledger.Item) bool {
+func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false
 	}
@@ -118,7 +118,7 @@ func refusedTwice(item *ledger.Item) bool {
 }
 
 // appendRecords appends what the bridge sends of an index, by ascending numbers.
-func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.Entry) []*side.Record {
+func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf.Entry) []*connector.Record {
 	first := len(records)
 	for i := range e.Items {
 		item, at := o.unwrap(&e.Items[i], e.Time)
@@ -126,8 +126,8 @@ func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.En
 		if !wanted {
 			continue
 		}
-		r := &side.Record{
-			Place: side.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, at),
+		r := &connector.Record{
+			Place: connector.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, at),
 			Key: item.ClientID, Node: strconv.Itoa(item.Node), ClientID: item.ClientID, Username: item.User,
 		}
 		if rule == nil {
@@ -136,15 +136,15 @@ func (o *owner) appendRecords(records []*side.Record, index uint64, e *ledger.En
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = outward(history.Message(item))
-			r.Properties = side.Fetched(r.Properties, side.ClusterOf(item.ClientID)) // a bridge in MQTT 3.1.1 could not mark it
-			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(plan.Fields{Topic: item.Topic, Client: item.ClientID})
+			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID)) // a bridge in MQTT 3.1.1 could not mark it
+			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)
-			if o.plan.Key == plan.ByTopic {
+			if o.plan.Key == spec.ByTopic {
 				r.Key = item.Topic
 			}
 		}
 		records = append(records, r)
 	}
-	slices.SortFunc(records[first:], func(a, b *side.Record) int { return cmp.Compare(a.Place.Number, b.Place.Number) })
+	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.Place.Number, b.Place.Number) })
 	return records
 }

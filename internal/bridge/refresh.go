@@ -7,10 +7,10 @@ import (
 	"math"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 const (
@@ -49,7 +49,7 @@ func (in *inbox) Begin() bool {
 func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
 
 // condition sets when the import of a Stored message takes effect, and reports whether it ever can.
-func (in *inbox) condition(cmd *replica.Import, m *side.Incoming, returns bool) bool {
+func (in *inbox) condition(cmd *replica.Import, m *connector.Incoming, returns bool) bool {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if len(in.confirmed) == maxConfirmed {
@@ -65,7 +65,7 @@ func (in *inbox) condition(cmd *replica.Import, m *side.Incoming, returns bool) 
 		return !returns
 	case returns: // ours has replaced theirs there, while theirs may have replaced ours here
 		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
-	case out != nil && out.RetainOf(true) && out.Map(plan.Fields{Topic: cmd.Message.Topic}) == m.Topic:
+	case out != nil && out.RetainOf(true) && out.Map(spec.Fields{Topic: cmd.Message.Topic}) == m.Topic:
 		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.place)
 	default:
 		cmd.Refresh, cmd.Since = replica.OneWay, in.inStepAt
@@ -111,7 +111,7 @@ func (in *inbox) arrival(name string) string {
 			if group != "" {
 				break
 			}
-			return in.plan.In[i].Map(plan.Fields{Topic: name, Name: name})
+			return in.plan.In[i].Map(spec.Fields{Topic: name, Name: name})
 		}
 	}
 	return ""
@@ -143,7 +143,7 @@ func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) err
 		if ours := in.arrival(name); in.unconfirmed(ours) {
 			commands = append(commands, &replica.Import{
 				Name: in.spec.Name, Term: in.term, Refresh: replica.OwnOnly, Since: in.began + 1,
-				Message: replica.Message{Topic: ours, Properties: side.Fetched(nil, cluster, in.cfg.Cluster), QoS: 1, Retain: true},
+				Message: replica.Message{Topic: ours, Properties: connector.Fetched(nil, cluster, in.cfg.Cluster), QoS: 1, Retain: true},
 			})
 		}
 	}

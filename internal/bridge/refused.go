@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -81,7 +81,7 @@ func (o *owner) watchAside(ctx context.Context) {
 }
 
 // setAside retains the records at some positions of a batch, and clears the outcomes of those for which that succeeds.
-func (o *owner) setAside(ctx context.Context, batch []*side.Record, outcomes []error, refused []int) (err error) {
+func (o *owner) setAside(ctx context.Context, batch []*connector.Record, outcomes []error, refused []int) (err error) {
 	var commands []replica.Command
 	for _, at := range refused {
 		r := batch[at]
@@ -104,7 +104,7 @@ func (o *owner) setAside(ctx context.Context, batch []*side.Record, outcomes []e
 }
 
 // refuse returns the command that sets an incoming message aside. Its mapped form is to, which no client could have published.
-func (in *inbox) refuse(m *side.Incoming, to replica.Message, cause error) (*replica.Import, error) {
+func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := letter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
 	if m.From >= 0 {
 		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Errors of Resend.
@@ -52,7 +52,7 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 	}
 	slices.SortFunc(found, func(a, b replica.Retained) int { return cmp.Compare(a.Index, b.Index) })
 	var commands []replica.Command
-	p, _ := plan.Of(&b.state(name).BridgeSpec) // nil if the bridge is gone
+	p, _ := spec.Of(&b.state(name).BridgeSpec) // nil if the bridge is gone
 	backlog := b.backlog(b.state(name))
 	for _, r := range found {
 		cmd := &replica.Resend{Name: name, ID: strings.TrimPrefix(r.Message.Topic, replica.RefusedTopics(name))}
@@ -60,7 +60,7 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 			cmd.Message, err = b.reenter(p, &l, to)
 		} else if err = b.mayLeave(p, &l, cmd.ID, backlog); err == nil {
 			cmd.Message = replica.Message{Topic: replica.ResendPrefix + name, Payload: r.Message.Payload, Properties: r.Message.Properties}
-			err = side.Want(to == "", "it is on its way out, where the bridge's rules choose the topic")
+			err = connector.Want(to == "", "it is on its way out, where the bridge's rules choose the topic")
 			backlog += int64(recordOverhead + messageSize(&cmd.Message))
 		}
 		if err != nil {
@@ -85,26 +85,26 @@ func (r *Resent) keep(id, reason string) {
 }
 
 // mayLeave returns an error if the bridge would drop the message once it is back in the stream.
-func (b *Bridges) mayLeave(p *plan.Plan, l *letter, id string, backlog int64) error {
+func (b *Bridges) mayLeave(p *spec.Plan, l *letter, id string, backlog int64) error {
 	if p == nil {
 		return errors.New("its bridge is gone; apply one of the same name")
 	}
-	place, _ := side.ParsePlace(id) // nothing is erased at the zero place
+	place, _ := connector.ParsePlace(id) // nothing is erased at the zero place
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
-		side.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
-		side.Want(!b.cfg.History.Erased(history.Place{Index: place.Index, Number: place.Number}), "it was erased"),
-		side.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
-		side.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
+		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
+		connector.Want(!b.cfg.History.Erased(history.Place{Index: place.Index, Number: place.Number}), "it was erased"),
+		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
+		connector.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
 	)
 }
 
 // reenter returns a message that came in as it is to be published.
-func (b *Bridges) reenter(p *plan.Plan, l *letter, to string) (m replica.Message, err error) {
+func (b *Bridges) reenter(p *spec.Plan, l *letter, to string) (m replica.Message, err error) {
 	m = l.Message
 	for i := 0; to == "" && p != nil && i < len(p.In); i++ {
 		if p.In[i].From == l.From {
-			to = p.In[i].Map(plan.Fields{Topic: string(l.Topic), Name: string(l.Name), Key: string(l.Key)})
+			to = p.In[i].Map(spec.Fields{Topic: string(l.Topic), Name: string(l.Name), Key: string(l.Key)})
 		}
 	}
 	switch m.Topic = to; {
@@ -120,18 +120,18 @@ func (b *Bridges) reenter(p *plan.Plan, l *letter, to string) (m replica.Message
 
 // unwrap returns an item of the stream and its time as the bridge is to see them. A message that is sent again is the original for
 // its own bridge, and erased for all others.
-func (o *owner) unwrap(item *ledger.Item, at int64) (*ledger.Item, int64) {
+func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
 	if !resent {
 		return item, at
 	}
 	if name != o.spec.Name || item.ClientID != o.client || item.Erased {
-		return &ledger.Item{Kind: ledger.Message, Erased: true}, at
+		return &leaf.Item{Kind: leaf.Message, Erased: true}, at
 	}
 	l := readLetter(&replica.Message{Payload: item.Payload, Properties: item.Properties})
 	m := &l.Message
-	original := &ledger.Item{
-		Kind: ledger.Message, Node: l.Node, ClientID: l.Client, User: l.User, Number: item.Number, Topic: m.Topic, QoS: m.QoS, Retain: m.Retain,
+	original := &leaf.Item{
+		Kind: leaf.Message, Node: l.Node, ClientID: l.Client, User: l.User, Number: item.Number, Topic: m.Topic, QoS: m.QoS, Retain: m.Retain,
 		HasExpiry: m.HasExpiry, Expiry: m.Expiry, Properties: m.Properties, Payload: m.Payload,
 	}
 	for kind, event := range clientEvents {

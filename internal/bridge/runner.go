@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -23,7 +23,7 @@ type runner struct {
 	bridges *Bridges
 	cfg     *Config
 	spec    replica.BridgeSpec
-	plan    *plan.Plan // nil if this node cannot read the configuration
+	plan    *spec.Plan // nil if this node cannot read the configuration
 	log     *zap.Logger
 	stop    context.CancelFunc
 	done    chan struct{} // closed when run has returned
@@ -38,7 +38,7 @@ type runner struct {
 func (b *Bridges) newRunner(s *replica.Bridge) *runner {
 	r := &runner{bridges: b, cfg: &b.cfg, spec: s.BridgeSpec, log: b.cfg.Log.With(zap.String("bridge", s.Name)), done: make(chan struct{})}
 	var err error
-	r.plan, err = plan.Of(&r.spec)
+	r.plan, err = spec.Of(&r.spec)
 	r.judge(err)
 	return r
 }

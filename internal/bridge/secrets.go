@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // errNewSecrets ends a connection as a pause does: it is no failure.
@@ -15,10 +15,10 @@ var errNewSecrets = fmt.Errorf("%w to read its secrets again", errPaused)
 // be used, such as a certificate whose key has not been written yet, leave the connection alone.
 func (o *owner) whileSecretsStay(ctx context.Context) (context.Context, func()) {
 	ctx, end := context.WithCancelCause(ctx)
-	loaded := side.Fingerprint(o.cfg.SecretsDir, o.plan.Side)
+	loaded := connector.Fingerprint(o.cfg.SecretsDir, o.plan.Side)
 	go func() {
 		for sleep(ctx, time.Second) {
-			if side.Fingerprint(o.cfg.SecretsDir, o.plan.Side) != loaded && o.fitness() == nil {
+			if connector.Fingerprint(o.cfg.SecretsDir, o.plan.Side) != loaded && o.fitness() == nil {
 				o.log.Info("bridge's secrets have changed; connecting again")
 				end(errNewSecrets)
 			}

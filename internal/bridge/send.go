@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // settledAfter is how long a connection has to last until the bridge counts as working. Sending may succeed while receiving fails.
 const settledAfter = time.Second
 
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
-func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
+func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
 	o.resume(conn.Committed())
 	o.ahead, o.evidence.healthy = o.aheadOf(conn), false
 	for connected := time.Now(); await(ctx, o.leased); {
@@ -28,7 +28,7 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 			sleep(ctx, min(tick, left))
 			continue
 		}
-		o.window.skip(side.Place{Index: s.Place})
+		o.window.skip(connector.Place{Index: s.Place})
 		if err := o.callWitness(finishing, conn); err != nil {
 			return err
 		}
@@ -51,14 +51,14 @@ func (o *owner) send(ctx, finishing context.Context, conn side.Conn) error {
 
 // heed holds all traffic back if the other side asks for that.
 func (o *owner) heed(err error) {
-	if w, ok := errors.AsType[*side.Wait](err); ok && w.For > time.Until(o.notBefore) {
+	if w, ok := errors.AsType[*connector.Wait](err); ok && w.For > time.Until(o.notBefore) {
 		o.notBefore = time.Now().Add(w.For)
 	}
 }
 
 // resume skips what the other side has committed. Its place counts only if it lies in this stream: indexes are given anew after
 // a restore, or a power loss of all machines.
-func (o *owner) resume(committed side.Place) {
+func (o *owner) resume(committed connector.Place) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
 		o.window.skip(committed)
@@ -66,7 +66,7 @@ func (o *owner) resume(committed side.Place) {
 }
 
 // sendBatch sends a batch, sets aside what is refused, and settles it. The error is that of the connection.
-func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Record) error {
+func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
 	outcomes := make([]error, len(batch))
 	defer func() { o.window.settle(time.Now(), outcomes) }()
 	records, positions := o.sendable(batch)
@@ -80,17 +80,17 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 	open, broke := -1, err // the first record that a break has left open
 	for i, at := range positions {
 		o.heed(answers[i])
-		if open < 0 && !side.Settled(answers[i]) && (err != nil || unanswered(answers[i])) {
+		if open < 0 && !connector.Settled(answers[i]) && (err != nil || unanswered(answers[i])) {
 			open, broke = at, cmp.Or(err, answers[i])
 		}
 		switch outcomes[at] = answers[i]; {
 		case answers[i] == nil:
 			o.sent.Add(1)
 			o.evidence.passed(o.window.key(batch[at]), batch[at])
-		case side.Refused(answers[i]):
+		case connector.Refused(answers[i]):
 			refused = append(refused, at)
-		case err != nil || errors.Is(answers[i], side.ErrUnsent):
-			outcomes[at] = side.ErrUnsent
+		case err != nil || errors.Is(answers[i], connector.ErrUnsent):
+			outcomes[at] = connector.ErrUnsent
 		case open < 0 && o.holdsUp(batch[at]):
 			refused = append(refused, at)
 		default:
@@ -98,8 +98,8 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 			failure = answers[i]
 		}
 	}
-	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(broke, side.ErrLease) && time.Now().After(o.notBefore) {
-		if outcomes[open] = o.blame(batch[open], len(records) == 1, time.Since(began), broke); side.Refused(outcomes[open]) {
+	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(broke, connector.ErrLease) && time.Now().After(o.notBefore) {
+		if outcomes[open] = o.blame(batch[open], len(records) == 1, time.Since(began), broke); connector.Refused(outcomes[open]) {
 			refused = append(refused, open)
 		}
 		if err != nil && len(records) == 1 {
@@ -119,8 +119,8 @@ func (o *owner) sendBatch(ctx context.Context, conn side.Conn, batch []*side.Rec
 
 // sendable returns the records to send, with the expiry interval that is left, and their positions in the batch. Brokers and
 // workers get no expired messages [MQTT-3.3.2-5]. The other sides keep a record of what was published, and get all.
-func (o *owner) sendable(batch []*side.Record) (records []side.Record, positions []int) {
-	records, positions = make([]side.Record, 0, len(batch)), make([]int, 0, len(batch))
+func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, positions []int) {
+	records, positions = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
 		if o.ahead.has(&r) || o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // erased since it was read

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/bridge/plan"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -97,7 +97,7 @@ func find(all []Status, name string) Status {
 // Overview is what all nodes know about the bridges.
 type Overview struct {
 	Bridges []Bridge     `json:"bridges"`
-	Silent  []ask.Silent `json:"silent" jsonschema:"the members that did not answer"`
+	Silent  []rpc.Silent `json:"silent" jsonschema:"the members that did not answer"`
 }
 
 // Bridge is a bridge in an Overview.
@@ -140,7 +140,7 @@ type Unfit struct {
 
 // List asks all nodes.
 func (b *Bridges) List(ctx context.Context) Overview {
-	list := Overview{Bridges: []Bridge{}, Silent: []ask.Silent{}}
+	list := Overview{Bridges: []Bridge{}, Silent: []rpc.Silent{}}
 	if len(b.view.Load().All) == 0 {
 		return list
 	}
@@ -152,9 +152,9 @@ func (b *Bridges) List(ctx context.Context) Overview {
 	return list
 }
 
-func (b *Bridges) combine(state *replica.Bridge, answers []ask.Answer[[]Status]) Bridge {
+func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {
 	v := Bridge{Name: state.Name, Place: state.Place, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
-	if p, err := plan.Of(&state.BridgeSpec); err == nil {
+	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
 	}
 	for _, l := range state.Losses {

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Bounds in bytes, each of which one read or record may exceed.
@@ -25,12 +25,12 @@ type window struct {
 	filled, freed signal
 
 	mu       sync.Mutex
-	next     uint64     // the first index that has not been read
-	floor    side.Place // records before it are not wanted
-	fresh    queues.FIFO[*side.Record]
-	lanes    map[string]*lane // by key; their records precede the fresh ones
-	flight   []*side.Record   // taken and not settled
-	count    int              // of all three
+	next     uint64          // the first index that has not been read
+	floor    connector.Place // records before it are not wanted
+	fresh    container.FIFO[*connector.Record]
+	lanes    map[string]*lane    // by key; their records precede the fresh ones
+	flight   []*connector.Record // taken and not settled
+	count    int                 // of all three
 	bytes    int
 	finished uint64
 	beyond   tally // of the records from next on
@@ -38,7 +38,7 @@ type window struct {
 
 // lane holds the records of a key from one that has failed on.
 type lane struct {
-	records []*side.Record
+	records []*connector.Record
 	backoff backoff
 	due     time.Time
 	doubted bool // its last failure was side.ErrDoubt
@@ -50,15 +50,15 @@ func newWindow(place uint64, retry backoff, byTarget bool) *window {
 	return &window{retry: retry, byTarget: byTarget, filled: newSignal(), freed: newSignal(), next: place, lanes: map[string]*lane{}}
 }
 
-func sizeOf(r *side.Record) int {
+func sizeOf(r *connector.Record) int {
 	return recordOverhead + len(r.Topic) + len(r.Target) + len(r.ClientID) + len(r.Username) + len(r.Properties) + len(r.Payload)
 }
 
-func before(a, b side.Place) bool {
+func before(a, b connector.Place) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Number < b.Number
 }
 
-func (w *window) key(r *side.Record) string {
+func (w *window) key(r *connector.Record) string {
 	if w.byTarget {
 		return r.Target
 	}
@@ -73,7 +73,7 @@ func (w *window) unread() (from uint64, full bool) {
 }
 
 // add takes the records up to the index before next.
-func (w *window) add(records []*side.Record, next uint64) {
+func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range records {
@@ -91,17 +91,17 @@ func (w *window) add(records []*side.Record, next uint64) {
 }
 
 // take returns the next batch of at most size records, without suspects. Unless it is empty, it has to be settled before the next call.
-func (w *window) take(now time.Time, size int) []*side.Record {
+func (w *window) take(now time.Time, size int) []*connector.Record {
 	return w.takeKeys(now, size, func(string) bool { return true })
 }
 
 // takeKeys is take for some keys. The records of the others wait in their lanes.
-func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*side.Record {
+func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*connector.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	bytes := 0
 	fits := func() bool { return len(w.flight) < size && bytes < batchBytes }
-	board := func(r *side.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
+	board := func(r *connector.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
 	for key, l := range w.lanes {
 		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits() && wanted(key); n-- {
 			board(l.records[0])
@@ -134,7 +134,7 @@ func (w *window) quota(l *lane, now time.Time) int {
 	case l.due.IsZero():
 		return len(l.records)
 	case l.doubted:
-		return side.Doubted
+		return connector.Doubted
 	}
 	return 1
 }
@@ -143,7 +143,7 @@ func (w *window) quota(l *lane, now time.Time) int {
 func (w *window) settle(now time.Time, outcomes []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	returned := map[*lane][]*side.Record{}
+	returned := map[*lane][]*connector.Record{}
 	for i, r := range w.flight {
 		l := w.lanes[w.key(r)]
 		if outcomes[i] == nil || before(r.Place, w.floor) {
@@ -153,8 +153,8 @@ func (w *window) settle(now time.Time, outcomes []error) {
 			continue
 		}
 		l = w.laneOf(r)
-		if !errors.Is(outcomes[i], side.ErrUnsent) && !l.due.After(now) {
-			l.due, l.doubted = now.Add(l.backoff.next()), errors.Is(outcomes[i], side.ErrDoubt)
+		if !errors.Is(outcomes[i], connector.ErrUnsent) && !l.due.After(now) {
+			l.due, l.doubted = now.Add(l.backoff.next()), errors.Is(outcomes[i], connector.ErrDoubt)
 		}
 		returned[l] = append(returned[l], r)
 	}
@@ -166,7 +166,7 @@ func (w *window) settle(now time.Time, outcomes []error) {
 }
 
 // laneOf returns the lane of a record, which it may have to add. The caller holds mu.
-func (w *window) laneOf(r *side.Record) *lane {
+func (w *window) laneOf(r *connector.Record) *lane {
 	if w.lanes[w.key(r)] == nil {
 		w.lanes[w.key(r)] = &lane{backoff: w.retry}
 	}
@@ -179,12 +179,12 @@ func (l *lane) release() {
 	l.backoff.reset()
 }
 
-func (w *window) finish(r *side.Record) {
+func (w *window) finish(r *connector.Record) {
 	w.count, w.bytes, w.finished = w.count-1, w.bytes-sizeOf(r), w.finished+1
 }
 
 // skip forgets the records before a place.
-func (w *window) skip(to side.Place) {
+func (w *window) skip(to connector.Place) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !before(w.floor, to) {
@@ -206,8 +206,8 @@ func (w *window) skip(to side.Place) {
 }
 
 // oldest returns the first record that is not finished, or nil. The caller holds mu.
-func (w *window) oldest() (first *side.Record) {
-	consider := func(records ...*side.Record) {
+func (w *window) oldest() (first *connector.Record) {
+	consider := func(records ...*connector.Record) {
 		for _, r := range records {
 			if first == nil || r.Place.Index < first.Place.Index {
 				first = r

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -19,8 +19,8 @@ var (
 	testRetry = backoff{least: time.Second, most: 4 * time.Second}
 )
 
-func record(index uint64, key string) *side.Record {
-	return &side.Record{Place: side.Place{Index: index}, Key: key}
+func record(index uint64, key string) *connector.Record {
+	return &connector.Record{Place: connector.Place{Index: index}, Key: key}
 }
 
 // The model is the list of records that are neither sent nor skipped.
@@ -28,7 +28,7 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 	for seed := range uint64(300) {
 		random, now, next := rand.New(rand.NewPCG(seed, 0)), time.Unix(1, 0), uint64(1)
 		w := newWindow(next, testRetry, seed%3 == 0)
-		var open []*side.Record
+		var open []*connector.Record
 		for step := 0; step < 100 || len(open) > 0; step++ {
 			for ; step < 100 && random.IntN(4) > 0; next++ {
 				open = append(open, record(next, strconv.Itoa(random.IntN(4))))
@@ -40,21 +40,21 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 			for _, r := range w.take(now, 1+random.IntN(8)) {
 				outcome := held[w.key(r)]
 				if outcome == nil {
-					first := slices.IndexFunc(open, func(o *side.Record) bool { return w.key(o) == w.key(r) })
+					first := slices.IndexFunc(open, func(o *connector.Record) bool { return w.key(o) == w.key(r) })
 					if first < 0 || open[first] != r {
 						t.Fatalf("seed %d: index %d is not the next of its key", seed, r.Place.Index)
 					}
-					if outcome = []error{errLater, side.ErrUnsent, 7: nil}[random.IntN(8)]; outcome == nil {
+					if outcome = []error{errLater, connector.ErrUnsent, 7: nil}[random.IntN(8)]; outcome == nil {
 						open = slices.Delete(open, first, first+1)
 					} else {
-						held[w.key(r)] = side.ErrUnsent
+						held[w.key(r)] = connector.ErrUnsent
 					}
 				}
 				outcomes = append(outcomes, outcome)
 			}
 			if to := random.Uint64N(next); random.IntN(5) == 0 && step < 100 {
-				w.skip(side.Place{Index: to})
-				open = slices.DeleteFunc(open, func(r *side.Record) bool { return r.Place.Index < to })
+				w.skip(connector.Place{Index: to})
+				open = slices.DeleteFunc(open, func(r *connector.Record) bool { return r.Place.Index < to })
 			}
 			w.settle(now, outcomes)
 			place, _ := w.progress()
@@ -70,7 +70,7 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 
 func TestFailingKeyBacksOff(t *testing.T) {
 	w, now := newWindow(1, testRetry, false), time.Unix(1, 0)
-	w.add([]*side.Record{record(1, "a")}, 2)
+	w.add([]*connector.Record{record(1, "a")}, 2)
 	for _, delay := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second} {
 		if len(w.take(now, 9)) != 1 {
 			t.Fatalf("no attempt before the delay of %v", delay)
@@ -90,14 +90,14 @@ func TestLagCountsEachRecordOnce(t *testing.T) {
 			t.Errorf("lag %d, want %d", got, want)
 		}
 	}
-	w.add([]*side.Record{record(1, "")}, 2)
+	w.add([]*connector.Record{record(1, "")}, 2)
 	w.tally([]uint64{1, 2, 2, 3, 5000, 9000}, 9001)
 	expect(6)
-	w.add([]*side.Record{record(2, ""), record(2, "")}, 3)
+	w.add([]*connector.Record{record(2, ""), record(2, "")}, 3)
 	expect(6)
-	w.skip(side.Place{Index: 5000})
+	w.skip(connector.Place{Index: 5000})
 	expect(2)
-	w.add([]*side.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
+	w.add([]*connector.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
 	expect(3)
 }
 

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/share"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/share"
 )
 
 // Pool is something bounded that the clients of one node fill. Users share it by the rule of package share.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 var asEve, asBob = as("eve", "e"), as("bob", "b")
@@ -296,11 +296,11 @@ type slowVotes struct{ receipt.History }
 
 func (slowVotes) Reach(context.Context, uint64) error { return nil }
 
-func (slowVotes) Withholds(uint64, *ledger.Item) bool { return false }
+func (slowVotes) Withholds(uint64, *leaf.Item) bool { return false }
 
-func (slowVotes) Entry(index uint64) (*ledger.Entry, error) {
+func (slowVotes) Entry(index uint64) (*leaf.Entry, error) {
 	user := []string{1: "eve", 2: "bob"}[index]
-	return &ledger.Entry{Items: []ledger.Item{{Kind: ledger.Message, User: user, Topic: user}}}, nil
+	return &leaf.Entry{Items: []leaf.Item{{Kind: leaf.Message, User: user, Topic: user}}}, nil
 }
 
 func (slowVotes) Certify(ctx context.Context, index uint64) (*receipt.Certificate, error) {

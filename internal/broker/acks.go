@@ -3,10 +3,10 @@ package broker
 import (
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT

@@ -3,9 +3,9 @@ package broker
 import (
 	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // announce submits the CONNECT and waits until it is applied: only then is the client connected on all nodes.

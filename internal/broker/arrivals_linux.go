@@ -3,7 +3,7 @@ package broker
 import (
 	"syscall"
 
-	"github.com/foxmq/foxmq/internal/nowait"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // poll tells which sockets have something to be read.
@@ -38,7 +38,7 @@ func (p poll) ready(fds []int) (n int) {
 		return 0
 	}
 	events := make([]syscall.EpollEvent, len(fds), fewArrivals+2)
-	n, _ = nowait.Poll(uintptr(p.fd), events)
+	n, _ = socket.Poll(uintptr(p.fd), events)
 	for i := range max(n, 0) {
 		fds[i] = int(events[i].Fd)
 	}

@@ -3,7 +3,7 @@ package broker_test
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT, or, with

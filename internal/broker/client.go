@@ -11,10 +11,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // phase is how far a client's life has come.

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/receipt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
 )

@@ -7,10 +7,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // quorumPoll is how often a CONNECT that waits to be ordered looks whether the quorum is still there.

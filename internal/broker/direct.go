@@ -4,8 +4,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // hasQueues reports whether $to/ and $queue/ have their meaning yet (docs/queues.md).

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Errors of Disconnect and EndSession. Put returns the second, too.

@@ -3,10 +3,10 @@ package broker
 import (
 	"runtime"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
-	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/trace"
 )
 

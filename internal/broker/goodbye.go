@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // goodbyeGrace is how long a CONNECT waits for an older connection of the same client to end by itself: on a busy

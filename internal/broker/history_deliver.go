@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // nearIndexes is the distance from the end of the stream at which a lasting session begins to join it.

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 const (
@@ -226,11 +226,11 @@ func (h *historian) fail(err error) {
 func (h *historian) scan() {
 	c := h.client
 	var envelope replica.Message
-	err := h.reader.Scan(func(index uint64, e *ledger.Entry) {
+	err := h.reader.Scan(func(index uint64, e *leaf.Entry) {
 		h.passed = e.Time
 		for i := range e.Items {
 			item := &e.Items[i]
-			if item.Kind != ledger.Message || h.failed != nil {
+			if item.Kind != leaf.Message || h.failed != nil {
 				continue
 			}
 			h.lag.scanned++

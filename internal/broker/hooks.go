@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not called for the

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // Losses returns the node's ledger of acknowledged messages that were dropped.

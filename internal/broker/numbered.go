@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // sendTo queues a delivery that the machine has addressed to one connection, if that is on this node.

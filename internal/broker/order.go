@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Order submits commands that have no connection, and returns their outcomes when all have been applied. After an error, the first

@@ -3,8 +3,8 @@ package broker
 import (
 	"sync"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/session"
 	"github.com/foxmq/foxmq/internal/trace"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // programIDs is the prefix of client ids that are reserved for programs that embed a node.

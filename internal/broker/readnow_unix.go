@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/foxmq/foxmq/internal/nowait"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // canReadNow says whether readNow works.
@@ -26,7 +26,7 @@ func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 // readNow reads what has come on a socket that does not block: at least a byte, or errNothingYet, or another error.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := nowait.Read(fd, p)
+		n, err := socket.Read(fd, p)
 		switch {
 		case n > 0:
 			return n, nil
@@ -42,6 +42,6 @@ func readNow(fd uintptr, p []byte) (int, error) {
 
 // writeNow writes as much as a socket takes at once. Errors are left to the write of the rest.
 func writeNow(fd uintptr, p []byte) int {
-	n, _ := nowait.Write(fd, p)
+	n, _ := socket.Write(fd, p)
 	return max(n, 0)
 }

@@ -7,11 +7,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -81,7 +81,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 }
 
 // permitReceipt returns nil if the client published the message, or may subscribe to its topic.
-func (c *client) permitReceipt(m *ledger.Item) error {
+func (c *client) permitReceipt(m *leaf.Item) error {
 	if c.program != nil || c.published(m) {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (c *client) permitReceipt(m *ledger.Item) error {
 
 // published reports whether the client counts as a message's publisher. Anybody can take a client ID, so the user must be the
 // same. Devices that share a user may be told apart by their permissions, so another client ID must be allowed the topic.
-func (c *client) published(m *ledger.Item) bool {
+func (c *client) published(m *leaf.Item) bool {
 	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}

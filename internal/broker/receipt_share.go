@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // receiptWait is how long a request for a receipt waits while its user has its whole share of them.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // UsersChanged applies the current users and permissions to connected clients. It is called after any change of them, also of

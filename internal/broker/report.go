@@ -3,9 +3,9 @@ package broker
 import (
 	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // reportDelay and mostUnreported limit how long, and for how many messages, the stream may not know that a client has

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet.

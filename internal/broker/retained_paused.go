@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // If a lasting session subscribes to many retained messages, the machine sends a batch and pauses. A mark in the client's

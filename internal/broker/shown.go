@@ -6,8 +6,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // secrecy says who gets an alias in place of a name. Some clients send their token or password as the user name or in the client id.

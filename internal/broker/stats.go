@@ -3,8 +3,8 @@ package broker
 import (
 	"sync/atomic"
 
-	"github.com/foxmq/foxmq/internal/latency"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
 // Stats is what the broker has counted since it was made. Each refusal of semantics.md, "Bad input" has a counter.
@@ -17,7 +17,7 @@ type Stats struct {
 	Received  uint64 // PUBLISH packets from clients
 	Delivered uint64 // PUBLISH packets to clients
 
-	DeliveryLatency latency.Histogram // from when a message was applied until it was written to a client that was connected then
+	DeliveryLatency histogram.Histogram // from when a message was applied until it was written to a client that was connected then
 
 	BytesReceived uint64
 	BytesSent     uint64
@@ -56,7 +56,7 @@ type Stats struct {
 // counters is Stats while it counts.
 type counters struct {
 	clients, connections atomic.Int64
-	deliveryLatency      latency.Meter
+	deliveryLatency      histogram.Meter
 	losses               loss.Ledger
 
 	received, delivered, bytesReceived, bytesSent        atomic.Uint64

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Stream is the way into the ordered stream; *pending.Pool is one. Results come back through Broker.Applied, in the order of

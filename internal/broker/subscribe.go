@@ -4,8 +4,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 	"github.com/foxmq/foxmq/internal/users"
 )
 

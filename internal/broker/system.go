@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // systemRoot is the prefix of the $SYS topics.

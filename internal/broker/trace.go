@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	hashgraph "github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/broker/session"
+	hashgraph "github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 	"github.com/foxmq/foxmq/internal/trace"
 )
 

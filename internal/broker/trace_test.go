@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	members "github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/graph"
+	members "github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // traced plays a script while all topics are traced, and compares the broker's steps, a line for each message in any order.

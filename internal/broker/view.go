@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/session"
 )
 
 // View shows operators a client of this node. Views are made and used on the apply goroutine, in functions given to State.Do; a

@@ -3,8 +3,8 @@ package broker
 import (
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/logging"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // lenient is a Login whose client is admitted without its will if it may not publish that. Others are refused, so that they do not

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // The machine keeps the work queues and assigns their jobs (replica/work.go). A node checks who may join, sends the jobs, and

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/pipe"
 	"github.com/foxmq/foxmq/test/lone"
 )
 
@@ -46,7 +46,7 @@ func (c *cutter) over(link client.Link) client.Link {
 	return link
 }
 
-type ordering interface{ OnOrdered(pipe.Ordered) }
+type ordering interface{ OnOrdered(inproc.Ordered) }
 
 // answered is a connection that reports the server's answers. Before the first one it must not be cut: its CONNECT could
 // arrive after that of the next connection, and take the session over.

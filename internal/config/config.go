@@ -37,7 +37,7 @@ const (
 	PermissionsFile = "permissions.toml"
 )
 
-// SourcesKey is the key of the tables in SettingsFile that are no settings: internal/sources reads them.
+// SourcesKey is the key of the tables in SettingsFile that are no settings: internal/users/sources reads them.
 const SourcesKey = "source"
 
 // Off is the number, size or time 0 in a field whose zero value stands for another default.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/textfile"
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // envNames are the variables that set a flag, the first one that is set wins. FOXMQ_LOG is the level of the log, as
@@ -75,7 +75,7 @@ func cause(invalid *pflag.InvalidValueError) error {
 }
 
 func mergeFile(flags *pflag.FlagSet, path string) error {
-	data, err := textfile.Read(path)
+	data, err := files.ReadText(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -144,7 +144,7 @@ func Lookup(getenv func(string) string, dir, flag string) string {
 		}
 	}
 	path := filepath.Join(dir, SettingsFile)
-	data, err := textfile.Read(path)
+	data, err := files.ReadText(path)
 	if err != nil {
 		return ""
 	}

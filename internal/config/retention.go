@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // ParseRetention reads how much of something is kept: a time, a size, or both between a comma. What is not given is 0.

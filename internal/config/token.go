@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Bounds on the token of the admin listener, in bytes. A shorter one could be guessed.
@@ -22,7 +22,7 @@ func Token(token, file string) (string, error) {
 	if file == "" {
 		return token, nil
 	}
-	data, err := textfile.Read(file)
+	data, err := files.ReadText(file)
 	if err != nil {
 		return "", fmt.Errorf("admin-token-file: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 const variablePrefix = "FOXMQ_"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/foxmq/foxmq/internal/hint"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 func TestVariablesThatNothingReads(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
-	"github.com/foxmq/foxmq/internal/event"
 )
 
 // insertAll inserts events and returns the rounds that they decide.

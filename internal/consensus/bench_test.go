@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // BenchmarkInsert inserts the events of a cluster at work and tells, of the same run, how that compares with what an

@@ -14,7 +14,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Defaults of a Config.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // crew is a cluster at work for as long as anybody likes. In each layer each member makes an event on top of the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // ballotBox returns an engine with one candidate of round 1 and a voter, with index n, that has all n as electors.

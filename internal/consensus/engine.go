@@ -1,6 +1,6 @@
 package consensus
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Engine is the consensus state of one member.
 //

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // TestTextbook is the example of docs/consensus.md: four members in step.

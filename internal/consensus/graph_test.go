@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // graph makes events by hand and inserts them into an engine. An event is named by its creator's letter and its

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // march is a small cluster whose members make their events nearly in step, row by row, so that first votes are often

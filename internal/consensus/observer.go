@@ -1,6 +1,6 @@
 package consensus
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Observer receives an engine's intermediate results, so that tests can check invariants that hold for every graph with at
 // most f faulty members. It must not call the engine.

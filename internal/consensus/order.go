@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // txStep is the minimum difference, in ns, between the consensus times of two transactions.

@@ -1,6 +1,6 @@
 package consensus
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Preview describes the event that creator would make with the given parents if it were inserted now. Unknown and ancient
 // parents are ignored.

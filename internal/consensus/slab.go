@@ -3,7 +3,7 @@ package consensus
 import (
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // handle is the index of a vertex. Handle 0 means none; its vertex has round −∞, sees nothing and is never modified.

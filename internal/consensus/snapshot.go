@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Snapshot is the state from which another engine can continue. Snapshots after the same round are equal on all members

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
-	"github.com/foxmq/foxmq/internal/event"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // add adds an event to the window and creates its vertex, linked to its parents.

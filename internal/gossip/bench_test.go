@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // sink counts messages, and optionally reports when each arrived.

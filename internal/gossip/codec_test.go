@@ -8,7 +8,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 func frameOf(body []byte) []byte {

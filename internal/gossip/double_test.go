@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // complaints returns the warnings in the node's log.

@@ -3,7 +3,7 @@ package gossip
 import (
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Messages of later epochs than the first begin with epochMark, which no other message does, and the epoch's number. So

@@ -3,7 +3,7 @@ package gossip
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // TestOtherEpochsAreNotHeard: messages of other epochs are dropped, without blaming the sender.

@@ -3,7 +3,7 @@ package gossip
 import (
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // long reports whether the message is taken from the queue alone, and certainly fits into a frame.

@@ -3,7 +3,7 @@ package gossip
 import (
 	"sync"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // outgoing is a message to one or more peers. It is encoded once, by whichever sender needs it first.

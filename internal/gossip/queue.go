@@ -3,7 +3,7 @@ package gossip
 import (
 	"sync"
 
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // queue holds the messages to be sent to one peer on one connection.
@@ -15,9 +15,9 @@ type queue struct {
 	direct func(*outgoing) bool
 
 	mu    sync.Mutex
-	items queues.FIFO[*outgoing] // guarded by mu
-	bytes int                    // of the items; guarded by mu
-	taken bool                   // the sender is writing what it took last; guarded by mu
+	items container.FIFO[*outgoing] // guarded by mu
+	bytes int                       // of the items; guarded by mu
+	taken bool                      // the sender is writing what it took last; guarded by mu
 }
 
 func newQueue(maxMessages, maxBytes int) *queue {
@@ -33,7 +33,7 @@ func (q *queue) push(o *outgoing) (dropped int) {
 		return 0
 	}
 	if waiting := q.items.Len(); waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
-		q.items, q.bytes = queues.FIFO[*outgoing]{}, 0
+		q.items, q.bytes = container.FIFO[*outgoing]{}, 0
 		return waiting + 1
 	}
 	q.items.Push(o)

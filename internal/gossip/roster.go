@@ -8,8 +8,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Roster says with whom a transport connects, and what for.

@@ -3,8 +3,8 @@ package gossip
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // TestConnectionsOutliveARoster: the next handler gets a member's connection under its new index, and nothing of a peer that is no

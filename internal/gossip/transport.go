@@ -37,10 +37,10 @@ import (
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/tlsutil"
-	"github.com/foxmq/foxmq/internal/udp"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // Transport exchanges messages with the other members of an address book.
@@ -112,21 +112,21 @@ func New(cfg Config) (*Transport, error) {
 // Run opens the socket and exchanges messages until the context ends, which is not an error. When it returns, the
 // socket is closed and the handler is not called any more. It can be called again only after [ErrSocket].
 func (t *Transport) Run(ctx context.Context) error {
-	udp.Quiet()
-	socket := t.cfg.Conn
-	if socket == nil {
+	socket.SilenceBufferWarning()
+	conn := t.cfg.Conn
+	if conn == nil {
 		var err error
-		if socket, err = openSocket(ctx, cmp.Or(t.cfg.Listen, t.home.Load().Addr)); err != nil {
+		if conn, err = openSocket(ctx, cmp.Or(t.cfg.Listen, t.home.Load().Addr)); err != nil {
 			return err
 		}
 	}
-	defer func() { _ = socket.Close() }()
+	defer func() { _ = conn.Close() }()
 	resetKey, err := t.resetKey()
 	if err != nil {
 		return err
 	}
 	t.quic = &quic.Transport{
-		Conn:                udp.Offload(socket),
+		Conn:                socket.Offload(conn),
 		StatelessResetKey:   resetKey,
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },
@@ -135,8 +135,8 @@ func (t *Transport) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listen for peers: %w", err)
 	}
-	udp.CheckBuffers(socket, t.log)
-	t.log.Info("listening for peers", zap.Stringer("listen_addr", socket.LocalAddr()),
+	socket.CheckBuffers(conn, t.log)
+	t.log.Info("listening for peers", zap.Stringer("listen_addr", conn.LocalAddr()),
 		zap.Int("member", t.home.Load().Number), zap.String("address_book", t.bookHex))
 
 	ctx, cancel := context.WithCancel(ctx)

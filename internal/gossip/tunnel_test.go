@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // tunnel is a socket behind which a tunnel with an MTU of 1,280 bytes, as many VPNs have it, drops what is longer. An IPv4

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quic-go/quic-go/testutils/simnet"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // The tests in this file run in virtual time over a simulated network, so their times are exact on any machine.

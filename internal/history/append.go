@@ -5,9 +5,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 const (
@@ -78,7 +78,7 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	}
 	r.Entry(&s.entry)
 	for i := range s.entry.Items {
-		if item := &s.entry.Items[i]; item.Kind == ledger.Message && !s.needs(m, item.Topic) {
+		if item := &s.entry.Items[i]; item.Kind == leaf.Message && !s.needs(m, item.Topic) {
 			s.hasher.Erase(item)
 		}
 	}

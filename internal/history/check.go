@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 var errWithheld = errors.New("it lacks payloads that this node keeps")
@@ -38,7 +38,7 @@ func (f *Filler) check(o *offers, p *piece) (*segment, error) {
 		return nil, err
 	}
 	withheld := false
-	g, err := theirs.rebuild(Range{first, theirs.last}, func(index uint64, e *ledger.Entry) {
+	g, err := theirs.rebuild(Range{first, theirs.last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
 			if item := &e.Items[i]; needed[item.Topic] && !f.store.Erased(Place{index, item.Number}) {
 				withheld = withheld || item.Erased
@@ -128,7 +128,7 @@ func (o *offers) agree(segments []*segment, same func(*segment) bool) bool {
 func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
 	needed := map[string]bool{}
 	var doubtful []string
-	var e ledger.Entry
+	var e leaf.Entry
 	for c := g.seek(from); c.next(&e); {
 		for i := range e.Items {
 			name := e.Items[i].Topic

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // An erasure is an entry of the replicated state, so that it also reaches nodes that are down, and a member cannot pass off a
@@ -57,9 +57,9 @@ func (s *Store) Erased(p Place) bool {
 }
 
 // redact applies the erasures to an entry, and reports whether that changed it.
-func (s *Store) redact(index uint64, e *ledger.Entry) (changed bool) {
+func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	for i := range e.Items {
-		if item := &e.Items[i]; item.Kind == ledger.Message && !item.Erased && s.Erased(Place{index, item.Number}) {
+		if item := &e.Items[i]; item.Kind == leaf.Message && !item.Erased && s.Erased(Place{index, item.Number}) {
 			item.Erase()
 			changed = true
 		}
@@ -98,7 +98,7 @@ func (s *Store) scrub(index uint64) (Range, error) {
 		return Range{}, err
 	}
 	done, dirty := Range{snapshot.first, snapshot.last}, false
-	var e ledger.Entry
+	var e leaf.Entry
 	for c := snapshot.seek(done.First); !dirty && c.next(&e); {
 		dirty = s.redact(c.index-1, &e)
 	}
@@ -116,5 +116,5 @@ func (s *Store) scrub(index uint64) (Range, error) {
 	if err != nil {
 		return done, err
 	}
-	return done, s.rewrite(g, g.last, func(index uint64, e *ledger.Entry) { s.redact(index, e) })
+	return done, s.rewrite(g, g.last, func(index uint64, e *leaf.Entry) { s.redact(index, e) })
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // exportPatience is how long an export waits in all for indexes that are being fetched from other members.
@@ -40,7 +40,7 @@ func (s *Store) Holds() bool { return s.held.Load() > 0 }
 
 // Write writes the settings, and then the segments up to the machine's index from the newest to the oldest. It leaves out what
 // this node lacks or cannot prove.
-func (x *Export) Write(ctx context.Context, w *blocks.Writer, m *replica.Machine) error {
+func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine) error {
 	from := m.Bridges().Held
 	if x.all != nil {
 		from = 1
@@ -61,7 +61,7 @@ func (x *Export) Write(ctx context.Context, w *blocks.Writer, m *replica.Machine
 		}
 		index = g.first - 1
 		// The files may still have payloads that were erased a moment ago, or that are left out by now.
-		g = t.prove(g, from, func(p Place, item *ledger.Item) {
+		g = t.prove(g, from, func(p Place, item *leaf.Item) {
 			if !item.Erased && (s.Erased(p) || !s.serves(m, p, item.Topic)) {
 				item.Erase()
 			}

@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // A segment's file has its data and a checksum. It is written as a whole, and its name has all that a start needs to know.
@@ -65,7 +65,7 @@ func (s *Store) scan() {
 func (s *Store) write(g *segment) error {
 	err := os.MkdirAll(s.cfg.Dir, 0o700)
 	if err == nil {
-		err = atomicfile.WriteStream(filepath.Join(s.cfg.Dir, g.name()), 0o600, func(to io.Writer) error {
+		err = files.WriteStream(filepath.Join(s.cfg.Dir, g.name()), 0o600, func(to io.Writer) error {
 			_, err := to.Write(g.data)
 			return errors.Join(err, binary.Write(to, binary.BigEndian, g.checksum()))
 		})

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -27,9 +27,9 @@ const (
 // segment must lead to that edge, which proves its entries and the edge before it, and so on backwards.
 type Filler struct {
 	store    *Store
-	members  *ask.Members
+	members  *rpc.Members
 	do       func(func(*replica.Machine)) error
-	question *ask.Question[wish, piece]
+	question *rpc.Question[wish, piece]
 	source   int // the member that is asked first: the last one that helped
 }
 
@@ -45,11 +45,11 @@ type piece struct {
 }
 
 // NewFiller returns the Filler of a store. Do runs a function on the apply goroutine.
-func NewFiller(s *Store, members *ask.Members, do func(func(*replica.Machine)) error) *Filler {
+func NewFiller(s *Store, members *rpc.Members, do func(func(*replica.Machine)) error) *Filler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fetches = true
-	return &Filler{store: s, members: members, do: do, question: ask.Define(members, "segment", s.serve), source: -1}
+	return &Filler{store: s, members: members, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
 }
 
 func (s *Store) serve(_ context.Context, w *wish) (piece, error) {

@@ -11,20 +11,20 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // fillFrom runs a store, whose other members are these, until the test ends.
 func (s *stream) fillFrom(store *Store, others ...*Store) {
-	var members []*ask.Members
+	var members []*rpc.Members
 	var numbers []int
 	var own *Filler
 	for i, each := range append(others, store) {
 		numbers = append(numbers, i)
-		members = append(members, ask.New(ask.Config{
+		members = append(members, rpc.New(rpc.Config{
 			Self: i, Numbers: func() []int { return numbers },
 			Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 				var answer bytes.Buffer
@@ -121,7 +121,7 @@ func TestWhatAllLeftOutIsNotWaitedFor(t *testing.T) {
 }
 
 func TestForgedPieceIsNotDecoded(t *testing.T) {
-	e := ledger.Entry{Items: slices.Repeat([]ledger.Item{{Kind: ledger.Ended}}, 50_000)}
+	e := leaf.Entry{Items: slices.Repeat([]leaf.Item{{Kind: leaf.Ended}}, 50_000)}
 	for size := range uint64(2) {
 		g := newSegment(1, 0, size > 0, &merkle.Edge{})
 		g.add(&e, nil)

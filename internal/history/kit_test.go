@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // stream is a machine with one client, whose transactions are a second apart.
@@ -59,9 +59,9 @@ func (s *stream) apply(cmd replica.Command) {
 	if r.Outcome != replica.Applied {
 		s.t.Fatalf("%T: outcome %d", cmd, r.Outcome)
 	}
-	var e ledger.Entry
+	var e leaf.Entry
 	r.Entry(&e)
-	s.leaves = append(s.leaves, new(ledger.Hasher).Leaf(&e))
+	s.leaves = append(s.leaves, new(leaf.Hasher).Leaf(&e))
 	r.Effects = append(r.Effects, replica.Effect{Kind: replica.Assign}) // jobs of queues may follow any transaction
 	for _, store := range s.stores {
 		store.Append(s.m, &r)
@@ -88,14 +88,14 @@ func (s *stream) expect(store *Store, from uint64) (erased int) {
 	defer cancel()
 	for r := store.Read(from); from <= s.m.Index(); {
 		must(s.t, r.Wait(ctx))
-		must(s.t, r.Scan(func(index uint64, e *ledger.Entry) {
-			if index != from || e.Time != at(index) || index > plain && new(ledger.Hasher).Leaf(e) != s.leaves[index] {
+		must(s.t, r.Scan(func(index uint64, e *leaf.Entry) {
+			if index != from || e.Time != at(index) || index > plain && new(leaf.Hasher).Leaf(e) != s.leaves[index] {
 				s.t.Fatalf("index %d: got %d, %+v", from, index, e)
 			}
 			for _, item := range e.Items {
 				if item.Erased {
 					erased++
-				} else if item.Kind == ledger.Message && index <= plain && !bytes.HasPrefix(item.Payload, fmt.Appendf(nil, "<%d>", index)) {
+				} else if item.Kind == leaf.Message && index <= plain && !bytes.HasPrefix(item.Payload, fmt.Appendf(nil, "<%d>", index)) {
 					s.t.Fatalf("index %d: payload %q", index, item.Payload)
 				}
 			}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // Place names a message.
@@ -43,11 +43,11 @@ func (s *Store) MayExist(p Place) bool {
 	if err != nil {
 		return !errors.Is(err, ErrNotYet)
 	}
-	return slices.ContainsFunc(e.Items, func(i ledger.Item) bool { return i.Kind == ledger.Message && i.Number == p.Number })
+	return slices.ContainsFunc(e.Items, func(i leaf.Item) bool { return i.Kind == leaf.Message && i.Number == p.Number })
 }
 
 // Message returns a copy of an item's message, or nil if it was erased or left out.
-func Message(item *ledger.Item) *replica.Message {
+func Message(item *leaf.Item) *replica.Message {
 	if item.Erased {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
@@ -14,7 +14,7 @@ type Reader struct {
 	store *Store
 	next  uint64
 	at    *scanner // before next; nil: not known
-	entry ledger.Entry
+	entry leaf.Entry
 }
 
 // Read returns a Reader that begins with an index.
@@ -73,7 +73,7 @@ func (r *Reader) enter(g *segment) {
 
 // Scan calls f with the next entries after Wait has succeeded. An entry is valid during the call. Its payloads may be kept, but they
 // keep the whole segment in memory.
-func (r *Reader) Scan(f func(index uint64, e *ledger.Entry)) error {
+func (r *Reader) Scan(f func(index uint64, e *leaf.Entry)) error {
 	for end := r.at.offset + r.Batch; r.at.offset < end && r.at.next(&r.entry); r.next++ {
 		r.store.redact(r.next, &r.entry)
 		f(r.next, &r.entry)
@@ -96,12 +96,12 @@ func (r *Reader) Near() bool {
 }
 
 // Entry returns the entry of an index. The error is ErrNotYet or a *GapError if this node does not have it.
-func (s *Store) Entry(index uint64) (*ledger.Entry, error) {
+func (s *Store) Entry(index uint64) (*leaf.Entry, error) {
 	g, err := s.load(index)
 	if err != nil {
 		return nil, err
 	}
-	var e ledger.Entry
+	var e leaf.Entry
 	if c := g.seek(index); !c.next(&e) {
 		return nil, c.err
 	}

@@ -14,11 +14,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // Bounds on the parts of an export, in bytes. A segment exceeds maxSegment by its last entry.
@@ -58,7 +58,7 @@ func (s Settings) open(dir string) *Store {
 
 // Read takes what Export.Write wrote. It fails if a segment is not part of the machine's stream.
 func (r *Restore) Read(in *bufio.Reader) error {
-	text, err := blocks.Read(in, maxSettings)
+	text, err := codec.ReadBlock(in, maxSettings)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func readSegment(in *bufio.Reader) (g *segment, err error) {
 	if g.last, err = binary.ReadUvarint(in); err != nil {
 		return nil, err
 	}
-	if g.data, err = blocks.Read(in, maxExported); err != nil {
+	if g.data, err = codec.ReadBlock(in, maxExported); err != nil {
 		return nil, err
 	}
 	return g, nil
@@ -119,7 +119,7 @@ func (r *Restore) keep(s *Store, from uint64) error {
 // stays erased, even if the backup is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
-	made := r.trail.prove(g, from, func(p Place, item *ledger.Item) {
+	made := r.trail.prove(g, from, func(p Place, item *leaf.Item) {
 		content, found := gone[p]
 		if !found || item.Erased && r.old.LeavesOut(item.Topic) {
 			return
@@ -146,7 +146,7 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 // erasedOnDisk returns the hashes of the payloads that the old history lacks in a segment's range, though it would keep them.
 func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
 	gone := map[Place]merkle.Hash{}
-	var e ledger.Entry
+	var e leaf.Entry
 	for _, stored := range r.old.segments[r.old.search(g.first):] {
 		old := *stored
 		if old.first > g.last {
@@ -182,7 +182,7 @@ func (r *Restore) Finish() (*Contents, error) {
 	err := r.keep(r.old, 1)
 	if dir := r.new.cfg.Dir; err == nil && dir != "" {
 		err = r.settings.Save(dir)
-		atomicfile.SyncDir(dir) // for the links
+		files.SyncDir(dir) // for the links
 	}
 	c := &r.contents
 	slices.Sort(c.Erased)

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/blocks"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // outline returns the present state as a backup has it.
@@ -37,7 +37,7 @@ func saved(t *testing.T, s *Store) string {
 func exported(t *testing.T, x *Export, m *replica.Machine) []byte {
 	defer x.Close()
 	var file bytes.Buffer
-	must(t, x.Write(t.Context(), blocks.NewWriter(&file), m))
+	must(t, x.Write(t.Context(), codec.NewWriter(&file), m))
 	return file.Bytes()
 }
 

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // stride is the number of entries between two stored edges of the Merkle tree. Any hash of the tree can be computed from one edge and
@@ -56,7 +56,7 @@ func (g *segment) frame(encode func([]byte) []byte) {
 }
 
 // add appends the next entry. Edge returns the tree's edge after it.
-func (g *segment) add(e *ledger.Entry, edge func() merkle.Edge) {
+func (g *segment) add(e *leaf.Entry, edge func() merkle.Edge) {
 	g.frame(e.Append)
 	g.last, g.until = g.last+1, max(g.until, e.Time)
 	if (g.last+1-g.first)%stride == 0 {
@@ -111,7 +111,7 @@ func (c *scanner) skip() []byte {
 }
 
 // next decodes the next entry, and reports whether there was one. Its payloads are part of the segment's data.
-func (c *scanner) next(e *ledger.Entry) bool {
+func (c *scanner) next(e *leaf.Entry) bool {
 	if c.index > c.last {
 		return false
 	}
@@ -136,7 +136,7 @@ func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge 
 
 // extend adds the leaves of the next entries to a tree, up to the one before an index.
 func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node, merkle.Hash)) {
-	var hasher ledger.Hasher
+	var hasher leaf.Hasher
 	for c.index < index && c.err == nil {
 		leaf, err := hasher.LeafOfEncoded(c.skip())
 		if c.err = cmp.Or(c.err, err); seen != nil {
@@ -147,14 +147,14 @@ func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node,
 }
 
 // rebuild returns a new segment with a range of the entries, after edit has seen them. All edges but the first are computed anew.
-func (g *segment) rebuild(r Range, edit func(index uint64, e *ledger.Entry)) (*segment, error) {
+func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*segment, error) {
 	edge, err := g.tree(r.First, nil)
 	if err != nil {
 		return nil, err
 	}
 	made, c := newSegment(r.First, g.after, g.inTree(), &edge), g.seek(r.First)
-	var e ledger.Entry
-	var hasher ledger.Hasher
+	var e leaf.Entry
+	var hasher leaf.Hasher
 	for c.index <= r.Last && c.next(&e) {
 		if edit(c.index-1, &e); g.inTree() {
 			edge.Add(hasher.Leaf(&e), nil)
@@ -166,12 +166,12 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *ledger.Entry)) (*s
 
 // dateByFirst sets after for a segment whose predecessor is not known.
 func (g *segment) dateByFirst() {
-	var first ledger.Entry
+	var first leaf.Entry
 	g.seek(g.first).next(&first)
 	g.after = first.Time - 1
 }
 
-func unchanged(uint64, *ledger.Entry) {}
+func unchanged(uint64, *leaf.Entry) {}
 
 // leadsTo reports whether the tree has the given edge after the segment's last entry.
 func (g *segment) leadsTo(want merkle.Edge) bool {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 const settingsFile = "settings.json"
@@ -45,7 +45,7 @@ func (s Settings) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return atomicfile.WriteStream(path, 0o600, func(to io.Writer) error { return json.NewEncoder(to).Encode(s) })
+	return files.WriteStream(path, 0o600, func(to io.Writer) error { return json.NewEncoder(to).Encode(s) })
 }
 
 func unlessMissing(err error) error {

@@ -19,9 +19,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // Config configures a Store. Only Dir must be set.
@@ -73,8 +73,8 @@ type Store struct {
 
 	// Used by the apply goroutine.
 	recording bool
-	entry     ledger.Entry
-	hasher    ledger.Hasher
+	entry     leaf.Entry
+	hasher    leaf.Hasher
 
 	disk   sync.Mutex // held while files change; taken before mu
 	holds  [holdTicks]uint64

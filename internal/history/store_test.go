@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 func TestReadAndProveFromAnyIndex(t *testing.T) {

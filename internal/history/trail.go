@@ -1,9 +1,9 @@
 package history
 
 import (
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // trail proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
@@ -34,15 +34,15 @@ func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
 }
 
 // prove returns a copy of the part of a segment that can be proven, from an index on, or nil. Edit may erase messages in the copy.
-func (t *trail) prove(g *segment, from uint64, edit func(Place, *ledger.Item)) *segment {
+func (t *trail) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
 		return nil
 	}
 	unproven := false
-	made, err := g.rebuild(Range{from, last}, func(index uint64, e *ledger.Entry) {
+	made, err := g.rebuild(Range{from, last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
-			if item := &e.Items[i]; item.Kind == ledger.Message {
+			if item := &e.Items[i]; item.Kind == leaf.Message {
 				// Every cluster orders a few indexes before it has a tree. They pass if they hold no message.
 				unproven = unproven || !g.inTree()
 				edit(Place{index, item.Number}, item)

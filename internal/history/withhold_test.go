@@ -3,8 +3,8 @@ package history
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // The items have their payloads, as those that are stored for a bridge do.
@@ -16,7 +16,7 @@ func TestWhatIsLeftOutOrErasedIsWithheld(t *testing.T) {
 		topic string
 		want  bool
 	}{{1, "public", false}, {1, "private/1", true}, {2, "public", true}} {
-		if got := store.Withholds(test.index, &ledger.Item{Kind: ledger.Message, Topic: test.topic, Payload: []byte("x")}); got != test.want {
+		if got := store.Withholds(test.index, &leaf.Item{Kind: leaf.Message, Topic: test.topic, Payload: []byte("x")}); got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 const (
@@ -93,7 +93,7 @@ func (s *Store) save(g *segment) bool {
 }
 
 // rewrite replaces a sealed segment by an edited copy that ends at last. The caller holds disk.
-func (s *Store) rewrite(g *segment, last uint64, edit func(uint64, *ledger.Entry)) error {
+func (s *Store) rewrite(g *segment, last uint64, edit func(uint64, *leaf.Entry)) error {
 	s.mu.Lock()
 	old := *g
 	s.mu.Unlock()

@@ -11,9 +11,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/filewatch"
-	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // ErrNone says that there is no certificate, neither in files nor of the node's own.
@@ -31,19 +30,19 @@ type CertificateConfig struct {
 type Certificates struct {
 	config  CertificateConfig
 	current atomic.Pointer[tls.Config]
-	watcher *filewatch.Watcher
-	files   []*filewatch.File // used by Run after NewCertificates
+	watcher *files.Watcher
+	files   []*files.Watched // used by Run after NewCertificates
 }
 
 // NewCertificates reads the files.
 func NewCertificates(config CertificateConfig) (*Certificates, error) {
-	c := &Certificates{config: config, watcher: filewatch.NewWatcher()}
+	c := &Certificates{config: config, watcher: files.NewWatcher()}
 	if c.config.Log == nil {
 		c.config.Log = zap.NewNop()
 	}
 	for _, file := range []string{config.CertFile, config.KeyFile, config.AuthoritiesFile} {
 		if file != "" {
-			watched := filewatch.New(file)
+			watched := files.Watch(file)
 			watched.Log = c.config.Log
 			c.files = append(c.files, watched)
 		}
@@ -158,7 +157,7 @@ func readAuthorities(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := textfile.ReadPEM(path)
+	data, err := files.ReadPEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("read authorities: %w", err)
 	}

@@ -18,9 +18,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // lookEvery is how often Own checks whether its certificate needs to be renewed.
@@ -83,7 +82,7 @@ func NewOwn(config OwnConfig) (*Own, error) {
 // loadAuthority reads the authority's key, or makes it. It returns nil if the key cannot be kept.
 func loadAuthority(config OwnConfig) (*tlsutil.Authority, error) {
 	path := filepath.Join(config.Dir, fmt.Sprintf("authority_%d.pem", config.Node))
-	data, err := textfile.ReadPEM(path)
+	data, err := files.ReadPEM(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return makeAuthority(path, config)
 	}
@@ -115,7 +114,7 @@ func makeAuthority(path string, config OwnConfig) (*tlsutil.Authority, error) {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
-	if err := atomicfile.Write(atomicfile.File{Path: path, Data: text, Mode: 0o600}); err != nil {
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o600}); err != nil {
 		config.Log.Warn("cannot write authority's key; using only a self-signed certificate", zap.Error(err))
 		return nil, nil
 	}
@@ -128,10 +127,10 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 	for _, der := range certificates {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
-	if present, err := textfile.Settings.ReadBytes(path); err == nil && bytes.Equal(present, text) {
+	if present, err := files.Settings.ReadBytes(path); err == nil && bytes.Equal(present, text) {
 		return
 	}
-	if err := atomicfile.Write(atomicfile.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
 		log.Warn("cannot write certificate for clients to trust", zap.Error(err))
 		return
 	}

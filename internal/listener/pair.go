@@ -7,17 +7,17 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/hint"
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // loadPair loads a certificate with its intermediates, and its key.
 func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, error) {
-	cert, err := textfile.ReadPEM(certFile)
+	cert, err := files.ReadPEM(certFile)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	key, err := textfile.ReadPEM(keyFile)
+	key, err := files.ReadPEM(keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate's key: %w", err)
 	}

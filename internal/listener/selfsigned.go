@@ -12,9 +12,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/textfile"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // SelfSigned returns a certificate of the node's key for the names, and writes it to the file for clients to trust. An
@@ -29,7 +28,7 @@ func SelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Log
 		return nil, err
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	if err := atomicfile.Write(atomicfile.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
 		log.Warn("cannot write self-signed certificate; using it from memory", zap.Error(err))
 	} else {
 		log.Info("self-signed certificate written", zap.String("file", path), zap.Strings("names", names))
@@ -39,7 +38,7 @@ func SelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Log
 
 // readCertificate returns the DER of the certificate in a file, or nil.
 func readCertificate(path string) []byte {
-	data, err := textfile.Settings.ReadBytes(path)
+	data, err := files.Settings.ReadBytes(path)
 	if err != nil {
 		return nil
 	}

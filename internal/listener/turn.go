@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // turnConn is the connection below TLS. During the handshake, Read returns data only once the connection has a turn,

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/test/kit"
 )
 

@@ -4,17 +4,17 @@ import (
 	"context"
 	"crypto/sha256"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/assembly"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/epoch"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
 // assembled is the node as its Assembly sees it.
 type assembled struct{ *Node }
 
-func (n *Node) newAssembly() *assembly.Assembly {
-	return assembly.New(assembly.Config{
+func (n *Node) newAssembly() *recovery.Assembly {
+	return recovery.New(recovery.Config{
 		Node: assembled{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
 		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.found.Empty, Bare: n.bare(), Past: n.past(), Seeded: n.seeded(),
 		Now: n.cfg.Now, Logger: n.cfg.Logger,
@@ -44,7 +44,7 @@ func (n assembled) Wake()                              { n.wake() }
 func (n assembled) Fail(err error)                     { n.fail(err) }
 
 func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
-	n.calls.Do(ctx, n.over, func(a *apply.Applier) {
+	n.calls.Do(ctx, n.over, func(a *applier.Applier) {
 		if ok = n.backlog.Bytes() == 0; ok { // else it may be in the middle of a round
 			p, _ := n.beginning(a)
 			round, _ = a.Round()

@@ -6,11 +6,11 @@ import (
 	"io"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // deaf is a Transport that sends nothing.
@@ -23,12 +23,12 @@ func (deaf) Request(context.Context, int, []byte) (io.ReadCloser, error) {
 }
 
 // laggard returns the loop of a node of which nothing runs, and a round of the weight.
-func laggard(t *testing.T, weight int) (*loop, []apply.Stage) {
+func laggard(t *testing.T, weight int) (*loop, []applier.Stage) {
 	t.Helper()
 	l := newLoop(newTestNode(t, 2, nil), deaf{})
 	t.Cleanup(func() { l.timer.Stop() })
-	heavy := &event.Event{Payload: make([]byte, weight-apply.EventOverhead)}
-	return l, []apply.Stage{{Round: consensus.Round{Events: []consensus.Ordered{{Event: heavy}}}}}
+	heavy := &event.Event{Payload: make([]byte, weight-applier.EventOverhead)}
+	return l, []applier.Stage{{Round: consensus.Round{Events: []consensus.Ordered{{Event: heavy}}}}}
 }
 
 // awake reports whether the loop was told to take a turn.
@@ -43,7 +43,7 @@ func awake(l *loop) bool {
 
 // While the applier lags, what clients submitted waits in the pool, which is bounded; then it goes into events again.
 func TestLagHoldsBackPayload(t *testing.T) {
-	l, round := laggard(t, apply.SoftBacklog)
+	l, round := laggard(t, applier.SoftBacklog)
 	s := source{l.node}
 	if err := l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestLagHoldsBackPayload(t *testing.T) {
 
 // When it lags a lot, peers have to wait, too.
 func TestLagHoldsBackPeers(t *testing.T) {
-	l, round := laggard(t, apply.HardBacklog)
+	l, round := laggard(t, applier.HardBacklog)
 	box := l.node.peers[1]
 	l.node.Connected(1)
 	l.node.backlog.Put(round)

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/backup"
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"go.uber.org/zap"
 )
 

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/backup"
-	"github.com/foxmq/foxmq/internal/chunked"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // founded is a durable cluster with an address book.
@@ -218,7 +218,7 @@ func TestAlteredBackup(t *testing.T) {
 	}
 
 	const head = 12
-	plain, err := io.ReadAll(chunked.NewReader(bytes.NewReader(file[head:])))
+	plain, err := io.ReadAll(codec.NewChunkReader(bytes.NewReader(file[head:])))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,14 +231,14 @@ func TestAlteredBackup(t *testing.T) {
 			t.Fatalf("no %s in it", what)
 		}
 		forged := bytes.NewBuffer(bytes.Clone(file[:head]))
-		w := chunked.NewWriter(forged)
+		w := codec.NewChunkWriter(forged)
 		copy(plain[at:], change[1])
 		_, err := w.Write(plain)
 		copy(plain[at:], change[0])
 		if err := errors.Join(err, w.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if err := check(forged.Bytes()); err == nil || errors.Is(err, chunked.ErrDamaged) {
+		if err := check(forged.Bytes()); err == nil || errors.Is(err, codec.ErrDamaged) {
 			t.Errorf("with another %s: %v", what, err)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
 // snapshotEvery is the number of rounds after which the members compare their states, and a node may start again. It must be the

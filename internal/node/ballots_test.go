@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
 // ballotsOf has members vote on round 32: each letter is what one of them says, a dot that it says nothing. The first is
@@ -145,7 +145,7 @@ func TestVoteIsReplaced(t *testing.T) {
 // TestOutvotedNodeSaysWhere: a node that is outvoted ends, and says how far it had applied the stream, if it had.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
-		n := &Node{boot: &boot{applied: apply.NewProgress()}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
+		n := &Node{boot: &boot{applied: applier.NewProgress()}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
 		n.applied.Index.Store(index)
 		n.compare(32)
 		if err := <-n.fatal; !errors.Is(err, ErrDiverged) || !strings.HasSuffix(err.Error(), want) {

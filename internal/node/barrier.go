@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // barrier receives the result of a command when that has been applied on this node.

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -100,7 +100,7 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 	if err := l.persist(r); err != nil || disk.rotated != 1 || disk.appended != 1 {
 		t.Fatalf("%v; %d segments begun, %d events written", err, disk.rotated, disk.appended)
 	}
-	list := apply.Stages(r, l.segment)
+	list := applier.Stages(r, l.segment)
 	if list[0].Snapshot != nil || list[1].Snapshot == nil || list[1].Segment != 1 {
 		t.Errorf("the segment belongs to %+v", list)
 	}

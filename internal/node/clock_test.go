@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/clock"
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // machine is what a cluster's nodes run on, with a clock that may be wrong.

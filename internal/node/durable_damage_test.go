@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // flip changes a bit of each place in a file that others have open where the text stands, and returns how many there are.

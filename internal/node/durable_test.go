@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/fair"
-	"github.com/foxmq/foxmq/internal/level"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // durable is a cluster whose nodes have disks. One that is stopped can start again.

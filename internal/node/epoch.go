@@ -7,24 +7,24 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/assembly"
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
 // Errors of Run when the cluster has begun another epoch (package epoch).
 var (
 	// ErrEpoch: the caller must start the node again, in the new epoch.
-	ErrEpoch = assembly.ErrEpoch
+	ErrEpoch = recovery.ErrEpoch
 	// ErrPast: the epoch began with another state than this node's disk has. The caller must set the data directory aside and start
 	// the node again without it.
 	ErrPast = errors.New("the cluster continued without this node, from another state")
 	// ErrHistories: the others started again without data. An operator must decide which data to keep.
-	ErrHistories = assembly.ErrHistories
+	ErrHistories = recovery.ErrHistories
 )
 
 // openEpoch determines the epoch of the node: that of its data, or without data the latest in its notes.
@@ -77,7 +77,7 @@ func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
 // cross begins the next epoch with the restored state, if that is the one that the members have sealed. It returns ErrEpoch
 // when the disk has it.
-func (n *Node) cross(a *apply.Applier) error {
+func (n *Node) cross(a *applier.Applier) error {
 	p, base := n.beginning(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
 		return ErrPast
@@ -90,7 +90,7 @@ func (n *Node) cross(a *apply.Applier) error {
 }
 
 // begin writes the checkpoint with which the next epoch begins.
-func (n *Node) begin(a *apply.Applier, p *checkpoint.Position, base *driver.Snapshot) error {
+func (n *Node) begin(a *applier.Applier, p *checkpoint.Position, base *driver.Snapshot) error {
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {
 		return fmt.Errorf("begin a log: %w", err)

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
@@ -121,7 +121,7 @@ func TestOneOfTheCopiesIsGone(t *testing.T) {
 		d.boot(i)
 	}
 	for i := range copies {
-		d.awaitReason(i, "waiting for member 3: too many members have lost events that they signed"+assembly.HowToFound)
+		d.awaitReason(i, "waiting for member 3: too many members have lost events that they signed"+recovery.HowToFound)
 	}
 	for i := range copies {
 		if without, err := d.members[i].node.Found(); err != nil || !slices.Equal(without, []int{3}) {

@@ -17,11 +17,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // newTestNode makes a node of a cluster of so many.
@@ -193,7 +193,7 @@ func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 	}
 	defer disk.Close()
 	var records bytes.Buffer
-	w := blocks.NewWriter(&records)
+	w := codec.NewWriter(&records)
 	for _, key := range []string{"b", "c", "d", "a"} { // which should ascend
 		_ = w.Record([]byte(key), make([]byte, 4<<20)) // End returns the error
 	}

@@ -10,10 +10,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 const (
@@ -190,7 +190,7 @@ func (f *follower) take(ctx context.Context, events []*event.Event) error {
 // readPiece reads those events of an answer that have come, at least one, and reports whether more may follow.
 func readPiece(in *bufio.Reader, domain event.Domain) (events []*event.Event, more bool, err error) {
 	for size := 0; len(events) < pieceEvents && size < pieceBytes && (size == 0 || in.Buffered() > 0); {
-		b, err := blocks.Read(in, maxEvent)
+		b, err := codec.ReadBlock(in, maxEvent)
 		if err != nil || len(b) == 0 {
 			return events, false, err
 		}
@@ -199,7 +199,7 @@ func readPiece(in *bufio.Reader, domain event.Domain) (events []*event.Event, mo
 		case err != nil:
 			return nil, false, err
 		case len(rest) > 0:
-			return nil, false, fmt.Errorf("%w: extra bytes after an event", blocks.ErrMalformed)
+			return nil, false, fmt.Errorf("%w: extra bytes after an event", codec.ErrMalformed)
 		}
 		events = append(events, e)
 		size += len(b)

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/foxmq/foxmq/internal/blocks"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // wireEvent returns the encoding of an event that the node made, born in that round.
@@ -31,7 +31,7 @@ func wireEvent(t testing.TB, n *Node, birth uint64) []byte {
 func logOf(round uint64, events ...[]byte) []byte {
 	b := binary.AppendUvarint(nil, round)
 	for _, e := range events {
-		b = blocks.Append(b, e)
+		b = codec.AppendBlock(b, e)
 	}
 	return append(b, 0)
 }
@@ -84,10 +84,10 @@ func TestLogsOfLiars(t *testing.T) {
 		why    error
 	}{
 		{func(*Node) io.Reader { return bytes.NewReader(logOf(9, []byte("garbage"))) }, event.ErrMalformed},
-		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, append(wireEvent(t, n, 6), 1))) }, blocks.ErrMalformed},
+		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, append(wireEvent(t, n, 6), 1))) }, codec.ErrMalformed},
 		{func(*Node) io.Reader {
 			return bytes.NewReader(binary.AppendUvarint(logOf(9)[:1], maxEvent+1))
-		}, blocks.ErrMalformed},
+		}, codec.ErrMalformed},
 		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, sealed(t, n, 6).Append(nil))) }, errForged},
 		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, wireEvent(t, n, 4))) }, errOld},
 		{func(n *Node) io.Reader { b := logOf(9, wireEvent(t, n, 6)); return bytes.NewReader(b[:len(b)-9]) }, io.ErrUnexpectedEOF},
@@ -110,7 +110,7 @@ func TestLogsOfLiars(t *testing.T) {
 func TestLogThatLeadsNowhere(t *testing.T) {
 	n, _, heard := lostNode(t, nil)
 	defer heard()
-	in := bufio.NewReader(&again{bytes: blocks.Append(nil, wireEvent(t, n, 6))})
+	in := bufio.NewReader(&again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))})
 	f := &follower{node: n, peer: 1, birth: 5, begin: 6, pending: 6, idle: idleLog - 100*idleEach}
 	events, _, err := readPiece(in, n.cfg.Domain)
 	if err == nil {
@@ -160,7 +160,7 @@ func TestFollowEndsWithTheNode(t *testing.T) {
 	n := newTestNode(t, 2, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	n.transport = &peersOf{log: func(context.Context, int) (io.ReadCloser, error) {
-		return io.NopCloser(io.MultiReader(bytes.NewReader([]byte{9}), &again{bytes: blocks.Append(nil, wireEvent(t, n, 6))})), nil
+		return io.NopCloser(io.MultiReader(bytes.NewReader([]byte{9}), &again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))})), nil
 	}}
 	n.picture.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
 	go func() {
@@ -199,7 +199,7 @@ func followAfterAnInstall(t *testing.T) {
 		n.picture.Store(&driver.Status{State: driver.Active, Pending: 8, Ancient: 5})
 		log := logOf(12)[:1]
 		for range 4 * pieceEvents {
-			log = blocks.Append(log, wireEvent(t, n, 8))
+			log = codec.AppendBlock(log, wireEvent(t, n, 8))
 		}
 		return bytes.NewReader(append(log, 0)), nil
 	})

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/assembly"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
 // Absent returns the members for which this node waits before it founds the cluster.
@@ -40,6 +40,6 @@ func (f *foundingLog) show(absent []int, now int64, log *zap.Logger) {
 	case now >= f.due:
 		f.due, f.done = 0, true
 		log.Warn("waiting for all members to found the cluster", zap.Ints("missing_members", absent),
-			zap.String("hint", strings.TrimPrefix(assembly.HowToFound, "; ")))
+			zap.String("hint", strings.TrimPrefix(recovery.HowToFound, "; ")))
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/assembly"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
@@ -99,7 +99,7 @@ func TestFoundedByTheOperatorsWord(t *testing.T) {
 		t.Fatalf("founded without %d: %v", without, err)
 	}
 	d.load(0, 50, 0, 1, 2)
-	if _, err := d.members[1].node.Found(); !errors.Is(err, assembly.ErrNotFounding) {
+	if _, err := d.members[1].node.Found(); !errors.Is(err, recovery.ErrNotFounding) {
 		t.Errorf("once more: %v", err)
 	}
 	d.boot(3)

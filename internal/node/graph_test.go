@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 func TestGraphAndLatency(t *testing.T) {

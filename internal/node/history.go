@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/apply"
+	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -11,7 +11,7 @@ import (
 type History interface {
 	// Resume is called first, with the state of the last checkpoint.
 	Resume(m *replica.Machine)
-	apply.History
+	applier.History
 	// Sync is called before a checkpoint is written, since what precedes it is never replayed.
 	Sync(ctx context.Context)
 	// LastErasure returns the index of the latest transaction that erased a message, or 0.

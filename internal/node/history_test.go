@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/assembly"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
@@ -41,7 +41,7 @@ func TestNobodyHasTheData(t *testing.T) {
 		d.agree(0, all...)
 		aside := d.loseAll()
 		for i := range all {
-			d.awaitReason(i, assembly.AllLost+": node "+string(rune('0'+i))+"'s was in "+aside[i]+goOn)
+			d.awaitReason(i, recovery.AllLost+": node "+string(rune('0'+i))+"'s was in "+aside[i]+goOn)
 		}
 		if without, err := d.members[0].node.Found(); err != nil || len(without) > 0 {
 			t.Fatalf("founded without %d: %v", without, err)
@@ -81,7 +81,7 @@ func TestDataAreFoundAgain(t *testing.T) {
 	before, retained := d.agree(0, all...), d.retained(0)
 	aside := d.loseAll()
 	for _, i := range all {
-		d.awaitReason(i, assembly.AllLost+": node "+string(rune('0'+i))+"'s was in "+aside[i]+goOn)
+		d.awaitReason(i, recovery.AllLost+": node "+string(rune('0'+i))+"'s was in "+aside[i]+goOn)
 	}
 	for _, i := range []int{2, 0, 1, 3} {
 		if err := d.halt(i); err != nil {
@@ -102,9 +102,9 @@ func TestOneMemoryIsEnough(t *testing.T) {
 	d.boot(0, 1, 3)
 	d.past = "/elsewhere"
 	d.boot(2)
-	d.awaitReason(2, assembly.AllLost+": node 2's was in /elsewhere"+goOn)
+	d.awaitReason(2, recovery.AllLost+": node 2's was in /elsewhere"+goOn)
 	for _, i := range []int{0, 1, 3} {
-		d.awaitReason(i, assembly.AllLost+goOn)
+		d.awaitReason(i, recovery.AllLost+goOn)
 	}
 	if without, err := d.members[3].node.Found(); err != nil || len(without) > 0 {
 		t.Fatalf("founded without %d: %v", without, err)

@@ -7,22 +7,22 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/backup"
-	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/liveness"
-	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/node/liveness"
+	"github.com/foxmq/foxmq/internal/node/txpool"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // boot is what the nodes of one start share. A Node is a member of one list; when the members change, the next one takes over
 // the machine and all of this, so that clients notice nothing but a pause.
 type boot struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
-	pool    *pending.Pool
+	pool    *txpool.Pool
 	graph   *graph.Recorder
-	applied *apply.Progress
-	calls   apply.Calls
+	applied *applier.Progress
+	calls   applier.Calls
 	wakes   chan struct{} // capacity 1: something happened that the loop should look at
 	over    chan struct{} // closed when the last node has stopped
 
@@ -43,8 +43,8 @@ type boot struct {
 }
 
 func newBoot(cfg *Config) *boot {
-	b := &boot{applied: apply.NewProgress(), calls: make(apply.Calls), wakes: make(chan struct{}, 1), over: make(chan struct{})}
-	b.pool = pending.New(cfg.PoolBytes, b.wake)
+	b := &boot{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: make(chan struct{}, 1), over: make(chan struct{})}
+	b.pool = txpool.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)
 	b.verdict.Store(&liveness.Verdict{})

@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // FuzzHostilePeer has one member of four say what it likes to another, in messages that can be read: each is taken or is an

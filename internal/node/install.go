@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/store"
 )
 

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // The state of TestLargeState.

@@ -9,9 +9,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // Requests about machine levels; docs/wire.md describes them. The first release refuses them, so a peer that does supports only
@@ -53,7 +53,7 @@ func decodeSpeaker(b []byte, members int) (s speaker, clock int64, err error) {
 	next := func() uint64 {
 		x, readErr := binary.ReadUvarint(in)
 		if readErr != nil {
-			err = blocks.ErrMalformed
+			err = codec.ErrMalformed
 		}
 		return x
 	}
@@ -62,7 +62,7 @@ func decodeSpeaker(b []byte, members int) (s speaker, clock int64, err error) {
 	for count := next(); count > 0 && err == nil; count-- {
 		member := next()
 		if member >= uint64(members) || len(s.Without) == members {
-			return speaker{}, 0, blocks.ErrMalformed
+			return speaker{}, 0, codec.ErrMalformed
 		}
 		s.Without = append(s.Without, int(member))
 	}
@@ -78,7 +78,7 @@ type refusal interface {
 // unknown reports whether a peer's program does not support the request.
 func unknown(err error) bool {
 	refused, ok := errors.AsType[refusal](err)
-	return ok && refused.Refusal() == blocks.ErrMalformed.Error()
+	return ok && refused.Refusal() == codec.ErrMalformed.Error()
 }
 
 // askLevel asks a peer which levels it supports.
@@ -106,7 +106,7 @@ func (n *Node) askWord(ctx context.Context, peer int, next uint64, now int64) (*
 	}
 	w, _, err := event.DecodeWord(b)
 	if err == nil && (w.Creator != peer || w.Level != next || !n.signed(&w)) {
-		err = fmt.Errorf("%w: no word of member %d", blocks.ErrMalformed, peer)
+		err = fmt.Errorf("%w: no word of member %d", codec.ErrMalformed, peer)
 	}
 	return &w, err
 }
@@ -127,7 +127,7 @@ func (n *Node) serveWord(ctx context.Context, request []byte, answer io.Writer) 
 	next, err1 := binary.ReadUvarint(in)
 	now, err2 := binary.ReadUvarint(in)
 	if err1 != nil || err2 != nil {
-		return blocks.ErrMalformed
+		return codec.ErrMalformed
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

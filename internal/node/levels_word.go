@@ -9,10 +9,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // errNotReady is the answer to a peer that asks too early for this node's promise.
@@ -147,7 +147,7 @@ func (n *Node) rose(to uint64) {
 	if n.level.Swap(to) == to {
 		return
 	}
-	if to >= ledger.Level {
+	if to >= leaf.Level {
 		n.pool.Salt()
 	}
 	if to >= replica.LevelWithPieces {

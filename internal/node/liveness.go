@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
-	"github.com/foxmq/foxmq/internal/liveness"
+	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // Applied implements liveness.Node. A node whose oldest transaction was in an event that went stale follows the stream, but its

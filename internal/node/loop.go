@@ -5,13 +5,13 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then does what
@@ -127,14 +127,14 @@ func (l *loop) hear() {
 	if l.node.assembly.Founded() {
 		l.driver.Found(now)
 	}
-	if l.node.backlog.Bytes() < apply.HardBacklog {
+	if l.node.backlog.Bytes() < applier.HardBacklog {
 		for peer, box := range l.node.peers {
 			for range len(box.mail) {
 				l.open(peer, <-box.mail, now)
 			}
 		}
 	}
-	if l.node.backlog.Bytes() < apply.SoftBacklog && l.node.pool.News() {
+	if l.node.backlog.Bytes() < applier.SoftBacklog && l.node.pool.News() {
 		l.driver.Submitted(now) // it may make an event now, with a payload from Pool.Fill (source.go); act finds it in Ready
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
@@ -218,7 +218,7 @@ func (l *loop) act() {
 	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
 	l.node.feed.add(r.Persist)
-	l.node.backlog.Put(apply.Stages(&r, l.segment))
+	l.node.backlog.Put(applier.Stages(&r, l.segment))
 	l.segment = 0
 	l.again(r.Stale)
 	l.driver.Advance()

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -28,11 +28,11 @@ const (
 // Concurrency: safe for use by many goroutines.
 type feed struct {
 	mu      sync.Mutex
-	events  queues.FIFO[*event.Event] // guarded by mu
-	dropped uint64                    // how many came before these; guarded by mu
-	bytes   int                       // guarded by mu
-	over    bool                      // no more will come; guarded by mu
-	grown   chan struct{}             // closed when there is news; nil: nobody waits; guarded by mu
+	events  container.FIFO[*event.Event] // guarded by mu
+	dropped uint64                       // how many came before these; guarded by mu
+	bytes   int                          // guarded by mu
+	over    bool                         // no more will come; guarded by mu
+	grown   chan struct{}                // closed when there is news; nil: nobody waits; guarded by mu
 }
 
 func (f *feed) add(events []*event.Event) {
@@ -130,7 +130,7 @@ var errGone = errors.New("these events are no longer in memory")
 func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) error {
 	var r feedRequest
 	if _, err := binary.Decode(request[1:], binary.BigEndian, &r); err != nil {
-		return blocks.ErrMalformed
+		return codec.ErrMalformed
 	}
 	f, pending := n.remains.Load(), uint64(0)
 	if p := n.picture.Load(); r.Epoch == n.epoch && p != nil && !n.bare() {
@@ -142,7 +142,7 @@ func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) 
 	if !ok {
 		return errGone
 	}
-	w := blocks.NewWriter(answer)
+	w := codec.NewWriter(answer)
 	for err := w.Number(pending); err == nil; err = cmp.Or(w.Err(), ctx.Err()) {
 		switch e, grown := f.at(position); {
 		case e != nil:

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // founders returns member 0 of four, and a function that has so many of them vote for a list without one member.

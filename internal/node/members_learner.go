@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/fair"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 const (
@@ -111,7 +111,7 @@ func (n *Node) sayReady(ctx context.Context) {
 func (n *Node) serveReady(request []byte) error {
 	cmd, _ := replica.DecodeCommand(request[1:])
 	if _, ok := cmd.(*replica.Confirm); !ok {
-		return blocks.ErrMalformed
+		return codec.ErrMalformed
 	}
 	if !n.Quorum() {
 		return errNothing

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // ErrTwoLinks ends Run if an epoch has ended in two ways, which takes the keys of more members than may be faulty.
@@ -134,7 +134,7 @@ func (n *Node) askLinks(ctx context.Context, peer int) {
 func (n *Node) serveLinks(request []byte, answer io.Writer) error {
 	at, size := binary.Uvarint(request[1:])
 	if size <= 0 {
-		return blocks.ErrMalformed
+		return codec.ErrMalformed
 	}
 	b := []byte{0}
 	if n.epoch >= at && !n.bare() {

@@ -12,11 +12,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -69,7 +69,7 @@ func rest(ctx context.Context, d time.Duration) bool { return signal(nil).await(
 func (n *Node) ended() bool { return n.change.end.Load() != nil }
 
 // end ends the graph after the round that has just been applied.
-func (n *Node) end(a *apply.Applier, next *membership.List) {
+func (n *Node) end(a *applier.Applier, next *membership.List) {
 	round, _ := a.Round()
 	p, _ := n.beginning(a)
 	n.change.end.Store(&ending{*membership.End(n.domain, next, round, p.Digest()), n.assembly.End()})
@@ -166,7 +166,7 @@ func (n *Node) tellProposals() {
 }
 
 // switchOver puts the link and the state on the disk, and makes the node of the next list. No other goroutine of Run is left.
-func (n *Node) switchOver(ctx context.Context, a *apply.Applier) error {
+func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
 	began, link := n.cfg.Now(), n.links.known()[0]
 	ready, _ := n.Ready()
 	var notes epoch.Notes
@@ -218,7 +218,7 @@ type heritage struct {
 }
 
 // inherit is restore for a node that follows another.
-func (n *Node) inherit(l *loop, a *apply.Applier) (err error) {
+func (n *Node) inherit(l *loop, a *applier.Applier) (err error) {
 	base := n.heritage.base
 	a.Adopt(n.heritage.machine, base.Round, base.Time)
 	n.kept.Store(&checkpoint.OwnVote{Round: base.Round, Digest: n.begun})

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // said is a transport that keeps what it is given to send.

@@ -15,19 +15,19 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/assembly"
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/clock"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/membership"
-	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/verify"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/recovery"
+	"github.com/foxmq/foxmq/internal/node/txpool"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/signatures"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/trace/graph"
+	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
 // Transport carries messages to peers.
@@ -43,7 +43,7 @@ type Transport interface {
 type Consumer interface {
 	// Restored is called first, with the state that the node starts with. The Consumer must not keep the machine.
 	Restored(m *replica.Machine)
-	apply.Consumer
+	applier.Consumer
 }
 
 // Errors of Run after which the node can start again.
@@ -56,7 +56,7 @@ var (
 )
 
 // ErrStopped is returned by methods of a node that stops or has stopped.
-var ErrStopped = pending.ErrStopped
+var ErrStopped = txpool.ErrStopped
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
@@ -128,7 +128,7 @@ type Node struct {
 	domain   event.Domain       // under which its events are signed
 	begun    [sha256.Size]byte  // digest of the state with which the epoch began, which is certified by the link to the epoch; zero in the first
 	quorum   int                // size of a supermajority
-	backlog  *apply.Backlog
+	backlog  *applier.Backlog
 	peers    []*mailbox    // by member; this node's is unused
 	stopped  chan struct{} // closed when Run returns
 
@@ -145,11 +145,11 @@ type Node struct {
 	wasReady bool                            // the node before it was ready
 	next     *Node                           // takes over; set by Run
 
-	verifier  *signatures.Verifier
+	verifier  *verify.Verifier
 	ballots   *ballots
 	clocks    clocks
 	levels    *levels
-	assembly  *assembly.Assembly
+	assembly  *recovery.Assembly
 	transport Transport          // set by Run before anything uses it
 	fatal     chan error         // capacity 1: the error with which Run ends
 	strays    chan struct{}      // capacity 1: the node lacks events that peers may have on their disks
@@ -214,9 +214,9 @@ func (n *Node) init() {
 	n.stopped, n.seated, n.fatal = make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	n.strays, n.installs, n.change.news = make(chan struct{}, 1), make(chan *installation), make(signal, 1)
 	n.served.keep, n.tails.keep = servedFor, tailKept
-	n.verifier = signatures.NewVerifier(n.cfg.Keys)
+	n.verifier = verify.NewVerifier(n.cfg.Keys)
 	n.ballots = newBallots(n.cfg.Self, len(n.peers))
-	n.backlog = apply.NewBacklog(n.wake)
+	n.backlog = applier.NewBacklog(n.wake)
 	n.levels = newLevels(n)
 	n.assembly = n.newAssembly()
 	n.graph.Seat(n.number(), membership.Numbers(n.list.Members))
@@ -281,7 +281,7 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 }
 
 // work runs the node's goroutines until one of them fails.
-func (n *Node) work(ctx context.Context, l *loop, a *apply.Applier, c *checkpointer) error {
+func (n *Node) work(ctx context.Context, l *loop, a *applier.Applier, c *checkpointer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return l.run(ctx) })
 	group.Go(func() error { return a.Run(ctx) })
@@ -341,7 +341,7 @@ func (b *boot) wake() {
 }
 
 // Pool returns the pool to which commands are submitted. Their results come to the Consumer.
-func (b *boot) Pool() *pending.Pool { return b.pool }
+func (b *boot) Pool() *txpool.Pool { return b.pool }
 
 func closed(c <-chan struct{}) bool {
 	select {

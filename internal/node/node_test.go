@@ -7,12 +7,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/node/txpool"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -118,7 +118,7 @@ func TestWithoutQuorumThePoolFills(t *testing.T) {
 		message := replica.Message{Topic: "t", Payload: fmt.Append(nil, count)}
 		err = n.Pool().TrySubmit(fair.Key{}, &replica.Publish{Connection: 2, Message: message}, replica.Token{PacketID: uint16(count + 1)})
 	}
-	if !errors.Is(err, pending.ErrFull) || count < 100 || count > 200 {
+	if !errors.Is(err, txpool.ErrFull) || count < 100 || count > 200 {
 		t.Fatalf("after %d transactions: %v", count, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // extraShare limits the verification of events that decide no round to one part in so many of this machine's time. If several

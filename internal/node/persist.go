@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A checkpoint is due at a round with a snapshot, if the last one was long enough ago or enough was written to the log since. Long

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // onFaultyDisks keeps the logs on disks that lose what was not synced when the power goes.

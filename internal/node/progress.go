@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/foxmq/foxmq/internal/apply"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/applier"
 )
 
 // wait records since when a transaction has been the oldest in the pool.
@@ -40,7 +40,7 @@ func (n *Node) lags() int64 {
 func (l *loop) showProgress(s *driver.Status) {
 	n := l.node
 	n.waits()
-	if s.State != driver.Behind && n.backlog.Bytes() < apply.SoftBacklog {
+	if s.State != driver.Behind && n.backlog.Bytes() < applier.SoftBacklog {
 		n.lagging.Store(0)
 	} else if n.lagging.Load() == 0 {
 		n.lagging.Store(n.cfg.Now())

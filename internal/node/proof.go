@@ -3,8 +3,8 @@ package node
 import (
 	"sync/atomic"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // proof records whether the cluster has ordered a transaction of this node since the node last joined. Connections do not prove

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // TestReasons holds the node to the answers that docs/operations.md lists: scripts of operators look for them.

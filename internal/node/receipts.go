@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/receipt"
+	"github.com/foxmq/foxmq/internal/history/receipt"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // lookVotes is how often a request for a certificate looks at the votes, and submits a tick if the node is idle.
@@ -25,8 +25,8 @@ func (h *Host) Reach(ctx context.Context, index uint64) error {
 			return fmt.Errorf("index %d has not been ordered yet", index)
 		}
 	}
-	if at := h.level.Load(); at < ledger.Level {
-		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level", ledger.Level, at)
+	if at := h.level.Load(); at < leaf.Level {
+		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level", leaf.Level, at)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (n *Node) votesForLink() int {
 		n.change.since = time.Now()
 		time.AfterFunc(lastVoteWithin, n.change.news.raise)
 	}
-	if n.Level() >= ledger.Level && time.Since(n.change.since) < lastVoteWithin {
+	if n.Level() >= leaf.Level && time.Since(n.change.since) < lastVoteWithin {
 		return n.quorum
 	}
 	return n.ballots.enough

@@ -7,11 +7,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -67,7 +67,7 @@ var ErrCorrupt = errors.New("the data directory is corrupt")
 const replayPiece = 256
 
 // restore restores the driver and the machine from the disk.
-func (n *Node) restore(ctx context.Context, l *loop, a *apply.Applier) error {
+func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.cfg.Disk == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (n *Node) report(r *store.Recovered) error {
 }
 
 // restoreCheckpoint restores the driver and the machine from the last checkpoint, whose parts must belong together.
-func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *apply.Applier, r *store.Recovered) error {
+func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applier, r *store.Recovered) error {
 	m, err := checkpoint.DecodeMeta(r.Meta)
 	if err != nil {
 		return corrupt(err)
@@ -200,7 +200,7 @@ func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 }
 
 // replay replays the log since the checkpoint, and applies the rounds that this decides. It returns the number of events.
-func (n *Node) replay(ctx context.Context, l *loop, a *apply.Applier) (events int, err error) {
+func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events int, err error) {
 	err = n.pieces(ctx, n.cfg.Disk.Replay, func(piece []*event.Event) {
 		events += len(piece)
 		for _, e := range piece {
@@ -209,7 +209,7 @@ func (n *Node) replay(ctx context.Context, l *loop, a *apply.Applier) (events in
 		n.feed.add(piece)
 		l.driver.Replay(piece, n.cfg.Now())
 		r := l.driver.Ready()
-		for _, s := range apply.Stages(&r, 0) {
+		for _, s := range applier.Stages(&r, 0) {
 			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later ones are not in the next epoch
 				a.Replay(&s)
 			}

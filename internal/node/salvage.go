@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 

@@ -9,12 +9,12 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/blocks"
-	"github.com/foxmq/foxmq/internal/checkpoint"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/fair"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 const (
@@ -117,7 +117,7 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 		return errNothing
 	}
 	defer n.served.release(c)
-	w := blocks.NewWriter(answer)
+	w := codec.NewWriter(answer)
 	err := c.item.Records(r.after, w.Record)
 	if err != nil && w.Err() == nil {
 		return n.unreadable(err)

@@ -8,10 +8,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/blocks"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // tailKept is how long the log after a checkpoint is kept for a peer that was offered the checkpoint, since the last read.
@@ -59,7 +59,7 @@ func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 	}
 	defer n.tails.release(t)
 	n.cfg.Logger.Info("sending log to peer", n.named(peer), zap.Uint64("birth_round", birth))
-	w := blocks.NewWriter(answer)
+	w := codec.NewWriter(answer)
 	_ = w.Number(p.Pending) // End returns the error
 	err := n.eachRecord(t.item, func(record []byte) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/pending"
+	"github.com/foxmq/foxmq/internal/node/txpool"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // gate is a consumer that applies nothing before it is opened.
@@ -52,7 +52,7 @@ func TestSlowApplierPushesBack(t *testing.T) {
 	for err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{}); err == nil; own++ {
 		err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{PacketID: uint16(own + 1)})
 	}
-	if !errors.Is(err, pending.ErrFull) {
+	if !errors.Is(err, txpool.ErrFull) {
 		t.Errorf("after %d transactions: %v", own, err)
 	}
 	before := slow.node.Status()

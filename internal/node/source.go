@@ -1,6 +1,6 @@
 package node
 
-import "github.com/foxmq/foxmq/internal/apply"
+import "github.com/foxmq/foxmq/internal/node/applier"
 
 // source is the pool for the driver. It is empty while the applier lags, and when the graph has ended.
 type source struct{ node *Node }
@@ -11,12 +11,12 @@ const slowPayload = 2 << 10
 
 // Waiting implements driver.Source.
 func (s source) Waiting() bool {
-	return s.node.backlog.Bytes() < apply.SoftBacklog && !s.node.ended() && s.node.pool.Waiting()
+	return s.node.backlog.Bytes() < applier.SoftBacklog && !s.node.ended() && s.node.pool.Waiting()
 }
 
 // Fill implements driver.Source.
 func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
-	if s.node.backlog.Bytes() >= apply.SoftBacklog || s.node.ended() {
+	if s.node.backlog.Bytes() >= applier.SoftBacklog || s.node.ended() {
 		return dst
 	}
 	if s.node.unwritten.Load() {

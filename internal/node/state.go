@@ -3,16 +3,16 @@ package node
 import (
 	"context"
 
-	"github.com/foxmq/foxmq/internal/apply"
-	"github.com/foxmq/foxmq/internal/checkpoint"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // Do runs f on the goroutine that owns the machine, between two transactions: every result up to Machine.Index has
 // been given to the Consumer, and none after. It returns when f has; ErrStopped if f is never run.
 func (b *boot) Do(f func(*replica.Machine)) error {
-	if !b.calls.Do(context.Background(), b.over, func(a *apply.Applier) { f(a.Machine()) }) {
+	if !b.calls.Do(context.Background(), b.over, func(a *applier.Applier) { f(a.Machine()) }) {
 		return ErrStopped
 	}
 	return nil
@@ -24,8 +24,8 @@ type watcher struct {
 	jobs chan<- job // to the checkpointer, which is idle when one is due
 }
 
-func (n *Node) newApplier(c Consumer, jobs chan<- job) *apply.Applier {
-	return apply.New(apply.Config{
+func (n *Node) newApplier(c Consumer, jobs chan<- job) *applier.Applier {
+	return applier.New(applier.Config{
 		List: n.list, Self: n.number(), Signed: n.signed, Durable: n.cfg.Disk != nil,
 		Backlog: n.backlog, Calls: n.calls, Progress: n.applied,
 		Node: watcher{n, jobs}, History: n.cfg.History, Pool: n.pool, Graph: n.graph, Consumer: c,
@@ -48,7 +48,7 @@ func (n watcher) Watch(m *replica.Machine, results []replica.Result) {
 
 // Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
 // checkpointer. If the next list of members is decided, the graph ends instead.
-func (n watcher) Vote(a *apply.Applier, s *apply.Stage) {
+func (n watcher) Vote(a *applier.Applier, s *applier.Stage) {
 	if next := a.Machine().Poll().Decided; next != nil {
 		n.end(a, next)
 		return
@@ -74,7 +74,7 @@ func (n watcher) Vote(a *apply.Applier, s *apply.Stage) {
 
 // beginning returns the position with which the next epoch would begin if it began now, and its consensus snapshot. The round
 // is the next one at which members compare their states, so that they can certify it.
-func (n *Node) beginning(a *apply.Applier) (*checkpoint.Position, *driver.Snapshot) {
+func (n *Node) beginning(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()
 	base := driver.Beginning((round/snapshotEvery+1)*snapshotEvery, time)

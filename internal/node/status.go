@@ -4,11 +4,11 @@ import (
 	"encoding/hex"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/checkpoint"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/latency"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
 // Status describes the node. Its parts are read one after the other, not atomically. Counters start at 0 with the node.
@@ -32,7 +32,7 @@ type Status struct {
 	PoolBytes    int `json:"pool_bytes"`    // and what they count
 	BacklogBytes int `json:"backlog_bytes"` // ordered and not applied yet
 
-	OrderLatency latency.Histogram `json:"order_latency"` // of transactions submitted here, until they were applied
+	OrderLatency histogram.Histogram `json:"order_latency"` // of transactions submitted here, until they were applied
 
 	StaleEvents   uint64         `json:"stale_events"`          // own events that were never ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // TestThrottleChargesWhatIsBeyondTheShare: the first fifth of a second is free, then five seconds pass for each that is

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A node that catches up may get so many answers of a peer for nothing, one behind the other, each of so many events as

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/fair"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // tickInterval is the shortest time between two ticks of a node, and the time that each node gives the one before it in the

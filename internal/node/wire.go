@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/blocks"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // Requests of a node that is lost; docs/wire.md describes them and the answers.
@@ -41,7 +41,7 @@ func (r *fetchRequest) append(dst []byte) []byte {
 func decodeFetchRequest(b []byte) (*fetchRequest, error) {
 	const fixed = 1 + sha256.Size + 8
 	if len(b) < fixed || b[0] != askCheckpoint {
-		return nil, blocks.ErrMalformed
+		return nil, codec.ErrMalformed
 	}
 	r := &fetchRequest{round: binary.BigEndian.Uint64(b[1+sha256.Size:]), after: b[fixed:]}
 	copy(r.digest[:], b[1:])
@@ -57,7 +57,7 @@ func (r *logRequest) append(dst []byte) []byte {
 
 func decodeLogRequest(b []byte) (*logRequest, error) {
 	if len(b) != 1+8 || b[0] != askLog {
-		return nil, blocks.ErrMalformed
+		return nil, codec.ErrMalformed
 	}
 	return &logRequest{birth: binary.BigEndian.Uint64(b[1:])}, nil
 }

@@ -7,9 +7,9 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/blocks"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 func FuzzFetchRequest(f *testing.F) {
@@ -35,8 +35,8 @@ func FuzzLogRequest(f *testing.F) {
 
 func FuzzPiece(f *testing.F) {
 	n := newTestNode(f, 1, nil)
-	f.Add(blocks.Append(blocks.Append(nil, wireEvent(f, n, 6)), nil))
-	f.Add(blocks.Append(nil, wireEvent(f, n, 7)))
+	f.Add(codec.AppendBlock(codec.AppendBlock(nil, wireEvent(f, n, 6)), nil))
+	f.Add(codec.AppendBlock(nil, wireEvent(f, n, 7)))
 	f.Add(binary.AppendUvarint(nil, maxEvent+1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		in := bufio.NewReader(bytes.NewReader(b))

@@ -3,7 +3,7 @@ package replica
 import (
 	"cmp"
 
-	"github.com/foxmq/foxmq/internal/share"
+	"github.com/foxmq/foxmq/internal/util/share"
 )
 
 // A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.

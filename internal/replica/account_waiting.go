@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"maps"
 
-	"github.com/foxmq/foxmq/internal/share"
+	"github.com/foxmq/foxmq/internal/util/share"
 )
 
 // A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. Each counts

@@ -3,14 +3,14 @@ package replica
 import (
 	"math"
 
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // bans holds the active bans. The brokers enforce them, because the machine knows neither users nor addresses.
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban
-	ending   queues.Heap[*ban] // bans that expire, the earliest first
+	ending   container.Heap[*ban] // bans that expire, the earliest first
 }
 
 // ban is a ban in the state.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // bridgeCommand is a command that concerns bridges. The outcome is Unknown if it names a bridge that does not exist.

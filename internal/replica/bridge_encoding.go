@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // ValidBridgeName reports whether a name consists of lower-case letters, digits, - and _, and begins with neither of the last two.

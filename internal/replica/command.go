@@ -3,7 +3,7 @@ package replica
 import (
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // Conn identifies a client connection. It is unique in the cluster for all time: Number counts the connections of one
@@ -192,7 +192,7 @@ type Header struct {
 }
 
 // MaxHeader is the maximum size of an encoded Header with its salt, in bytes.
-const MaxHeader = 1 + len(ledger.Salt{}) + 2*binary.MaxVarintLen64
+const MaxHeader = 1 + len(leaf.Salt{}) + 2*binary.MaxVarintLen64
 
 // MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of 16 MiB, and for a
 // CONNECT with a client ID and a will of the maximum size.

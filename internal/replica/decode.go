@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // ErrMalformed is wrapped by all errors of DecodeCommand and Load.

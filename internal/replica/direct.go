@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // A direct message, on $to/<client id>/…, goes to one session. It has no Deliver effect, so no subscription, history, bridge or

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/ledger"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 func (r *reloaded) expect(cmd replica.Command, outcome replica.Outcome, want ...replica.Kind) *replica.Result {
@@ -37,7 +37,7 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 	r.apply(1, &replica.Connect{Connection: 1, ClientID: "a/b", User: "ann", Expiry: 9})
 	r.expect(directTo("$to/a%2fb/x", 0), replica.Applied, replica.Undeliverable)
 
-	var kept ledger.Entry
+	var kept leaf.Entry
 	if r.expect(directTo("$to/a%2Fb/x", 1), replica.Applied, replica.Direct, replica.Send).Entry(&kept); len(kept.Items) > 0 {
 		t.Errorf("history, bridges and receipts get %+v", kept.Items)
 	}

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/loss"
+import "github.com/foxmq/foxmq/internal/replica/loss"
 
 // The machine reports the acknowledged messages that it drops in Result.Drops. The reports are not part of the state or of any
 // digest, so they are made at every level. A message that is refused is not lost, since its publisher is told; only

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // test/losses drops messages in every way on a real node. These tests are about what only looks like a loss.

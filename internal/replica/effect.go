@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // Kind is the kind of an Effect.
@@ -168,5 +168,5 @@ type Result struct {
 
 	Event  [8]byte // start of the ID of the event that carried the transaction
 	InTree bool    // the transaction has a leaf in the tree over the stream, as all have from ledger.Level on
-	salt   ledger.Salt
+	salt   leaf.Salt
 }

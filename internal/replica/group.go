@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // group is a shared subscription. Each message is sent to one of its members, which may be connected to any node. A

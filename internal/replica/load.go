@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 

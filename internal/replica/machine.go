@@ -3,13 +3,13 @@ package replica
 import (
 	"crypto/sha256"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // Machine is the replicated state. See the package comment.
@@ -140,7 +140,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.enter(res)
 	}
 	d := decoder{rest: tx, level: m.level, topics: &m.topics}
-	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= ledger.Level
+	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= leaf.Level
 	if res.InTree {
 		res.salt = d.salt()
 	}

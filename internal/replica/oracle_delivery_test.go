@@ -6,8 +6,8 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // forgetExpired takes out of a queue what has expired before it could be sent.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // oracleReplay is a copy of the retained messages that a subscription has yet to get. The machine has a cursor instead.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // slowWork says what work queues do with plain lists. Times are in seconds.

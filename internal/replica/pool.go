@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/share"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/share"
 )
 
 // LevelWithShares is the first level at which users have shares of the pools and quotas (docs/decisions/0012-shares.md).

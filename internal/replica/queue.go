@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // queue holds the unfinished deliveries of a session at QoS 1 and 2.
@@ -22,7 +22,7 @@ type queue struct {
 	replayed int                        // number of those that are retained messages for new subscriptions
 	direct   struct{ count, bytes int } // those with a body.sender; they have limits of their own, and take no room from the others
 	bytes    int                        // size of the others
-	expiring queues.Heap[*block]        // those with expiring deliveries from offered on (queue_expiry.go)
+	expiring container.Heap[*block]     // those with expiring deliveries from offered on (queue_expiry.go)
 }
 
 // fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the result of

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/loss"
+import "github.com/foxmq/foxmq/internal/replica/loss"
 
 // Only deliveries that were never offered to a connection expire in the state. Others may have been sent, which only the
 // connection's node can tell.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
 )
 
 // mixture draws the commands of all features together. It has no oracle, and learns what it needs from the effects.

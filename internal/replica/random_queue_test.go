@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"pgregory.net/rapid"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // The machine has no access to the history. For a lasting session it keeps a bookmark, and the connection's node submits the next

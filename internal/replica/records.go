@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // Kinds of records, which are the first byte of their keys. Records only refer to records of lower kinds, so that Load

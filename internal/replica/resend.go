@@ -3,7 +3,7 @@ package replica
 import (
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // LevelWithResend is the first level at which a message that a bridge has set aside can be sent again.

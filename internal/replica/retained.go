@@ -3,8 +3,8 @@ package replica
 import (
 	"cmp"
 
-	"github.com/foxmq/foxmq/internal/queues"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Retained is a retained message with the position in the stream at which it was set.
@@ -28,7 +28,7 @@ type retained struct {
 	changes  *changes
 	accounts accounts
 	topics   topic.Names[*retainedEntry]
-	expiring queues.Heap[*retainedEntry] // the earliest deadline first
+	expiring container.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
 }
 

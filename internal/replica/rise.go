@@ -3,8 +3,8 @@ package replica
 import (
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Rise raises the machine to a higher level (package level), which applies from the next transaction on. A Rise without

@@ -3,7 +3,7 @@ package replica
 import (
 	"math"
 
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // timer triggers a session's will or end at a consensus time. The zero value is a stopped timer.
@@ -34,7 +34,7 @@ func (t *timer) Before(other *timer) bool {
 func (t *timer) Moved(place int) { t.place = place }
 
 // schedule has timers, the earliest first.
-type schedule = queues.Heap[*timer]
+type schedule = container.Heap[*timer]
 
 // start adds the timer to a schedule.
 func (t *timer) start(in *schedule) {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.

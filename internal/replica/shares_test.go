@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/loss"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // town is a machine with small pools, and clients of several users.

@@ -4,19 +4,19 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at ledger.Level or above.
 type tree struct {
 	mark
-	ledger.Tree
+	leaf.Tree
 
 	// Not part of the state:
 	event event.ID // see Enter
-	entry ledger.Entry
+	entry leaf.Entry
 }
 
 // recordTree is the kind of the record with the tree's edge. It refers to the meta record only.
@@ -30,7 +30,7 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.decoder.rest)
 	l.decoder.rest = rest
-	l.check(err == nil && m.level >= ledger.Level && edge.Size > 0 && edge.Size <= m.index, "tree")
+	l.check(err == nil && m.level >= leaf.Level && edge.Size > 0 && edge.Size <= m.index, "tree")
 	return &m.tree
 }
 
@@ -41,15 +41,15 @@ func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 func (m *Machine) Tree() merkle.Edge { return *m.tree.Edge() }
 
 // TreeHead returns the head of that tree.
-func (m *Machine) TreeHead() ledger.Head { return ledger.HeadOf(m.tree.Edge(), m.index) }
+func (m *Machine) TreeHead() leaf.Head { return leaf.HeadOf(m.tree.Edge(), m.index) }
 
 // keptItems is the largest capacity of tree.entry that is kept for reuse.
 const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (ledger.Salt{}) { // its node had not seen the rise yet; clients know only the start of an event's ID
-		res.salt = derive(ledger.Salt(t.event[16:]), res.Index)
+	if res.salt == (leaf.Salt{}) { // its node had not seen the rise yet; clients know only the start of an event's ID
+		res.salt = derive(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
 	t.Add(&t.entry)
@@ -59,7 +59,7 @@ func (t *tree) add(res *Result) {
 }
 
 // Entry sets e to what is kept of the result. It reuses the memory of e.Items, which share the messages' bytes.
-func (r *Result) Entry(e *ledger.Entry) {
+func (r *Result) Entry(e *leaf.Entry) {
 	clear(e.Items)
 	e.Time, e.Gaps, e.Event, e.Items = r.Time+r.Gaps, r.Gaps, r.Event, e.Items[:0]
 	messages := uint32(0)
@@ -69,10 +69,10 @@ func (r *Result) Entry(e *ledger.Entry) {
 		if kind == 0 {
 			continue
 		}
-		e.Items = append(e.Items, ledger.Item{})
+		e.Items = append(e.Items, leaf.Item{})
 		it := &e.Items[len(e.Items)-1]
 		it.Kind, it.Node, it.ClientID, it.User = kind, effect.Conn.Node, effect.ClientID, effect.User
-		if m := effect.Message; kind == ledger.Message {
+		if m := effect.Message; kind == leaf.Message {
 			it.Number, it.Salt, it.Topic, it.Properties, it.Payload = messages, r.salt, m.Topic, m.Properties, m.Payload
 			it.QoS, it.Retain, it.HasExpiry, it.Expiry = m.QoS, m.Retain, m.HasExpiry, m.Expiry
 			messages++
@@ -82,15 +82,15 @@ func (r *Result) Entry(e *ledger.Entry) {
 		return
 	}
 	for i := range e.Items { // a receipt shows its message's salt, which must not reveal the others'
-		if it := &e.Items[i]; it.Kind == ledger.Message {
+		if it := &e.Items[i]; it.Kind == leaf.Message {
 			it.Salt = derive(r.salt, uint64(it.Number))
 		}
 	}
 }
 
 // itemKinds maps the kinds of effects that are kept to those of their items.
-var itemKinds = [256]ledger.Kind{
-	Deliver: ledger.Message, Connected: ledger.Connected, Superseded: ledger.Superseded, Ended: ledger.Ended, Dismissed: ledger.Dismissed,
+var itemKinds = [256]leaf.Kind{
+	Deliver: leaf.Message, Connected: leaf.Connected, Superseded: leaf.Superseded, Ended: leaf.Ended, Dismissed: leaf.Dismissed,
 }
 
 // saltMark precedes the salt of a transaction. No header starts with it, because incarnations count from 1.
@@ -102,15 +102,15 @@ func AppendSalt(dst []byte, high, low uint64) []byte {
 }
 
 // salt reads what AppendSalt may have written.
-func (d *decoder) salt() (s ledger.Salt) {
+func (d *decoder) salt() (s leaf.Salt) {
 	if len(d.rest) > len(s) && d.rest[0] == saltMark {
-		s, d.rest = ledger.Salt(d.rest[1:]), d.rest[1+len(s):]
+		s, d.rest = leaf.Salt(d.rest[1:]), d.rest[1+len(s):]
 	}
 	return s
 }
 
 // derive returns the nth of many salts that reveal neither the secret nor each other.
-func derive(secret ledger.Salt, n uint64) ledger.Salt {
+func derive(secret leaf.Salt, n uint64) leaf.Salt {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
-	return ledger.Salt(sum[:])
+	return leaf.Salt(sum[:])
 }

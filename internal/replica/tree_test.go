@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/ledger"
-	"github.com/foxmq/foxmq/internal/merkle"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
 // salted is do for a transaction with salt.
@@ -19,29 +19,29 @@ func (b *bencher) salted(high, low uint64, cmd replica.Command) {
 	b.header.Number++
 }
 
-func (b *bencher) entry() *ledger.Entry {
-	e := &ledger.Entry{}
+func (b *bencher) entry() *leaf.Entry {
+	e := &leaf.Entry{}
 	b.res.Entry(e)
 	return e
 }
 
 func TestTreeBeginsAtItsLevel(t *testing.T) {
 	b, disk := newBencher(), records{}
-	b.Raise(ledger.Level - 1)
+	b.Raise(leaf.Level - 1)
 	user := strings.Repeat("alice", 100)
 	connect := &replica.Connect{Connection: 1, ClientID: "c", User: user}
 	if b.do(connect); b.res.Outcome != replica.Invalid {
 		t.Errorf("a user name below the level: %v", b.res.Outcome)
 	}
-	if b.salted(1, 2, &replica.Tick{}); b.res.Outcome != replica.Ignored || b.TreeHead() != (ledger.Head{}) {
+	if b.salted(1, 2, &replica.Tick{}); b.res.Outcome != replica.Ignored || b.TreeHead() != (leaf.Head{}) {
 		t.Errorf("salt below the level: %v, %+v", b.res.Outcome, b.TreeHead())
 	}
 	b.header.Number--
-	b.Raise(ledger.Level)
+	b.Raise(leaf.Level)
 	var want merkle.Edge
 	for _, cmd := range []replica.Command{connect, connect, &replica.Tick{}, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}}} {
 		b.salted(1, 2, cmd)
-		want.Add(new(ledger.Hasher).Leaf(b.entry()), nil)
+		want.Add(new(leaf.Hasher).Leaf(b.entry()), nil)
 		err := disk.flush(b.Machine)
 		if err == nil {
 			b.Machine, err = replica.Load(1, replica.DefaultLimits, disk.sorted())
@@ -50,10 +50,10 @@ func TestTreeBeginsAtItsLevel(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := b.TreeHead(); got != (ledger.Head{First: 3, Last: 6, Root: want.Root()}) {
+	if got := b.TreeHead(); got != (leaf.Head{First: 3, Last: 6, Root: want.Root()}) {
 		t.Errorf("head %+v", got)
 	}
-	if m := b.entry().Items[0]; m.User != user || m.Salt != (ledger.Salt{7: 1, 15: 2}) {
+	if m := b.entry().Items[0]; m.User != user || m.Salt != (leaf.Salt{7: 1, 15: 2}) {
 		t.Errorf("message %+v", m)
 	}
 	if b.do(&replica.End{Connection: 1}); b.Counts().SessionBytes != 0 {
@@ -63,9 +63,9 @@ func TestTreeBeginsAtItsLevel(t *testing.T) {
 
 func TestEveryMessageHasItsOwnSalt(t *testing.T) {
 	b := newBencher()
-	b.Raise(ledger.Level)
+	b.Raise(leaf.Level)
 	b.Enter(event.ID{31: 1})
-	var items []ledger.Item
+	var items []leaf.Item
 	for c := range uint64(3) {
 		b.do(&replica.Connect{Connection: c + 1, ClientID: fmt.Sprint(c), Will: &replica.Message{Topic: "will"}})
 		b.do(&replica.Publish{Connection: c + 1, Message: replica.Message{Topic: "unsalted"}})
@@ -73,7 +73,7 @@ func TestEveryMessageHasItsOwnSalt(t *testing.T) {
 	}
 	b.header = replica.Header{Incarnation: 2}
 	b.salted(1, 2, &replica.Tick{})
-	salts := map[ledger.Salt]bool{{}: true, {7: 1, 15: 2}: true}
+	salts := map[leaf.Salt]bool{{}: true, {7: 1, 15: 2}: true}
 	for _, it := range append(items, b.entry().Items...) {
 		salts[it.Salt] = true
 	}
@@ -85,7 +85,7 @@ func TestEveryMessageHasItsOwnSalt(t *testing.T) {
 func TestLateMessageKeepsItsUser(t *testing.T) {
 	for user, want := range map[string]replica.Outcome{"alice": replica.Applied, "bob": replica.Stale} {
 		b := newBencher()
-		b.Raise(ledger.Level)
+		b.Raise(leaf.Level)
 		b.do(&replica.Connect{Connection: 1, ClientID: "c", User: "alice"})
 		b.do(&replica.Connect{Connection: 2, ClientID: "c", User: user})
 		b.do(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}})
@@ -98,7 +98,7 @@ func TestLateMessageKeepsItsUser(t *testing.T) {
 // BenchmarkTree measures what salt and tree add to a PUBLISH, with the digest of its result.
 func BenchmarkTree(b *testing.B) {
 	for _, size := range []int{16, 64, 1024} {
-		for _, level := range []int{ledger.Level - 1, ledger.Level} {
+		for _, level := range []int{leaf.Level - 1, leaf.Level} {
 			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, level), func(b *testing.B) {
 				m, salts := newBencher(), rand.NewChaCha8([32]byte{})
 				m.Raise(level)
@@ -107,7 +107,7 @@ func BenchmarkTree(b *testing.B) {
 				var digest []byte
 				b.ReportAllocs()
 				for b.Loop() {
-					if level == ledger.Level {
+					if level == leaf.Level {
 						m.salted(salts.Uint64(), salts.Uint64(), publish)
 					} else {
 						m.do(publish)

@@ -3,7 +3,7 @@ package replica
 import (
 	"math"
 
-	"github.com/foxmq/foxmq/internal/ledger"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // MaxUser is the maximum length of Connect.User in bytes.
@@ -23,7 +23,7 @@ func (d *decoder) user(present bool) string {
 		return ""
 	}
 	name := d.block(MaxUser)
-	if len(name) == 0 || d.level < ledger.Level {
+	if len(name) == 0 || d.level < leaf.Level {
 		d.fail("user")
 	}
 	return string(name)

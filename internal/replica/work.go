@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/queues"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs
@@ -52,8 +52,8 @@ type work struct {
 	byName   map[string]*workQueue
 	dropping topic.Trie[*workQueue, struct{}] // the filters of those that drop when they are full
 	refusing topic.Trie[*workQueue, struct{}] // of the others
-	idle     queues.Heap[*workQueue]          // those without members that expire
-	expiring queues.Heap[*jobExpiry]          // of the waiting jobs
+	idle     container.Heap[*workQueue]       // those without members that expire
+	expiring container.Heap[*jobExpiry]       // of the waiting jobs
 
 	bytes int64 // of all jobs, as they count towards Limits.QueuedBytes
 
@@ -79,13 +79,13 @@ type workQueue struct {
 type lane struct {
 	queue    *workQueue
 	name     string
-	waiting  queues.Heap[*job]
+	waiting  container.Heap[*job]
 	assigned map[*job]struct{}
 	jobs     int // of both
 	bytes    int // their size
 	workers  map[*session]*worker
-	ready    queues.Heap[*worker] // those that can take a job
-	due      bool                 // it is in work.due
+	ready    container.Heap[*worker] // those that can take a job
+	due      bool                    // it is in work.due
 }
 
 // heapIndex is 1 + the index of an item in its heap, or 0 if it is not there.
@@ -95,7 +95,7 @@ type heapIndex int
 func (h *heapIndex) Moved(index int) { *h = heapIndex(index + 1) }
 
 // pull removes an item from a heap, if it is there.
-func pull[T queues.Item[T]](heap *queues.Heap[T], at heapIndex) {
+func pull[T container.Item[T]](heap *container.Heap[T], at heapIndex) {
 	if at > 0 {
 		heap.Remove(int(at) - 1)
 		if cap(*heap) > 64 { // small ones fill and drain all the time

@@ -3,8 +3,8 @@ package replica
 import (
 	"math"
 
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // QueueTerms is what a Subscribe needs to join work queues.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/loss"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // job is a message in a work queue. It either waits, or is assigned to a connected session.

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // worker is the membership of a session in a lane.

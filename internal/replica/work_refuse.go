@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/topic"
+import "github.com/foxmq/foxmq/internal/mqtt/topic"
 
 // A work queue that refuses drops nothing for its own limits. A Publish that it has no room for is Refused, and has no effect at all.
 // What cannot be refused is taken beyond the limits: wills, imports, and dead letters. Full dead letters make it refuse too, which

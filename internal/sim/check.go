@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // checker checks the invariants at every step. Unlike a node, it has access to the state of all correct nodes.

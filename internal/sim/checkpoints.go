@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // colluder creates the events of two Byzantine members that share their keys. It sends events of both in one message to
 // all members, so that each member receives both at the same time and their consensus times are equal. Neither ever

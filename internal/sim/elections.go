@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // elections records, for each round and candidate, how many rounds later the vote was that decided it. If nodes learned of
 // different votes first, the lowest number counts.

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/epoch"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// In scenarios with copies of disks, nodes exchange reports and start a new epoch if necessary, as in internal/assembly.
+// In scenarios with copies of disks, nodes exchange reports and start a new epoch if necessary, as in internal/node/recovery.
 
 const (
 	// lookGap is the time between two checks whether members must exchange reports, and standGap the time between two reports,

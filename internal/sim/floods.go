@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // flooder creates additional events that no node can insert.
 type flooder struct {

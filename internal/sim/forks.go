@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // equivocator forks at selected events and sends a different branch to each half of the members. Both branches continue

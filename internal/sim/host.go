@@ -3,7 +3,7 @@ package sim
 import (
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // host is a simulated node: a driver with its disk, clock, clients and connections. A faulty member may run two hosts.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Invariant is a condition that must hold in every run with at most f faulty members. A violation ends the run with a

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // ledger tracks what a log must contain when it is opened: all records appended since the start, without a gap, at

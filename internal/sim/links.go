@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Layout is the location of the members, which determines the ratios of the delays between them. Delays are scaled so
 // that their mean over all pairs of members is the scenario's Delay.

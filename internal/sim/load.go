@@ -3,7 +3,7 @@ package sim
 import (
 	"cmp"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Load has the parameters of the load: each correct node submits a transaction every Gap ns on average. With Bursts, it

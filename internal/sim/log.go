@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // order compares a round that a node has decided with the common log, or appends it if it is new.

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // mask never sends its driver's own events. Instead it sends a modified version of each, on a separate chain.
 type mask struct {

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
 // Where members change, each list has a World of its own, with its network, its faults and its checker, all on one timeline. A

@@ -3,10 +3,10 @@ package sim
 import (
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // learner is a newcomer that follows the graph with a driver that is held for good, as in internal/node.

@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // foundList makes the machines of the first world, before its hosts.

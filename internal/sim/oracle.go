@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/consensus/literal"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
 const (
@@ -59,7 +59,7 @@ func (w *World) engine() *consensus.Engine {
 // askOracle compares the engine with the literal definitions, event by event, from the first on.
 func (w *World) askOracle(events []*event.Event) {
 	fast := w.engine()
-	slow := literal.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
+	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
 	slow.Begin(w.check.base.Round, w.check.base.Time)
 	slow.Check()
 	var f, s event.ID // digests of what they ordered
@@ -82,7 +82,7 @@ func (w *World) askOracle(events []*event.Event) {
 // oracleRecent is the number of latest events whose rounds are compared after each new one.
 const oracleRecent = 100
 
-func (w *World) compareRounds(fast *consensus.Engine, slow *literal.Oracle, events []*event.Event) {
+func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, events []*event.Event) {
 	for _, e := range events {
 		id := e.ID()
 		if fast.RoundOf(id) != slow.RoundOf(id) || fast.Witness(id) != slow.Witness(id) {

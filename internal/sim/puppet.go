@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // puppet is a Byzantine member without a driver. It forks, sends different events to different members, withholds

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // rejoin resets what the checker knows about a node's log to what is on its disk. The node may not have sent all of that.

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // liar makes a node with a real driver behave as a Byzantine member. It sees all events that the driver creates and

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/level"
-	"github.com/foxmq/foxmq/internal/membership"
 )
 
 // transaction is a simulated transaction. It takes effect only if its number is the next one of its node's incarnation.

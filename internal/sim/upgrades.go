@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // withholder withholds its witnesses and all later events until it receives a witness that is lead rounds higher. With
 // a lead of 1, its vote arrives after the others. With 2, its witness is late, and only some members have it when they

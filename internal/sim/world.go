@@ -29,8 +29,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Result has the statistics of a run without a violation.
@@ -53,7 +53,7 @@ type timeline struct {
 	rng     *rand.Rand
 	habits  *rand.Rand // says when checkpoints are committed
 	now     int64      // virtual time in ns since 1970
-	actions queues.Heap[action]
+	actions container.Heap[action]
 	counter uint64 // actions scheduled so far
 	steps   int
 	points  int // moments so far at which a process may die

@@ -5,12 +5,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // writeMarker marks the checkpoint in fetch as complete. From then on every Open continues the install.
 func writeMarker(dir string) error {
-	return atomicfile.Write(atomicfile.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
+	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
 }
 
 // finishInstall installs the fetched checkpoint if there is a marker. It can be interrupted at any point and repeated.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/clock"
+	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
 // Durability says when appended data is synced.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // The file VERSION keeps out programs that would misread the directory. It has the first release's version as long as that
@@ -176,7 +176,7 @@ func (s *Store) changeVersion(change func(*version)) error {
 }
 
 func (s *Store) putVersion(v version) error {
-	err := atomicfile.Write(atomicfile.File{
+	err := files.Write(files.File{
 		Path: filepath.Join(s.cfg.Dir, nameVersion), Data: []byte(v.String()), Mode: 0o600,
 	})
 	if err == nil {

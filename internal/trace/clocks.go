@@ -3,7 +3,7 @@ package trace
 import (
 	"time"
 
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // drift returns how far two clocks are assumed to move apart in some time at most: 100 parts in a million, as cheap quartzes may.

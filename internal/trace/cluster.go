@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/graph"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/trace/graph"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Errors of a Tracer.
@@ -24,18 +24,18 @@ var (
 
 // Tracer is a node's part in the traces of the cluster.
 type Tracer struct {
-	members *ask.Members
+	members *rpc.Members
 	graph   *graph.Recorder
 	pool    Pool
 	wakes   chan struct{} // capacity 1: a trace has started
 
-	start  *ask.Question[Spec, Trace]
-	settle *ask.Question[struct{}, struct{}]
-	begin  *ask.Question[string, Trace]
-	end    *ask.Question[ending, bool]
-	list   *ask.Question[struct{}, []Trace]
-	read   *ask.Question[string, *report]
-	claim  *ask.Question[claim, struct{}]
+	start  *rpc.Question[Spec, Trace]
+	settle *rpc.Question[struct{}, struct{}]
+	begin  *rpc.Question[string, Trace]
+	end    *rpc.Question[ending, bool]
+	list   *rpc.Question[struct{}, []Trace]
+	read   *rpc.Question[string, *report]
+	claim  *rpc.Question[claim, struct{}]
 
 	active  atomic.Pointer[[]*recording] // those that run or linger; nil: none
 	crowded atomic.Bool                  // recent is full
@@ -43,24 +43,24 @@ type Tracer struct {
 	serial  atomic.Uint32                // of the last message without a place
 
 	mu         sync.Mutex
-	recordings []*recording        // the oldest first; guarded by mu
-	recent     map[key]*Way        // that other nodes may yet claim; guarded by mu
-	expiring   queues.FIFO[expiry] // of recent; guarded by mu
+	recordings []*recording           // the oldest first; guarded by mu
+	recent     map[key]*Way           // that other nodes may yet claim; guarded by mu
+	expiring   container.FIFO[expiry] // of recent; guarded by mu
 }
 
 // Pool tells how many of the node's own transactions wait to be applied, and how many have been.
 type Pool func() (waiting int, applied uint64)
 
 // New returns a Tracer, and defines its questions. Run must run beside it.
-func New(members *ask.Members, g *graph.Recorder, pool Pool) *Tracer {
+func New(members *rpc.Members, g *graph.Recorder, pool Pool) *Tracer {
 	t := &Tracer{members: members, graph: g, pool: pool, wakes: make(chan struct{}, 1), recent: map[key]*Way{}}
-	t.start = ask.Define(members, "trace.start", t.startHere)
-	t.settle = ask.Define(members, "trace.settle", t.settleHere)
-	t.begin = ask.Define(members, "trace.begin", t.beginHere)
-	t.end = ask.Define(members, "trace.end", t.endHere)
-	t.list = ask.Define(members, "trace.list", t.listHere)
-	t.read = ask.Define(members, "trace.read", t.readHere)
-	t.claim = ask.Define(members, "trace.claim", t.claimHere)
+	t.start = rpc.Define(members, "trace.start", t.startHere)
+	t.settle = rpc.Define(members, "trace.settle", t.settleHere)
+	t.begin = rpc.Define(members, "trace.begin", t.beginHere)
+	t.end = rpc.Define(members, "trace.end", t.endHere)
+	t.list = rpc.Define(members, "trace.list", t.listHere)
+	t.read = rpc.Define(members, "trace.read", t.readHere)
+	t.claim = rpc.Define(members, "trace.claim", t.claimHere)
 	return t
 }
 
@@ -80,7 +80,7 @@ func (t *Tracer) Delete(ctx context.Context, name string) error {
 
 func (t *Tracer) endAll(ctx context.Context, e ending) error {
 	answers, _ := t.end.All(ctx, &e) // on a silent node it ends when its time is over
-	if !slices.ContainsFunc(answers, func(found ask.Answer[bool]) bool { return found.Value }) {
+	if !slices.ContainsFunc(answers, func(found rpc.Answer[bool]) bool { return found.Value }) {
 		return ErrNotFound
 	}
 	return nil
@@ -114,13 +114,13 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 			r.node = a.Node
 			reports = append(reports, r)
 		} else {
-			silent = append(silent, ask.Silent{Node: a.Node, Reason: "the node missed the start of the trace, or has restarted"})
+			silent = append(silent, rpc.Silent{Node: a.Node, Reason: "the node missed the start of the trace, or has restarted"})
 		}
 	}
 	if reports == nil {
 		return Log{}, ErrNotFound
 	}
-	slices.SortFunc(silent, func(a, b ask.Silent) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(silent, func(a, b rpc.Silent) int { return cmp.Compare(a.Node, b.Node) })
 	log := Log{Trace: reports[0].Trace, Messages: merge(reports, within), Silent: silent}
 	log.Count = len(log.Messages)
 	if !payloads || !log.showsPayloads() {
@@ -132,8 +132,8 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 }
 
 // selfFirst moves this node's answer to the front, so that it counts where answers differ.
-func selfFirst[A any](answers []ask.Answer[A], self int) []ask.Answer[A] {
-	if i := slices.IndexFunc(answers, func(a ask.Answer[A]) bool { return a.Node == self }); i > 0 {
+func selfFirst[A any](answers []rpc.Answer[A], self int) []rpc.Answer[A] {
+	if i := slices.IndexFunc(answers, func(a rpc.Answer[A]) bool { return a.Node == self }); i > 0 {
 		answers[0], answers[i] = answers[i], answers[0]
 	}
 	return answers

@@ -13,10 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ask"
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // pair is members 0 and 2 of a cluster whose member 5 is down.
@@ -42,7 +42,7 @@ func inPair(t *testing.T, script func(p *pair)) {
 			}
 			var g *graph.Recorder
 			g = graph.NewRecorder(self, func() { go g.Turn(consensus.New(consensus.Config{Members: 1}), nil, nil) })
-			tracers[self] = New(ask.New(ask.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g, pool)
+			tracers[self] = New(rpc.New(rpc.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g, pool)
 			go tracers[self].Run(t.Context())
 		}
 		p.a, p.b = tracers[0], tracers[2]

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // report is what one node knows of a trace. All its times are elapsed time relative to Now, and so negative.

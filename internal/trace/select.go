@@ -6,9 +6,9 @@ import (
 	"hash/crc32"
 	"net/netip"
 
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // Client is a publisher or a receiver. What is not known is zero.

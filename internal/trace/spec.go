@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Bounds on a Spec.

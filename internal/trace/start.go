@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ask"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
 // A new trace warms up: it follows messages but keeps none. Otherwise a busy cluster would fill it with messages that were under way
@@ -56,7 +56,7 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 		t.recordings = slices.Delete(t.recordings, oldest, oldest+1)
 	}
 	r := &recording{Spec: *spec, addresses: spec.network(), ordered: map[key]*Way{}, unordered: map[key]*Way{}}
-	r.beginIn(2 * ask.Timeout) // unless it is told to earlier
+	r.beginIn(2 * rpc.Timeout) // unless it is told to earlier
 	t.recordings = append(t.recordings, r)
 	t.crowded.Store(false)
 	t.review()

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/ask"
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // Spec says what to trace.
@@ -39,14 +39,14 @@ const (
 // List has the traces of the cluster.
 type List struct {
 	Data   []Trace      `json:"data" jsonschema:"the newest first"`
-	Silent []ask.Silent `json:"unanswered" jsonschema:"the nodes that did not answer"`
+	Silent []rpc.Silent `json:"unanswered" jsonschema:"the nodes that did not answer"`
 }
 
 // Log is a trace with its messages.
 type Log struct {
 	Trace
 	Messages []Message    `json:"messages" jsonschema:"the oldest first"`
-	Silent   []ask.Silent `json:"unanswered" jsonschema:"the nodes whose steps are missing"`
+	Silent   []rpc.Silent `json:"unanswered" jsonschema:"the nodes whose steps are missing"`
 }
 
 // Message is the way of one message through the cluster.

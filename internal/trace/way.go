@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/graph"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // Bounds on a Way.

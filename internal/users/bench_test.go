@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // BenchmarkReconnect is the login of one of 10,000 clients that were connected a short while ago.

@@ -1,6 +1,6 @@
 package users
 
-import "github.com/foxmq/foxmq/internal/topic"
+import "github.com/foxmq/foxmq/internal/mqtt/topic"
 
 // AddressAll allows direct messages to all clients. It is the only rule of a superuser.
 var AddressAll = Rule{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"}

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/atomicfile"
-	"github.com/foxmq/foxmq/internal/passwords"
-	"github.com/foxmq/foxmq/internal/textfile"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // ErrExists is wrapped by the error about a user who already exists.
@@ -107,7 +106,7 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 		return nil, newFileMode, nil
 	}
 	if err == nil {
-		data, err = textfile.Users.Read(path)
+		data, err = files.Users.Read(path)
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("read users: %w", err)
@@ -117,14 +116,14 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 
 // replace validates the new content before writing it: a record cannot follow `users = { … }`, for example.
 func replace(path string, data []byte, mode fs.FileMode) error {
-	if err := textfile.Users.Check(path, int64(len(data))); err != nil {
+	if err := files.Users.Check(path, int64(len(data))); err != nil {
 		return fmt.Errorf("with the new record: %w", err)
 	}
 	if _, err := parseAccounts(path, data); err != nil {
 		return fmt.Errorf("with the new record the file would not parse: %w", err)
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return atomicfile.Write(atomicfile.File{Path: path, Data: data, Mode: mode})
+		return files.Write(files.File{Path: path, Data: data, Mode: mode})
 	}
-	return atomicfile.Overwrite(path, data)
+	return files.Overwrite(path, data)
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // Reasons for a failed login.

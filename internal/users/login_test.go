@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/crypto/argon2"
 
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // cheap is a hash of the password that costs next to nothing.

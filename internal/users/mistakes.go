@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // mistakes collects what is wrong with a file, the first mostNamed.

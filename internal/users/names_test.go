@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // TestNamesStandInFilters compares filters that ask for names with those that somebody has written out.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // permissionsFile is the form of permissions.toml.

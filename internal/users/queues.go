@@ -3,7 +3,7 @@ package users
 import (
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // A rule names a queue if its filter is $queue/NAME or $queue/NAME/PART, or $queue/#. NAME may be +. PART limits the rule to queues with

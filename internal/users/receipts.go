@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/topic"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // MayAskReceipt reports whether the client may ask for a receipt, by a topic below topic.ReceiptPrefix. It may unless a rule that

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/passwords"
-	"github.com/foxmq/foxmq/internal/textfile"
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // ErrUnknown is wrapped by errors about an unknown user.
@@ -27,7 +27,7 @@ type Entry struct {
 
 // List returns the users in the file, sorted by name.
 func List(path string) ([]Entry, error) {
-	data, err := textfile.Users.Read(path)
+	data, err := files.Users.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // withDevice returns a store whose users.toml has a device with a secret, and alice, whose check takes so many KiB.

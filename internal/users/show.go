@@ -3,7 +3,7 @@ package users
 import (
 	"encoding/json"
 
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // Files is what users.toml and permissions.toml have in force, without anything about passwords.

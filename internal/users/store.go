@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/filewatch"
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Config has the files of a Store.
@@ -27,27 +27,27 @@ type Store struct {
 	login       *login
 	accounts    atomic.Pointer[accounts]
 	permissions atomic.Pointer[permissions]
-	watcher     *filewatch.Watcher
-	files       []*filewatch.Content // used by Run after Open
+	watcher     *files.Watcher
+	files       []*files.Content // used by Run after Open
 }
 
 // Open reads the files. Errors about their content name the file and the line.
 func Open(c Config) (*Store, error) {
-	s := &Store{log: c.Log, certified: c.Certified, login: newLogin(), watcher: filewatch.NewWatcher()}
+	s := &Store{log: c.Log, certified: c.Certified, login: newLogin(), watcher: files.NewWatcher()}
 	if s.log == nil {
 		s.log = zap.NewNop()
 	}
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}}})
-	s.files = []*filewatch.Content{
-		filewatch.NewUsers(c.UsersFile, s.log, func(data []byte) error {
+	s.files = []*files.Content{
+		files.NewUsersContent(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
 			if err == nil {
 				s.accounts.Store(a)
 			}
 			return err
 		}),
-		filewatch.NewUsers(c.PermissionsFile, s.log, func(data []byte) error {
+		files.NewUsersContent(c.PermissionsFile, s.log, func(data []byte) error {
 			p, err := parsePermissions(c.PermissionsFile, data)
 			if err == nil {
 				s.permissions.Store(p)

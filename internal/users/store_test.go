@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/foxmq/foxmq/internal/filewatch"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // fixture is a store whose files can be changed.
@@ -58,7 +58,7 @@ func (f *fixture) knows(user, password string) bool {
 
 // look lets Run look at the files n times, and returns what it logged.
 func (f *fixture) look(n int) string {
-	time.Sleep(time.Duration(n) * filewatch.Every)
+	time.Sleep(time.Duration(n) * files.PollInterval)
 	synctest.Wait()
 	var messages []string
 	for _, e := range f.logs.TakeAll() {
@@ -74,7 +74,7 @@ func running(t *testing.T, test func(*testing.T, *fixture)) {
 		done := make(chan error)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { done <- f.Run(ctx, func() { f.told.Add(1) }) }()
-		time.Sleep(filewatch.Every / 2)
+		time.Sleep(files.PollInterval / 2)
 		test(t, f)
 		cancel()
 		if err := <-done; err != nil {

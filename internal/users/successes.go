@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // How long and how many successful logins are remembered after their last use.

@@ -22,8 +22,8 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/ports"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -37,7 +37,7 @@ func TestFigures(t *testing.T) {
 	}
 	const clients, token = 100_000, "a-token-for-the-figures"
 	c := foxmqtest.Start(t, 4, func(o *foxmq.Options) { o.AdminAddr, o.AdminToken = "127.0.0.1:0", token })
-	asleep := clients - 4*ports.Affordable(clients/4, zap.NewNop())
+	asleep := clients - 4*listener.Affordable(clients/4, zap.NewNop())
 	if asleep > 0 {
 		asleep += 4000 // room for those that are still leaving
 	}

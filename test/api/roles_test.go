@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/inspect"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"

@@ -30,7 +30,9 @@ type embedded struct {
 const embeddedToken = "a-token-for-these-tests"
 
 func embed(t *testing.T) embedded {
-	return embedded{foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.AdminAddr, o.AdminToken, o.NodeTimeout = "127.0.0.1:0", embeddedToken, kit.Patience }), t}
+	return embedded{foxmqtest.Start(t, 1, func(o *foxmq.Options) {
+		o.AdminAddr, o.AdminToken, o.NodeTimeout = "127.0.0.1:0", embeddedToken, kit.Patience
+	}), t}
 }
 
 // call makes a request of the API, again while the node cannot serve it.

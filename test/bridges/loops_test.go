@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
@@ -92,7 +92,9 @@ func exchange(t *testing.T, a, b embedded, echoes int) {
 func TestClustersShareAStream(t *testing.T) {
 	t.Parallel()
 	for kind, settings := range map[string]func(*testing.T) string{
-		"kafka": func(t *testing.T) string { return fmt.Sprintf("kafka.brokers = [%q]", sides.Kafka(t, kfake.SeedTopics(1, "shared")).Addr) },
+		"kafka": func(t *testing.T) string {
+			return fmt.Sprintf("kafka.brokers = [%q]", sides.Kafka(t, kfake.SeedTopics(1, "shared")).Addr)
+		},
 		"redis": func(t *testing.T) string { return fmt.Sprintf("redis.server = %q", sides.Redis(t).Addr) },
 	} {
 		t.Run(kind, func(t *testing.T) {
@@ -132,13 +134,13 @@ func TestMarksThatPublishersWrite(t *testing.T) {
 	}
 	route := func(n int) (via mqtt.UserProperties) {
 		for i := range n {
-			via = via.Add(side.ViaMark, fmt.Sprintf("%016x", i))
+			via = via.Add(connector.ViaMark, fmt.Sprintf("%016x", i))
 		}
 		return via
 	}
 	for name, marks := range map[string][]byte{
-		"far": route(side.MaxRoute - 1), "too-far": route(side.MaxRoute), "back": here.properties("t/ready"),
-		"junk": mqtt.UserProperties(nil).Add(side.ViaMark, strings.Repeat("x", 5000)+strings.Repeat(",a", 5000)),
+		"far": route(connector.MaxRoute - 1), "too-far": route(connector.MaxRoute), "back": here.properties("t/ready"),
+		"junk": mqtt.UserProperties(nil).Add(connector.ViaMark, strings.Repeat("x", 5000)+strings.Repeat(",a", 5000)),
 	} {
 		if err := send(broker.Client, name, marks); err != nil {
 			t.Fatal(err)
@@ -148,7 +150,7 @@ func TestMarksThatPublishersWrite(t *testing.T) {
 	if err := send(here.Client, "answer", here.properties("t/ready")); err != nil {
 		t.Error(err)
 	}
-	if err := send(here.Client, "too-far", route(side.MaxRoute)); err == nil {
+	if err := send(here.Client, "too-far", route(connector.MaxRoute)); err == nil {
 		t.Error("a message that has passed too many clusters was taken")
 	}
 	here.once("t/ready=1", "t/far=far", "t/junk=junk", "t/last=1", "t/answer=answer")

@@ -116,7 +116,9 @@ func TestBothWaysAgreeAfterAnOutage(t *testing.T) {
 		here, there := kit.Dial(t, h.Addr(0), client.Options{}), watch(t, h.broker.Direct, "#")
 		retain(t, here, "v/lamp=on", "v/sent=ours")
 		there.await("v/lamp=on", "v/sent=ours")
-		kit.Await(t, "the acknowledgements", func() bool { return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte(`"lag_messages": 0`)) })
+		kit.Await(t, "the acknowledgements", func() bool {
+			return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte(`"lag_messages": 0`))
+		})
 		h.cut()
 		retain(t, h.broker.Client, "v/lamp=off", "q/both=theirs", "v/gone/1=") // the second one is queued
 		retain(t, here, "v/deleted=", "q/both=ours")

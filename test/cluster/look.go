@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
 // Status is what the tests look at of a node's /status; internal/node and internal/broker say what the fields mean.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/membership"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
 // Present returns the nodes that are members, or about to be. A node's index in Nodes is its number.

@@ -11,15 +11,15 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
-	"github.com/foxmq/foxmq/internal/pipe"
-	"github.com/foxmq/foxmq/internal/ports"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/listener/inproc"
 )
 
 // Node is the node.
 type Node struct {
 	Addr string // where it listens, on loopback TCP; the same after Restart
 
-	inside *ports.Inside // outlives the servers
+	inside *listener.Inside // outlives the servers
 
 	mu      sync.Mutex
 	cluster *foxmqtest.Cluster // guarded by mu
@@ -39,7 +39,7 @@ func StartRisen(t testing.TB) *Node {
 
 func start(t testing.TB, change ...func(*foxmq.Options)) *Node {
 	t.Helper()
-	n := &Node{inside: ports.NewInside(), cluster: foxmqtest.Start(t, 1, change...)}
+	n := &Node{inside: listener.NewInside(), cluster: foxmqtest.Start(t, 1, change...)}
 	n.Addr = n.cluster.Addr(0)
 	n.serve()
 	t.Cleanup(n.inside.Close)
@@ -72,7 +72,7 @@ func (n *Node) End() {
 
 // Dial connects within the process, as a program with that name; without one, as anybody.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
-	ours, theirs := pipe.New(program)
+	ours, theirs := inproc.New(program)
 	if err := n.inside.Take(ctx, theirs); err != nil {
 		return nil, err
 	}

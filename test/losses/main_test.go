@@ -24,10 +24,10 @@ import (
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/loss"
+	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/status"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/passwords"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )

@@ -17,12 +17,12 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/kafka"
+	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/redis"
-	"github.com/foxmq/foxmq/internal/bridge/remote"
-	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
-	"github.com/foxmq/foxmq/internal/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -33,21 +33,21 @@ func TestMain(m *testing.M) {
 
 // bridge plays the cluster's part towards a side. Its inbox takes everything, so that repetitions show.
 type bridge struct {
-	side.Bridge
+	connector.Bridge
 	t        *testing.T
-	settings side.Settings
+	settings connector.Settings
 
 	mu    sync.Mutex
 	note  string
-	taken []side.Incoming
+	taken []connector.Incoming
 }
 
 func newBridge(t *testing.T, kind, settings string, in ...string) *bridge {
 	t.Helper()
-	b := &bridge{t: t, settings: map[string]side.Settings{
-		"kafka": &kafka.Settings{}, "webhook": &webhook.Settings{}, "mqtt": &remote.Settings{}, "redis": &redis.Settings{},
+	b := &bridge{t: t, settings: map[string]connector.Settings{
+		"kafka": &kafka.Settings{}, "webhook": &webhook.Settings{}, "mqtt": &mqttbridge.Settings{}, "redis": &redis.Settings{},
 	}[kind]}
-	b.Bridge = side.Bridge{Name: "b", Cluster: "c1", Dir: t.TempDir(), Out: true, Note: b}
+	b.Bridge = connector.Bridge{Name: "b", Cluster: "c1", Dir: t.TempDir(), Out: true, Note: b}
 	b.set(settings)
 	b.from(in...)
 	return b
@@ -61,7 +61,7 @@ func (b *bridge) set(settings string) {
 func (b *bridge) from(names ...string) {
 	b.In = nil
 	for _, name := range names {
-		b.In = append(b.In, side.From{Name: name, QoS: 1})
+		b.In = append(b.In, connector.From{Name: name, QoS: 1})
 	}
 }
 
@@ -82,29 +82,29 @@ func (b *bridge) Set(_ context.Context, text string) error {
 	return nil
 }
 
-func (b *bridge) Take(_ context.Context, messages []side.Incoming) error {
+func (b *bridge) Take(_ context.Context, messages []connector.Incoming) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.taken = append(b.taken, messages...)
 	return nil
 }
 
-func (b *bridge) Offsets(context.Context) (map[string]side.Offset, error) {
-	offsets := map[string]side.Offset{}
+func (b *bridge) Offsets(context.Context) (map[string]connector.Offset, error) {
+	offsets := map[string]connector.Offset{}
 	for _, m := range b.inbox() {
 		offsets[m.Source] = m.Offset
 	}
 	return offsets, nil
 }
 
-func (b *bridge) inbox() []side.Incoming {
+func (b *bridge) inbox() []connector.Incoming {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.taken
 }
 
 // expect waits until the inbox has these payloads and no others.
-func (b *bridge) expect(want ...string) []side.Incoming {
+func (b *bridge) expect(want ...string) []connector.Incoming {
 	b.t.Helper()
 	kit.Await(b.t, fmt.Sprint(len(want), " messages to come in"), func() bool { return len(b.inbox()) >= len(want) })
 	var got []string
@@ -117,7 +117,7 @@ func (b *bridge) expect(want ...string) []side.Incoming {
 
 func always() bool { return true }
 
-func (b *bridge) tryDial(lease side.Lease) (side.Conn, error) {
+func (b *bridge) tryDial(lease connector.Lease) (connector.Conn, error) {
 	if _, err := b.settings.Check(b.Bridge); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (b *bridge) tryDial(lease side.Lease) (side.Conn, error) {
 	return conn, err
 }
 
-func (b *bridge) dial() side.Conn {
+func (b *bridge) dial() connector.Conn {
 	b.t.Helper()
 	conn, err := b.tryDial(always)
 	must(b.t, err)
@@ -142,7 +142,7 @@ func (b *bridge) dial() side.Conn {
 }
 
 // receive connects, and receives until it is stopped or the test ends.
-func (b *bridge) receive() (conn side.Conn, stop func()) {
+func (b *bridge) receive() (conn connector.Conn, stop func()) {
 	b.t.Helper()
 	conn = b.dial()
 	ctx, cancel := context.WithCancel(b.t.Context())
@@ -158,15 +158,15 @@ func (b *bridge) receive() (conn side.Conn, stop func()) {
 }
 
 // record returns the n-th record of a stream with seven keys. Its payload is n.
-func record(n int) side.Record {
+func record(n int) connector.Record {
 	key := fmt.Sprint("k/", n%7)
-	return side.Record{
-		Message: side.Message{Topic: key, Payload: []byte(strconv.Itoa(n)), QoS: 1},
-		Place:   side.Place{Index: uint64(n), Event: [8]byte{0xab}}, Time: time.Now(), Key: key, Target: "out", ClientID: "alice",
+	return connector.Record{
+		Message: connector.Message{Topic: key, Payload: []byte(strconv.Itoa(n)), QoS: 1},
+		Place:   connector.Place{Index: uint64(n), Event: [8]byte{0xab}}, Time: time.Now(), Key: key, Target: "out", ClientID: "alice",
 	}
 }
 
-func records(first, last int) (all []side.Record) {
+func records(first, last int) (all []connector.Record) {
 	for n := first; n <= last; n++ {
 		all = append(all, record(n))
 	}
@@ -174,18 +174,18 @@ func records(first, last int) (all []side.Record) {
 }
 
 // trySend repeats what was held back. It returns the indexes that were refused, and the first other failure.
-func trySend(t *testing.T, conn side.Conn, batch ...side.Record) (refused []uint64, _ error) {
+func trySend(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused []uint64, _ error) {
 	for through := batch[len(batch)-1].Place; len(batch) > 0; {
 		outcomes, err := conn.Send(kit.Context(t), batch, through)
 		if err != nil {
 			return nil, err
 		}
-		var rest []side.Record
+		var rest []connector.Record
 		for i, r := range batch {
 			switch err := outcomes[i]; {
-			case side.Refused(err):
+			case connector.Refused(err):
 				refused = append(refused, r.Place.Index)
-			case errors.Is(err, side.ErrUnsent):
+			case errors.Is(err, connector.ErrUnsent):
 				rest = append(rest, r)
 			case err != nil:
 				return nil, err
@@ -197,7 +197,7 @@ func trySend(t *testing.T, conn side.Conn, batch ...side.Record) (refused []uint
 	return refused, nil
 }
 
-func send(t *testing.T, conn side.Conn, batch ...side.Record) (refused []uint64) {
+func send(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused []uint64) {
 	t.Helper()
 	refused, err := trySend(t, conn, batch...)
 	must(t, err)
@@ -205,7 +205,7 @@ func send(t *testing.T, conn side.Conn, batch ...side.Record) (refused []uint64)
 }
 
 // arrived waits until the server has the records, each once and those of a key in order, and nothing else.
-func arrived(t *testing.T, s Server, batch ...side.Record) {
+func arrived(t *testing.T, s Server, batch ...connector.Record) {
 	t.Helper()
 	kit.Await(t, fmt.Sprint(len(batch), " records to arrive"), func() bool { return len(s.Read()) >= len(batch) })
 	got, want := map[string][]int{}, map[string][]int{}

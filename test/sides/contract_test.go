@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/remote"
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
@@ -143,9 +143,9 @@ func TestAnAbsentServerIsNoRefusal(t *testing.T) {
 		s.Slow(time.Hour)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		outcomes, err := conn.Send(ctx, records(1, 2), side.Place{})
+		outcomes, err := conn.Send(ctx, records(1, 2), connector.Place{})
 		fails(t, err, "")
-		equal(t, slices.Contains(outcomes, nil) || slices.ContainsFunc(outcomes, side.Refused), false)
+		equal(t, slices.Contains(outcomes, nil) || slices.ContainsFunc(outcomes, connector.Refused), false)
 		b.set(`timeout = "50ms"`)
 		fails(t, b.attempt(), "")
 		s.Stop()
@@ -168,7 +168,7 @@ func TestCertificates(t *testing.T) {
 		switch settings := b.settings.(type) {
 		case *webhook.Settings:
 			settings.URL = strings.Replace(settings.URL, ":", "s:", 1)
-		case *remote.Settings:
+		case *mqttbridge.Settings:
 			settings.URL = strings.Replace(settings.URL, ":", "s:", 1)
 		}
 		b.set(`cert-file = "cert.pem"; key-file = "key.pem"`)
@@ -179,9 +179,11 @@ func TestCertificates(t *testing.T) {
 	})
 }
 
-type brokenInbox struct{ side.Inbox }
+type brokenInbox struct{ connector.Inbox }
 
-func (brokenInbox) Take(context.Context, []side.Incoming) error { return errors.New("not ordered") }
+func (brokenInbox) Take(context.Context, []connector.Incoming) error {
+	return errors.New("not ordered")
+}
 
 func TestWhatWasNotOrderedComesAgain(t *testing.T) {
 	each(t, "kafka mqtt mqtt3 redis", func(t *testing.T, s source, b *bridge) {
@@ -230,7 +232,7 @@ func TestThereAndBack(t *testing.T) {
 
 		m := there.expect("1")[0]
 		got, via := m.Forwarded("c2")
-		f.UserProperties = f.UserProperties.Add(side.OriginMark, r.Place.String())
+		f.UserProperties = f.UserProperties.Add(connector.OriginMark, r.Place.String())
 		equal(t, []any{got, via, m.Topic, m.Retain, m.HasExpiry}, []any{f, "c1,c2", "out", true, true})
 		end := record(8)
 		r.Message, r.Target, end.Target = m.Message, "back", "back"

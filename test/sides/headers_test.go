@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -44,7 +44,7 @@ func (r *reports) await(subject, text string) {
 	}
 }
 
-func userProperties(m *side.Message) (all []string) {
+func userProperties(m *connector.Message) (all []string) {
 	f, _ := mqtt.ParseForward(m.Properties)
 	for name, value := range f.UserProperties.All() {
 		all = append(all, name+"="+value)
@@ -53,7 +53,7 @@ func userProperties(m *side.Message) (all []string) {
 }
 
 func TestHeadersThatAreNoTextAreEncoded(t *testing.T) {
-	convert := func(name, value string) (m side.Message, f mqtt.Forwarded) {
+	convert := func(name, value string) (m connector.Message, f mqtt.Forwarded) {
 		m.SetHeaders(maps.All(map[string]string{name: value}))
 		f, _ = mqtt.ParseForward(m.Properties)
 		return m, f

@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/kafka"
-	"github.com/foxmq/foxmq/internal/bridge/side"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -86,9 +86,9 @@ func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
 		fails(t, err, "topic missing")
 		conn = b.dial()
 		equal(t, conn.Committed(), batch[0].Place)
-		equal(t, conn.(side.Passer).Ahead(), map[string]side.Place{"out": batch[3].Place, "other": batch[4].Place})
+		equal(t, conn.(connector.Passer).Ahead(), map[string]connector.Place{"out": batch[3].Place, "other": batch[4].Place})
 		b.Rules = "by which the record that waits goes to out"
-		equal(t, len(b.dial().(side.Passer).Ahead()), 0)
+		equal(t, len(b.dial().(connector.Passer).Ahead()), 0)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestKafkaPassesForbiddenTopics(t *testing.T) {
 	must(t, errors.Join(err, outcomes[3]))
 	for i, want := range []string{"permission Write", "permission Read", "TOPIC_AUTHORIZATION_FAILED"} {
 		fails(t, outcomes[i], want)
-		equal(t, side.Refused(outcomes[i]), false)
+		equal(t, connector.Refused(outcomes[i]), false)
 	}
 	told.await("topic hidden", "TOPIC_AUTHORIZATION_FAILED")
 	told.await("topic writable", "TOPIC_AUTHORIZATION_FAILED")
@@ -226,7 +226,7 @@ func TestKafkaRefusesTheCompression(t *testing.T) {
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: code, Count: -1})
 			outcomes, err := b.dial().Send(kit.Context(t), records(1, 1), record(1).Place)
 			fails(t, err, "set the key compression to none")
-			equal(t, outcomes, side.Unsent(1))
+			equal(t, outcomes, connector.Unsent(1))
 			fault.Remove()
 		}
 	})
@@ -243,7 +243,7 @@ func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: code, Count: -1})
 			outcomes, err := conn.Send(kit.Context(t), records(1, 1), record(1).Place)
 			fails(t, errors.Join(err, outcomes[0]), code.Message)
-			equal(t, side.Settled(outcomes[0]), false)
+			equal(t, connector.Settled(outcomes[0]), false)
 			fault.Remove()
 		}
 		send(t, b.dial(), record(1))
@@ -363,14 +363,14 @@ func TestKafkaLogin(t *testing.T) {
 
 // BenchmarkKafka commits transactions of 1,000 records. The broker's work is included.
 func BenchmarkKafka(b *testing.B) {
-	dial, err := (&kafka.Settings{Brokers: []string{Kafka(b).Addr}}).Load(side.Bridge{Out: true})
+	dial, err := (&kafka.Settings{Brokers: []string{Kafka(b).Addr}}).Load(connector.Bridge{Out: true})
 	must(b, err)
 	conn, err := dial(b.Context(), always)
 	must(b, err)
 	defer conn.Close()
 	batch := records(1, 1000)
 	for b.Loop() {
-		_, err := conn.Send(b.Context(), batch, side.Place{})
+		_, err := conn.Send(b.Context(), batch, connector.Place{})
 		must(b, err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
@@ -82,7 +82,7 @@ func TestAnEmptySessionIsNoticed(t *testing.T) {
 // dyingInbox orders messages, and fails before they are acknowledged.
 type dyingInbox struct{ *bridge }
 
-func (d dyingInbox) Take(ctx context.Context, messages []side.Incoming) error {
+func (d dyingInbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	return errors.Join(d.bridge.Take(ctx, messages), errors.New("died"))
 }
 
@@ -108,8 +108,8 @@ func TestTextsThatWouldCloseTheConnection(t *testing.T) {
 		equal(t, send(t, conn, batch[:4]...), []uint64{1, 2, 3})
 		arrived(t, s, batch[3])
 		batch[4].Target = strings.Repeat("a/", 300) // too many levels
-		outcomes, err := conn.Send(kit.Context(t), batch[4:], side.Place{})
-		if !side.Refused(outcomes[0]) {
+		outcomes, err := conn.Send(kit.Context(t), batch[4:], connector.Place{})
+		if !connector.Refused(outcomes[0]) {
 			t.Errorf("got %v and %v, want a refusal", outcomes, err)
 		}
 	})
@@ -117,7 +117,7 @@ func TestTextsThatWouldCloseTheConnection(t *testing.T) {
 
 func TestALargeStoreBeforeTheNextFilter(t *testing.T) {
 	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
-		want := slices.Repeat([]string{"stored"}, side.BatchSize+1)
+		want := slices.Repeat([]string{"stored"}, connector.BatchSize+1)
 		for n := range want {
 			kit.Publish(t, s.Client, fmt.Sprint("in/", n), "stored", 0, true)
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -51,7 +51,7 @@ func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
 			s.login(b, rules...)
 			outcomes, err := conn.Send(kit.Context(t), records(4, 4), record(4).Place)
 			fails(t, err, "NOPERM")
-			equal(t, outcomes, side.Unsent(1))
+			equal(t, outcomes, connector.Unsent(1))
 		}
 	})
 }
@@ -61,13 +61,13 @@ func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
 		conn, batch := b.dial(), records(3, 5)
 		batch[2].Target = "other"
 		send(t, conn, record(1))
-		_, err := conn.Send(kit.Context(t), batch, side.Place{})
+		_, err := conn.Send(kit.Context(t), batch, connector.Place{})
 		must(t, err)
 		conn = b.dial()
 		equal(t, conn.Committed(), record(1).Place)
-		equal(t, conn.(side.Passer).Ahead(), map[string]side.Place{"out": batch[1].Place, "other": batch[2].Place})
+		equal(t, conn.(connector.Passer).Ahead(), map[string]connector.Place{"out": batch[1].Place, "other": batch[2].Place})
 		b.Rules = "others"
-		equal(t, len(b.dial().(side.Passer).Ahead()), 0)
+		equal(t, len(b.dial().(connector.Passer).Ahead()), 0)
 	})
 }
 
@@ -121,7 +121,7 @@ type gate struct {
 	next func()
 }
 
-func (g gate) Take(ctx context.Context, messages []side.Incoming) error {
+func (g gate) Take(ctx context.Context, messages []connector.Incoming) error {
 	defer g.next()
 	return g.bridge.Take(ctx, messages)
 }
@@ -153,7 +153,7 @@ func TestRedisEntryWithoutPayload(t *testing.T) {
 		s.do("XADD", "in", "4999-9", "payload", "early")
 		s.do("XADD", "in", "5000-0", "celsius", "21")
 		b.receive()
-		equal(t, b.expect(`{"celsius":"21"}`)[0].Offset, side.Offset{5000, 0})
+		equal(t, b.expect(`{"celsius":"21"}`)[0].Offset, connector.Offset{5000, 0})
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
@@ -24,9 +24,9 @@ func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
 			var requests atomic.Int64
 			s.Answer(func(Got) int { requests.Add(1); return status })
 			for range 3 {
-				outcomes, err := conn.Send(t.Context(), batch, side.Place{})
+				outcomes, err := conn.Send(t.Context(), batch, connector.Place{})
 				must(t, err)
-				if n := requests.Swap(0); n > 64 || slices.ContainsFunc(outcomes, side.Settled) {
+				if n := requests.Swap(0); n > 64 || slices.ContainsFunc(outcomes, connector.Settled) {
 					t.Fatalf("status %d: %d requests with the outcomes %v", status, n, outcomes)
 				}
 			}
@@ -43,10 +43,10 @@ func TestWebhookFindsWhatIsForbidden(t *testing.T) {
 			}
 			return http.StatusOK
 		})
-		refused := func(batch ...side.Record) (n int) {
-			outcomes, err := conn.Send(t.Context(), batch, side.Place{})
+		refused := func(batch ...connector.Record) (n int) {
+			outcomes, err := conn.Send(t.Context(), batch, connector.Place{})
 			must(t, err)
-			return len(slices.DeleteFunc(outcomes, func(o error) bool { return !side.Refused(o) }))
+			return len(slices.DeleteFunc(outcomes, func(o error) bool { return !connector.Refused(o) }))
 		}
 		forbidden := records(1, 20)
 		for i := range forbidden {
@@ -75,9 +75,9 @@ func TestWebhookRetryAfter(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
 		t.Cleanup(s.Close)
-		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), side.Place{})
+		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), connector.Place{})
 		must(t, err)
-		wait, waits := errors.AsType[*side.Wait](outcomes[0])
+		wait, waits := errors.AsType[*connector.Wait](outcomes[0])
 		if waits != (want > 0) || waits && (wait.For != want || requests.Load() != 1) {
 			t.Errorf("Retry-After %s: %d requests, and %#v", header, requests.Load(), outcomes[0])
 		}
@@ -92,8 +92,8 @@ func TestEveryKindNoticesChangedFiles(t *testing.T) {
 		b := newBridge(t, kind, settings+`; ca-file = "ca"; cert-file = "cert"; key-file = "key"`)
 		for name, counts := range map[string]bool{"a": true, "ca": true, "cert": true, "key": true, "other": false} {
 			b.file(name, "old")
-			before := side.Fingerprint(b.Dir, b.settings)
-			if b.file(name, "new"); (side.Fingerprint(b.Dir, b.settings) != before) != counts {
+			before := connector.Fingerprint(b.Dir, b.settings)
+			if b.file(name, "new"); (connector.Fingerprint(b.Dir, b.settings) != before) != counts {
 				t.Errorf("%s: a change of %s counts: %t", kind, name, !counts)
 			}
 		}

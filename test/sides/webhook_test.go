@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -29,13 +29,13 @@ func TestWebhookRequests(t *testing.T) {
 	b.file("s", "sesame\n")
 	text, binary, event := record(1), record(1), record(1)
 	binary.Payload, binary.Retain, binary.Properties = []byte{0xff}, true, mqtt.UserProperties{}.Add("a", "1").Add("a", "2")
-	event.Event, event.Reason = side.Disconnected, "normal"
+	event.Event, event.Reason = connector.Disconnected, "normal"
 	const (
 		id      = "1-0-ab00000000000000"
 		common  = `{"id":"` + id + `","index":1,"timestamp":7000,"via":["c1"],"node":"2","clientid":"alice","username":"u","metadata":{"rule_id":"b"},`
 		message = common + `"event":"message.publish","publish_received_at":7000,"topic":"out","qos":1,`
 	)
-	for object, r := range map[string]side.Record{
+	for object, r := range map[string]connector.Record{
 		common + `"event":"client.disconnected","disconnected_at":7000,"reason":"normal"}`: event,
 		message + `"payload":"1","payload_encoding":"plain","flags":{"dup":false,"retain":false},
 			"pub_props":{"User-Property":{}}}`: text,
@@ -66,12 +66,12 @@ func TestWebhookStatuses(t *testing.T) {
 				}
 				return http.StatusAccepted
 			})
-			outcomes, err := conn.Send(t.Context(), []side.Record{record(1), record(8)}, side.Place{})
+			outcomes, err := conn.Send(t.Context(), []connector.Record{record(1), record(8)}, connector.Place{})
 			must(t, err)
 			fails(t, outcomes[0], fmt.Sprint("HTTP ", status))
-			equal(t, side.Refused(outcomes[0]), final)
+			equal(t, connector.Refused(outcomes[0]), final)
 			if !final {
-				equal(t, outcomes[1], side.ErrUnsent)
+				equal(t, outcomes[1], connector.ErrUnsent)
 			}
 			equal(t, send(t, conn, record(2)), nil)
 		}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
 // counters are sums over all nodes.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
 // figure is a quantity that a run measures.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/test/cluster"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
 // TestPeers is make bench-peers.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bench"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )

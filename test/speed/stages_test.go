@@ -36,11 +36,11 @@ var rules = [][]rule{{
 	{"verify", regexp.MustCompile(`ecdsa\.Verify`)},
 }, {
 	{"read", regexp.MustCompile(`/broker/(receive|input|read\w*|arrivals\w*)\.go`)},
-	{"pool", regexp.MustCompile(`internal/pending/|/driver/create\.go`)},
+	{"pool", regexp.MustCompile(`internal/node/txpool/|/driver/create\.go`)},
 	{"log", regexp.MustCompile(`internal/store/|/node/(persist|checkpointer)\.go`)},
 	{"send", regexp.MustCompile(`/gossip\.\S*(?i:send|write)|quic-go\.\S*(sendQueue|triggerSending)`)},
 	{"receive", regexp.MustCompile(`/gossip\.\S*(?i:receive|read)|quic-go\.\S*(listen|handlePackets)`)},
-	{"verify", regexp.MustCompile(`internal/signatures/`)},
+	{"verify", regexp.MustCompile(`internal/consensus/verify/`)},
 	{"decide", regexp.MustCompile(`/consensus/(election|order|recompute|preview)\.go`)},
 	{"insert", regexp.MustCompile(`/consensus/(engine|driver/intake)\.go`)},
 	{"apply", regexp.MustCompile(`/apply/\w+\.go|/replica/machine\.go|/broker/dispatch\.go`)},

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
 // TestVersions is make bench-versions: the workloads of make bench, generated as that does, beside the last release.

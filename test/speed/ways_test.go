@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bench"
+	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/trace"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // attacks are the ways to break the rules that are tried, by what they are floods of, or lies about. Those that cost the

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/inspect"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/sides"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/level"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/chaos/trial"
 	"github.com/foxmq/foxmq/test/cluster"

@@ -13,19 +13,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 type conn struct {
 	settings  *Settings
-	bridge    side.Bridge
+	bridge    connector.Bridge
 	options   []kgo.Opt       // common to the producer and the consumer
 	leased    context.Context // ends with the lease
 	client    *kgo.Client
 	id        string          // the transactional id; empty without transactions
 	found     map[string]bool // the topics that can be written to
-	committed side.Place
-	ahead     map[string]side.Place // by topic
+	committed connector.Place
+	ahead     map[string]connector.Place // by topic
 	failure   lastFailure
 	serial    int64 // of the last place that was stored
 }
@@ -34,7 +34,7 @@ type conn struct {
 const backoff = 5 * time.Millisecond
 
 // watch returns a lease whose expiry ends all exchanges. The client would repeat a prevented write until the timeout.
-func (c *conn) watch(lease side.Lease) side.Lease {
+func (c *conn) watch(lease connector.Lease) connector.Lease {
 	leased, expire := context.WithCancel(context.Background())
 	c.leased = leased
 	return func() bool {
@@ -45,7 +45,7 @@ func (c *conn) watch(lease side.Lease) side.Lease {
 	}
 }
 
-func (c *conn) open(ctx context.Context) (_ side.Conn, err error) {
+func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	s, b := c.settings, c.bridge
 	options := append(slices.Clone(c.options),
 		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
@@ -96,7 +96,7 @@ func (c *conn) within(ctx context.Context, exchange func(context.Context) error)
 	earlier := c.failure.Load()
 	err := exchange(ctx)
 	if err != nil && c.leased.Err() != nil {
-		return side.ErrLease
+		return connector.ErrLease
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if last := c.failure.Load(); last != earlier && !errors.Is(*last, context.DeadlineExceeded) {
@@ -107,8 +107,8 @@ func (c *conn) within(ctx context.Context, exchange func(context.Context) error)
 	return err
 }
 
-func (c *conn) Committed() side.Place { return c.committed }
+func (c *conn) Committed() connector.Place { return c.committed }
 
-func (c *conn) Ahead() map[string]side.Place { return c.ahead }
+func (c *conn) Ahead() map[string]connector.Place { return c.ahead }
 
 func (c *conn) Close() { c.client.Close() }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // The place is the metadata of a consumer group's offset, which a transaction can include without a topic of its own. An
@@ -47,18 +47,18 @@ func (c *conn) loadPlace(ctx context.Context) error {
 func (c *conn) parsePlace(topic string, serial int64, metadata string) (err error) {
 	place, rest, _ := strings.Cut(metadata, " ")
 	if last, same := strings.CutSuffix(rest, " "+c.bridge.RulesHash()); same {
-		c.ahead[topic], err = side.ParsePlace(last)
+		c.ahead[topic], err = connector.ParsePlace(last)
 	}
 	if err == nil && serial > c.serial {
 		c.serial = serial
-		c.committed, err = side.ParsePlace(place)
+		c.committed, err = connector.ParsePlace(place)
 	}
 	return err
 }
 
 // places returns the metadata to store with a batch, by topic.
-func (c *conn) places(batch []entry, through side.Place) map[string]string {
-	if through != (side.Place{}) {
+func (c *conn) places(batch []entry, through connector.Place) map[string]string {
+	if through != (connector.Place{}) {
 		return map[string]string{batch[0].Topic: through.String()}
 	}
 	places, rules := map[string]string{}, c.bridge.RulesHash()

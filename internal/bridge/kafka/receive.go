@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 const (
@@ -25,8 +25,8 @@ const (
 type consumer struct {
 	*conn
 	reader  *kgo.Client
-	inbox   side.Inbox
-	offsets map[string]side.Offset // of the last record that was read from each source
+	inbox   connector.Inbox
+	offsets map[string]connector.Offset // of the last record that was read from each source
 	topics  map[string]*topic
 }
 
@@ -38,7 +38,7 @@ type topic struct {
 	failed   bool     // since the last look
 }
 
-func (c *conn) Receive(ctx context.Context, inbox side.Inbox) error {
+func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	offsets, err := inbox.Offsets(ctx)
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (c *consumer) read(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(c.leased, cancel)()
 	for interval.Err() == nil {
-		fetches := c.reader.PollRecords(interval, side.BatchSize)
+		fetches := c.reader.PollRecords(interval, connector.BatchSize)
 		if messages := c.decode(fetches); len(messages) > 0 {
 			if err := c.inbox.Take(ctx, messages); err != nil {
 				return err
@@ -146,7 +146,7 @@ func (c *consumer) read(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (c *consumer) decode(fetches kgo.Fetches) (messages []side.Incoming) {
+func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	for _, fetch := range fetches {
 		for _, fetched := range fetch.Topics {
 			t := c.topics[fetched.Topic]
@@ -158,7 +158,7 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []side.Incoming) {
 					if !c.advance(t, k, p.LogStartOffset) {
 						continue
 					}
-					if m := c.incoming(t, k); !side.Passed(m.Properties, c.bridge.Cluster) {
+					if m := c.incoming(t, k); !connector.Passed(m.Properties, c.bridge.Cluster) {
 						messages = append(messages, m)
 					}
 				}
@@ -185,14 +185,14 @@ func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	case begun && lost > 0:
 		c.bridge.Lost("topic "+k.Topic, uint64(lost))
 	}
-	c.offsets[source] = side.Offset{uint64(k.Offset)}
+	c.offsets[source] = connector.Offset{uint64(k.Offset)}
 	return !k.Attrs.IsControl()
 }
 
-func (c *consumer) incoming(t *topic, k *kgo.Record) side.Incoming {
-	m := side.Incoming{
-		Message: side.Message{Topic: k.Topic, Payload: k.Value, QoS: c.bridge.In[t.from].QoS},
-		From:    t.from, Name: k.Topic, Key: side.Text(string(k.Key)), Source: t.sources[k.Partition], Offset: side.Offset{uint64(k.Offset)},
+func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
+	m := connector.Incoming{
+		Message: connector.Message{Topic: k.Topic, Payload: k.Value, QoS: c.bridge.In[t.from].QoS},
+		From:    t.from, Name: k.Topic, Key: connector.Text(string(k.Key)), Source: t.sources[k.Partition], Offset: connector.Offset{uint64(k.Offset)},
 	}
 	m.SetHeaders(func(yield func(name, value string) bool) {
 		for _, h := range k.Headers {

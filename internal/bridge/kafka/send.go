@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // siftTime is how long a transaction's search goes on once it has a refusal to report, which a broken connection would lose.
@@ -21,26 +21,26 @@ const siftTime = 2 * time.Second
 // entry is a record on its way to Kafka.
 type entry struct {
 	kgo.Record
-	place   side.Place
+	place   connector.Place
 	outcome *error
 }
 
-func (c *conn) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
-	outcomes, batch := side.Unsent(len(records)), make([]entry, len(records))
+func (c *conn) Send(ctx context.Context, records []connector.Record, through connector.Place) ([]error, error) {
+	outcomes, batch := connector.Unsent(len(records)), make([]entry, len(records))
 	for i := range records {
 		batch[i] = entry{c.encode(&records[i]), records[i].Place, &outcomes[i]}
 		if err := c.check(&batch[i].Record); err != nil {
-			outcomes[i] = &side.Refusal{Reason: err.Error()}
+			outcomes[i] = &connector.Refusal{Reason: err.Error()}
 		}
 	}
-	if len(records) == 0 || slices.ContainsFunc(outcomes, side.Refused) {
+	if len(records) == 0 || slices.ContainsFunc(outcomes, connector.Refused) {
 		return outcomes, nil
 	}
 	if err := c.within(ctx, func(ctx context.Context) error { return c.holdMissing(ctx, batch) }); err != nil {
 		return outcomes, err
 	}
 	if batch = slices.DeleteFunc(batch, c.waits); len(batch) < len(records) {
-		through = side.Place{}
+		through = connector.Place{}
 	}
 	if c.id == "" || len(batch) == 0 {
 		return outcomes, c.sift(ctx, batch, func() bool { return false })
@@ -51,7 +51,7 @@ func (c *conn) Send(ctx context.Context, records []side.Record, through side.Pla
 // waits reports whether an entry's topic is missing or forbidden.
 func (c *conn) waits(e entry) bool { return !c.found[e.Topic] }
 
-func (c *conn) encode(r *side.Record) kgo.Record {
+func (c *conn) encode(r *connector.Record) kgo.Record {
 	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Timestamp: r.Time, Headers: make([]kgo.RecordHeader, 0, 8)}
 	if c.settings.Format == "json" {
 		k.Value = r.JSON(c.bridge, r.Topic)
@@ -95,12 +95,12 @@ func (c *conn) refusesCompression(err error) bool {
 
 // sendTransaction commits the batch with its place, or finds records that prevent it. After an error, the next connection
 // aborts the transaction.
-func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through side.Place) error {
+func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through connector.Place) error {
 	if err := c.client.BeginTransaction(); err != nil {
 		return err
 	}
 	began := time.Now()
-	enough := func() bool { return time.Since(began) > siftTime && slices.ContainsFunc(outcomes, side.Refused) }
+	enough := func() bool { return time.Since(began) > siftTime && slices.ContainsFunc(outcomes, connector.Refused) }
 	for rest, step := batch, len(batch); len(rest) > 0; {
 		part := rest[:min(step, len(rest))]
 		suspects, err := c.produce(ctx, part)
@@ -114,7 +114,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 			if batch = slices.DeleteFunc(batch, c.waits); len(batch) == 0 {
 				return nil
 			}
-			return c.sendTransaction(ctx, batch, outcomes, side.Place{})
+			return c.sendTransaction(ctx, batch, outcomes, connector.Place{})
 		}
 		if rest = rest[len(part):]; suspects == nil {
 			continue
@@ -122,7 +122,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		if err := c.siftHalves(ctx, suspects, enough); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(outcomes, side.Refused) {
+		if slices.ContainsFunc(outcomes, connector.Refused) {
 			return c.abort(ctx)
 		}
 		if err := c.restart(ctx); err != nil {
@@ -148,7 +148,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 
 // sift writes entries, and those that are rejected again by halves, until each is written or refused.
 func (c *conn) sift(ctx context.Context, batch []entry, enough func() bool) error {
-	if len(batch) == 0 || side.Refused(*batch[0].outcome) || enough() {
+	if len(batch) == 0 || connector.Refused(*batch[0].outcome) || enough() {
 		return nil
 	}
 	suspects, err := c.produce(ctx, batch)
@@ -186,7 +186,7 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 		switch {
 		case rejected(result):
 			if suspects = append(suspects, batch[i]); len(batch) == 1 {
-				*batch[i].outcome = &side.Refusal{Reason: result.Error()}
+				*batch[i].outcome = &connector.Refusal{Reason: result.Error()}
 			}
 		case errors.Is(result, kerr.TopicAuthorizationFailed):
 			*batch[i].outcome, c.found[batch[i].Topic] = result, false

@@ -16,13 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // Settings are the keys of a bridge to Kafka.
 type Settings struct {
-	side.Network
-	side.Login
+	connector.Network
+	connector.Login
 	Brokers         []string  `toml:"brokers"`
 	TLS             *bool     `toml:"tls"`
 	SASL            string    `toml:"sasl"`
@@ -40,32 +40,32 @@ var codecs = map[string]func() kgo.CompressionCodec{
 }
 
 // Check implements side.Settings.
-func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
+func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	for _, from := range b.In {
 		if err := CheckTopic(from.Name); err != nil {
-			return side.Traits{}, fmt.Errorf("in: %w", err)
+			return connector.Traits{}, fmt.Errorf("in: %w", err)
 		}
 	}
-	invalid := func(broker string) bool { return side.Address(broker, "9092") == "" }
-	traits := side.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
+	invalid := func(broker string) bool { return connector.Address(broker, "9092") == "" }
+	traits := connector.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
 	if s.TransactionalID != "" {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}
 	return traits, cmp.Or(
-		side.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid), `brokers: want a list such as ["HOST:9092"]`),
-		side.Want(s.mechanism("") != nil, "sasl: want plain, scram-sha-256 or scram-sha-512"),
-		side.Want(s.SASL == "" || s.Username != "", "sasl: needs username and password"),
-		side.Want((s.Username == "") == (s.Password == nil), "username: set both username and password, or neither"),
-		side.Want(slices.Contains([]string{"", "payload", "json"}, s.Format), "format: want payload or json"),
-		side.Want(codecs[s.Compression] != nil, "compression: want none, snappy, gzip, lz4 or zstd"),
-		side.Want(s.maxBytes() >= 1<<10 && s.maxBytes() <= 64<<20, "max-message-bytes: want 1024 to 67108864"),
+		connector.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid), `brokers: want a list such as ["HOST:9092"]`),
+		connector.Want(s.mechanism("") != nil, "sasl: want plain, scram-sha-256 or scram-sha-512"),
+		connector.Want(s.SASL == "" || s.Username != "", "sasl: needs username and password"),
+		connector.Want((s.Username == "") == (s.Password == nil), "username: set both username and password, or neither"),
+		connector.Want(slices.Contains([]string{"", "payload", "json"}, s.Format), "format: want payload or json"),
+		connector.Want(codecs[s.Compression] != nil, "compression: want none, snappy, gzip, lz4 or zstd"),
+		connector.Want(s.maxBytes() >= 1<<10 && s.maxBytes() <= 64<<20, "max-message-bytes: want 1024 to 67108864"),
 		s.Password.Check("password"),
 		s.CheckTLS(s.Encrypts(s.TLS, s.Brokers...)),
 	)
 }
 
 // Load implements side.Settings.
-func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
+func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Brokers...))
 	if err != nil {
 		return nil, err
@@ -74,8 +74,8 @@ func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, lease side.Lease) (side.Conn, error) {
-		c := &conn{settings: s, bridge: b, ahead: map[string]side.Place{}}
+	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
+		c := &conn{settings: s, bridge: b, ahead: map[string]connector.Place{}}
 		// Kafka 4 adds a second protocol of transactions. storePlace speaks the first, which all brokers know.
 		versions := kversion.V3_7_0()
 		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock answers later ones wrongly

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // maxDenied bounds the forbidden channels that a connection remembers. Publishers may choose their names.
@@ -24,7 +24,7 @@ type channels struct {
 	denied   map[string]int // for a forbidden channel, what accepted was when Redis first said so
 }
 
-func openChannels(ctx context.Context, base *conn) (side.Conn, error) {
+func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
 	c := &channels{conn: base, denied: map[string]int{}}
 	for _, from := range c.bridge.In {
 		c.patterns = append(c.patterns, from.Name)
@@ -50,7 +50,7 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 		switch {
 		case err == nil:
 			allowed = append(allowed, pattern)
-		case side.Refused(outcome(err)):
+		case connector.Refused(outcome(err)):
 			forbidden = append(forbidden, pattern)
 		default:
 			return false, err
@@ -63,21 +63,21 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	return true, c.subscription.PSubscribe(ctx, allowed...)
 }
 
-func (c *channels) Send(ctx context.Context, records []side.Record, _ side.Place) (outcomes []error, err error) {
+func (c *channels) Send(ctx context.Context, records []connector.Record, _ connector.Place) (outcomes []error, err error) {
 	defer c.closeOnCancel(ctx)()
 	pipe := c.client.Pipeline()
 	for i := range records {
 		pipe.Publish(ctx, records[i].Target, records[i].Body(c.bridge))
 	}
 	published, _ := pipe.Exec(ctx) // each command has its error
-	outcomes = side.Unsent(len(records))
+	outcomes = connector.Unsent(len(records))
 	for i, command := range published {
 		channel := records[i].Target
 		switch outcomes[i] = outcome(command.Err()); {
 		case outcomes[i] == nil:
 			c.accepted++
 			delete(c.denied, channel)
-		case !side.Refused(outcomes[i]):
+		case !connector.Refused(outcomes[i]):
 			err = cmp.Or(err, outcomes[i])
 		case !c.othersPass(channel):
 			outcomes[i] = fmt.Errorf("channel %s: %w", channel, command.Err())
@@ -97,13 +97,13 @@ func (c *channels) othersPass(channel string) bool {
 	return c.accepted > c.denied[channel]
 }
 
-func (c *channels) Receive(ctx context.Context, inbox side.Inbox) error {
+func (c *channels) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return c.listen(ctx, c.retryForbidden, func(batch []*redis.Message) error {
-		var messages []side.Incoming
+		var messages []connector.Incoming
 		for _, m := range batch {
 			if from := slices.Index(c.patterns, m.Pattern); from >= 0 {
-				message := side.Message{Topic: side.Text(m.Channel), Payload: []byte(m.Payload), QoS: c.bridge.In[from].QoS}
-				messages = append(messages, side.Incoming{Message: message, From: from, Name: message.Topic})
+				message := connector.Message{Topic: connector.Text(m.Channel), Payload: []byte(m.Payload), QoS: c.bridge.In[from].QoS}
+				messages = append(messages, connector.Incoming{Message: message, From: from, Name: message.Topic})
 			}
 		}
 		return inbox.Take(ctx, messages)

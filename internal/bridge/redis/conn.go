@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // The library would also print the errors that it returns, past the node's log and its format.
@@ -23,13 +23,13 @@ const blockTime = 2 * time.Second
 // conn is what all modes have.
 type conn struct {
 	settings     *Settings
-	bridge       side.Bridge
+	bridge       connector.Bridge
 	client       *redis.Client
 	subscription *redis.PubSub // nil: none
-	committed    side.Place
+	committed    connector.Place
 }
 
-func (c *conn) open(ctx context.Context) (opened side.Conn, err error) {
+func (c *conn) open(ctx context.Context) (opened connector.Conn, err error) {
 	defer c.closeOnCancel(ctx)()
 	if err = c.client.Ping(ctx).Err(); err == nil {
 		opened, err = modes[c.settings.mode()].open(ctx, c)
@@ -41,7 +41,7 @@ func (c *conn) open(ctx context.Context) (opened side.Conn, err error) {
 	return opened, nil
 }
 
-func (c *conn) Committed() side.Place { return c.committed }
+func (c *conn) Committed() connector.Place { return c.committed }
 
 func (c *conn) Close() {
 	_ = c.client.Close()
@@ -66,7 +66,7 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
-	queue := side.NewQueue[*redis.Message]()
+	queue := connector.NewQueue[*redis.Message]()
 	group.Go(func() error { return queue.Drain(ctx, take) })
 	if c.subscription != nil {
 		group.Go(func() error { return c.fill(ctx, queue) })
@@ -77,7 +77,7 @@ func (c *conn) listen(ctx context.Context, beside func(context.Context) error, t
 	return group.Wait()
 }
 
-func (c *conn) fill(ctx context.Context, queue *side.Queue[*redis.Message]) error {
+func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message]) error {
 	for pinged := false; ; {
 		got, err := c.subscription.ReceiveTimeout(ctx, c.settings.Patience())
 		if pinged = !pinged && errors.Is(err, os.ErrDeadlineExceeded); pinged {
@@ -114,7 +114,7 @@ func whyAborted(queued []redis.Cmder, err error) error {
 // outcome turns the errors that concern a record's own key or channel into refusals.
 func outcome(err error) error {
 	if redis.HasErrorPrefix(err, "WRONGTYPE") || redis.HasErrorPrefix(err, "NOPERM") && strings.Contains(err.Error(), "to access") {
-		return &side.Refusal{Reason: err.Error()}
+		return &connector.Refusal{Reason: err.Error()}
 	}
 	return err
 }

@@ -11,13 +11,13 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // readCount bounds the entries that are read from one stream at once. Redis has no bound in bytes.
 const readCount = 256
 
-func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
+func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	defer c.closeOnCancel(ctx)()
 	if len(c.bridge.In) == 0 {
 		<-ctx.Done()
@@ -31,7 +31,7 @@ func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
 	for i, from := range c.bridge.In {
 		s := &reading{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
 		if s.last, s.begun = offsets[s.source]; !s.begun && c.settings.Since.UnixMilli() > 0 {
-			s.last = side.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
+			s.last = connector.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
 		all[i] = s
 	}
@@ -45,7 +45,7 @@ func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
 		}
 		if readable == nil {
 			err = pause(ctx)
-		} else if err = c.read(ctx, readable, inbox); side.Refused(outcome(err)) { // Redis does not say which key it is
+		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) { // Redis does not say which key it is
 			readable, err = nil, nil
 		}
 	}
@@ -56,14 +56,14 @@ func (c *streams) Receive(ctx context.Context, inbox side.Inbox) error {
 type reading struct {
 	from         int // position in Bridge.In
 	name, source string
-	last         side.Offset
+	last         connector.Offset
 	begun        bool  // last is the ID of an entry
 	count        int64 // of the entries that were ever added up to last; -1: unknown
 }
 
-func entryID(o side.Offset) string { return fmt.Sprintf("%d-%d", o[0], o[1]) }
+func entryID(o connector.Offset) string { return fmt.Sprintf("%d-%d", o[0], o[1]) }
 
-func parseID(id string) (o side.Offset, err error) {
+func parseID(id string) (o connector.Offset, err error) {
 	_, err = fmt.Sscanf(id, "%d-%d", &o[0], &o[1])
 	return o, err
 }
@@ -75,7 +75,7 @@ func (c *streams) probe(ctx context.Context, all []*reading) (readable []*readin
 		if err == nil || errors.Is(err, redis.Nil) {
 			readable, err = append(readable, s), nil
 			c.findLoss(ctx, s, nil)
-		} else if !side.Refused(outcome(err)) {
+		} else if !connector.Refused(outcome(err)) {
 			return nil, err
 		}
 		c.bridge.Tell("stream "+s.name, err)
@@ -84,7 +84,7 @@ func (c *streams) probe(ctx context.Context, all []*reading) (readable []*readin
 }
 
 // read hands the next entries of the streams to the inbox. The library's XRead would lose the order of the fields.
-func (c *streams) read(ctx context.Context, streams []*reading, inbox side.Inbox) error {
+func (c *streams) read(ctx context.Context, streams []*reading, inbox connector.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
 	var ids []any
 	for _, s := range streams {
@@ -94,21 +94,21 @@ func (c *streams) read(ctx context.Context, streams []*reading, inbox side.Inbox
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
-	var messages []side.Incoming
+	var messages []connector.Incoming
 	for _, stream := range reply {
 		name, entries := named(stream)
 		for _, s := range streams {
 			if s.name != name {
 				continue
 			}
-			read := make([]side.Offset, len(entries))
+			read := make([]connector.Offset, len(entries))
 			for i, entry := range entries {
 				id, fields := named(entry)
 				if read[i], err = parseID(id); err != nil {
 					return fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
 				}
-				m := side.Incoming{Message: message(c.bridge.In[s.from], fields), From: s.from, Name: name, Source: s.source, Offset: read[i]}
-				if !side.Passed(m.Properties, c.bridge.Cluster) {
+				m := connector.Incoming{Message: message(c.bridge.In[s.from], fields), From: s.from, Name: name, Source: s.source, Offset: read[i]}
+				if !connector.Passed(m.Properties, c.bridge.Cluster) {
 					messages = append(messages, m)
 				}
 			}
@@ -122,11 +122,11 @@ func (c *streams) read(ctx context.Context, streams []*reading, inbox side.Inbox
 }
 
 // message converts the fields of an entry. Without a payload among them, they become a JSON object.
-func message(from side.From, fields []any) side.Message {
-	m := side.Message{Topic: from.Name, QoS: from.QoS}
+func message(from connector.From, fields []any) connector.Message {
+	m := connector.Message{Topic: from.Name, QoS: from.QoS}
 	var headers [][2]string
 	for ; len(fields) >= 2; fields = fields[2:] {
-		if name, value := text(fields[0]), text(fields[1]); name == side.PayloadField {
+		if name, value := text(fields[0]), text(fields[1]); name == connector.PayloadField {
 			m.Payload = []byte(value)
 		} else {
 			headers = append(headers, [2]string{name, value})

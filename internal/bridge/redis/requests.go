@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -45,11 +45,11 @@ type openRequest struct {
 // requests hands messages that have a response topic to workers, and publishes their responses.
 type requests struct{ *conn }
 
-func openRequests(ctx context.Context, c *conn) (side.Conn, error) {
+func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
 	return requests{c}, c.subscribe(ctx, c.client.Subscribe(ctx, responseChannel))
 }
 
-func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
+func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
 	pipe := c.client.TxPipeline() // a worker hears all of them or none, so none overtakes another
 	heard := map[int]*redis.IntCmd{}
@@ -65,7 +65,7 @@ func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place)
 		heard[i] = pipe.Publish(ctx, requestChannel, sent)
 	}
 	if queued, err := pipe.Exec(ctx); err != nil {
-		return side.Unsent(len(records)), whyAborted(queued, err)
+		return connector.Unsent(len(records)), whyAborted(queued, err)
 	}
 	outcomes := make([]error, len(records))
 	for i, workers := range heard {
@@ -76,12 +76,12 @@ func (c requests) Send(ctx context.Context, records []side.Record, _ side.Place)
 	return outcomes, nil
 }
 
-func (c requests) Receive(ctx context.Context, inbox side.Inbox) error {
+func (c requests) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return c.listen(ctx, nil, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
 }
 
 // respond publishes the first response to each open request of this bridge, and ignores everything else.
-func (c requests) respond(ctx context.Context, inbox side.Inbox, batch []*redis.Message) error {
+func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*redis.Message) error {
 	keys, payloads := firstResponses(batch)
 	if keys == nil {
 		return nil
@@ -90,7 +90,7 @@ func (c requests) respond(ctx context.Context, inbox side.Inbox, batch []*redis.
 	if err != nil {
 		return err
 	}
-	var messages []side.Incoming
+	var messages []connector.Incoming
 	var answered []string
 	for _, value := range kept {
 		var q openRequest
@@ -98,8 +98,8 @@ func (c requests) respond(ctx context.Context, inbox side.Inbox, batch []*redis.
 			continue
 		}
 		f := mqtt.Forwarded{CorrelationData: q.CorrelationData}
-		m := side.Message{Topic: q.ResponseTopic, Payload: payloads[q.ID], Properties: f.Append(nil), QoS: q.QoS}
-		messages = append(messages, side.Incoming{Message: m, From: -1, Name: responseChannel})
+		m := connector.Message{Topic: q.ResponseTopic, Payload: payloads[q.ID], Properties: f.Append(nil), QoS: q.QoS}
+		messages = append(messages, connector.Incoming{Message: m, From: -1, Name: responseChannel})
 		answered = append(answered, requestPrefix+q.ID)
 	}
 	if messages == nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // The fields of the bridge's hash, whose key is the bridge's ID.
@@ -26,11 +26,11 @@ var errFenced = errors.New("another node has taken over the bridge, or Redis has
 type streams struct {
 	*conn
 	token string
-	ahead map[string]side.Place
+	ahead map[string]connector.Place
 }
 
-func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
-	c := &streams{base, rand.Text(), map[string]side.Place{}}
+func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
+	c := &streams{base, rand.Text(), map[string]connector.Place{}}
 	if !c.bridge.Out {
 		return c, nil
 	}
@@ -45,7 +45,7 @@ func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
 	for field, value := range fields {
 		stream, own := strings.CutPrefix(field, aheadField)
 		if last, same := strings.CutSuffix(value, rules); own && same {
-			c.ahead[stream], _ = side.ParsePlace(last) // zero skips nothing
+			c.ahead[stream], _ = connector.ParsePlace(last) // zero skips nothing
 		}
 	}
 	place, err := c.client.HGet(ctx, c.bridge.ID(), placeField).Result()
@@ -53,18 +53,18 @@ func openStreams(ctx context.Context, base *conn) (side.Conn, error) {
 		return c, nil
 	}
 	if err == nil {
-		c.committed, err = side.ParsePlace(place)
+		c.committed, err = connector.ParsePlace(place)
 	}
 	return c, err
 }
 
-func (c *streams) Ahead() map[string]side.Place { return c.ahead }
+func (c *streams) Ahead() map[string]connector.Place { return c.ahead }
 
-func (c *streams) Send(ctx context.Context, records []side.Record, through side.Place) ([]error, error) {
+func (c *streams) Send(ctx context.Context, records []connector.Record, through connector.Place) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
-	outcomes := side.Unsent(len(records))
+	outcomes := connector.Unsent(len(records))
 	err := c.client.Watch(ctx, func(tx *redis.Tx) error {
-		if err := c.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, side.Refused) {
+		if err := c.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, connector.Refused) {
 			return err
 		}
 		return c.commit(ctx, tx, records, outcomes, through)
@@ -77,7 +77,7 @@ func (c *streams) Send(ctx context.Context, records []side.Record, through side.
 
 // check makes sure that this is the newest connection, and refuses records whose target cannot be a stream. It has to
 // come first because Redis does not roll a transaction back.
-func (c *streams) check(ctx context.Context, tx *redis.Tx, records []side.Record, outcomes []error) error {
+func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error) error {
 	pipe := tx.Pipeline()
 	owner := pipe.HGet(ctx, c.bridge.ID(), ownerField)
 	probes := map[string]*redis.IntCmd{}
@@ -94,7 +94,7 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []side.Record
 		return errFenced
 	}
 	for i := range records {
-		if err := outcome(probes[records[i].Target].Err()); side.Refused(err) {
+		if err := outcome(probes[records[i].Target].Err()); connector.Refused(err) {
 			outcomes[i] = err
 		} else if err != nil {
 			return err
@@ -103,16 +103,16 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []side.Record
 	return nil
 }
 
-func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []side.Record, outcomes []error, through side.Place) error {
+func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error, through connector.Place) error {
 	pipe := tx.TxPipeline()
 	for i := range records {
 		r := &records[i]
-		fields := []any{side.PayloadField, r.Body(c.bridge)}
+		fields := []any{connector.PayloadField, r.Body(c.bridge)}
 		r.Headers(c.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
 		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
 	}
 	places := map[string]string{placeField: through.String()}
-	if through == (side.Place{}) {
+	if through == (connector.Place{}) {
 		clear(places)
 		rules := " " + c.bridge.RulesHash()
 		for i := range records {
@@ -127,18 +127,18 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []side.Recor
 	added, err := pipe.Exec(ctx)
 	if err != nil && stored.Val() == nil {
 		for i := range records { // check cannot see that the user may only read a key
-			if refusal := outcome(added[i].Err()); side.Refused(refusal) && !side.Refused(outcome(stored.Err())) {
+			if refusal := outcome(added[i].Err()); connector.Refused(refusal) && !connector.Refused(outcome(stored.Err())) {
 				outcomes[i] = refusal
 			}
 		}
-		if slices.ContainsFunc(outcomes, side.Refused) {
+		if slices.ContainsFunc(outcomes, connector.Refused) {
 			return nil
 		}
 		return whyAborted(added, err)
 	}
 	for i := range records {
 		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the place has moved on
-			outcomes[i] = &side.Refusal{Reason: outcomes[i].Error()}
+			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}
 	return nil

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // findLoss advances a stream by the entries that were just read, and tells if others were deleted before them. IDs do not show a
 // gap, but Redis 7 counts the entries that were ever added. Without that count, a loss is only likely: the last entry read is gone.
-func (c *streams) findLoss(ctx context.Context, s *reading, read []side.Offset) {
+func (c *streams) findLoss(ctx context.Context, s *reading, read []connector.Offset) {
 	begun, counted, n := s.begun, s.count >= 0, int64(len(read))
 	if n > 0 {
 		s.last, s.begun = read[n-1], true

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 type denials struct {
 	mu      sync.Mutex
 	proof   time.Time // when the latest request began that the server has taken
-	records map[side.Place]denial
+	records map[connector.Place]denial
 	barred  map[string]time.Time // keys of which the server denies all, and when that was found
 	count   int                  // denials in this Send; -1 once a request is taken
 }
@@ -31,7 +31,7 @@ func (d *denials) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count = 0; d.records == nil || len(d.records)+len(d.barred) > mostKnown {
-		d.records, d.barred = map[side.Place]denial{}, map[string]time.Time{}
+		d.records, d.barred = map[connector.Place]denial{}, map[string]time.Time{}
 	}
 }
 
@@ -51,7 +51,7 @@ func (d *denials) latest() (proof time.Time) {
 	return d.proof
 }
 
-func (d *denials) taken(began time.Time, records []side.Record) {
+func (d *denials) taken(began time.Time, records []connector.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count = -1; began.After(d.proof) {
@@ -66,20 +66,20 @@ func (d *denials) taken(began time.Time, records []side.Record) {
 // judge returns the outcome of a denied record, which is the first at the positions in key, and whether to try the next one. So many
 // of its key were denied before it, and proof is from before its request. If the server is mended between two requests, the first is
 // set aside for nothing, so the same records are tried ahead only once a minute.
-func (d *denials) judge(records []side.Record, key []int, before int, proof time.Time, doubt error) (outcome error, tryNext bool) {
+func (d *denials) judge(records []connector.Record, key []int, before int, proof time.Time, doubt error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r, now := &records[key[0]], time.Now()
 	first := d.records[r.Place].first
-	ahead := key[1:min(len(key), side.Doubted-before)]
+	ahead := key[1:min(len(key), connector.Doubted-before)]
 	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].Place].last) > memory })
 	proven := !first.IsZero() && proof.After(first)
 	if before == 0 && (proven || now.Sub(d.barred[r.Key]) < memory) {
-		if proven && !untried && len(ahead) == side.Doubted-1 {
+		if proven && !untried && len(ahead) == connector.Doubted-1 {
 			d.barred[r.Key] = now
 		}
 		delete(d.records, r.Place)
-		return &side.Refusal{Reason: doubt.Error()}, false
+		return &connector.Refusal{Reason: doubt.Error()}, false
 	}
 	if first.IsZero() {
 		first = now

@@ -20,8 +20,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
-	"github.com/foxmq/foxmq/internal/logging"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 
 type conn struct {
 	settings *Settings
-	bridge   side.Bridge
+	bridge   connector.Bridge
 	secret   []byte
 	header   http.Header
 	client   *http.Client
@@ -39,17 +39,17 @@ type conn struct {
 	waits    atomic.Bool // the present Send has a side.Wait among its outcomes
 }
 
-func (c *conn) Committed() side.Place { return side.Place{} }
+func (c *conn) Committed() connector.Place { return connector.Place{} }
 
 func (c *conn) Close() { c.client.CloseIdleConnections() }
 
-func (c *conn) Receive(ctx context.Context, _ side.Inbox) error {
+func (c *conn) Receive(ctx context.Context, _ connector.Inbox) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([]error, error) {
-	outcomes := side.Unsent(len(records))
+func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
+	outcomes := connector.Unsent(len(records))
 	c.waits.Store(false)
 	c.denials.begin()
 	if c.settings.Batch {
@@ -59,20 +59,20 @@ func (c *conn) Send(ctx context.Context, records []side.Record, _ side.Place) ([
 }
 
 // sendEach posts the records of a key one after the other, and several keys at a time.
-func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []error, atATime int) error {
+func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
 	requests, failed := errgroup.WithContext(ctx) // requests under way finish, or they would have to be repeated
 	requests.SetLimit(atATime)
-	for _, group := range side.ByKey(records) {
+	for _, group := range connector.ByKey(records) {
 		requests.Go(func() (err error) {
 			var doubted []int // denied, with none of the key taken since
 			for n, i := range group {
-				if failed.Err() != nil || c.waits.Load() || i > 0 && len(doubted) == 0 && time.Since(began) > side.SendSlice {
+				if failed.Err() != nil || c.waits.Load() || i > 0 && len(doubted) == 0 && time.Since(began) > connector.SendSlice {
 					return ctx.Err()
 				}
 				proof := c.denials.latest()
 				outcomes[i], err = c.post(ctx, records[i:i+1])
-				if errors.Is(outcomes[i], side.ErrDoubt) {
+				if errors.Is(outcomes[i], connector.ErrDoubt) {
 					var goOn bool
 					if outcomes[i], goOn = c.denials.judge(records, group[n:], len(doubted), proof, outcomes[i]); goOn {
 						doubted = append(doubted, i)
@@ -80,9 +80,9 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 					}
 				}
 				for ; outcomes[i] == nil && len(doubted) > 0; doubted = doubted[1:] { // to try them again now would break the order
-					outcomes[doubted[0]] = &side.Refusal{Reason: outcomes[doubted[0]].Error()}
+					outcomes[doubted[0]] = &connector.Refusal{Reason: outcomes[doubted[0]].Error()}
 				}
-				if !side.Settled(outcomes[i]) {
+				if !connector.Settled(outcomes[i]) {
 					break
 				}
 			}
@@ -94,15 +94,15 @@ func (c *conn) sendEach(ctx context.Context, records []side.Record, outcomes []e
 
 // sendBatch posts the records as one array. If that is refused it posts the halves, until it has the record to blame. If it is denied,
 // it posts them one by one.
-func (c *conn) sendBatch(ctx context.Context, records []side.Record, outcomes []error) error {
+func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcomes []error) error {
 	if len(records) <= 1 {
 		return c.sendEach(ctx, records, outcomes, 1)
 	}
 	outcome, err := c.post(ctx, records)
-	if errors.Is(outcome, side.ErrDoubt) {
+	if errors.Is(outcome, connector.ErrDoubt) {
 		return c.sendEach(ctx, records, outcomes, 1)
 	}
-	if !side.Refused(outcome) {
+	if !connector.Refused(outcome) {
 		for i := range outcomes {
 			outcomes[i] = outcome
 		}
@@ -110,14 +110,14 @@ func (c *conn) sendBatch(ctx context.Context, records []side.Record, outcomes []
 	}
 	half := len(records) / 2
 	err = c.sendBatch(ctx, records[:half], outcomes[:half])
-	if err != nil || slices.ContainsFunc(outcomes[:half], func(o error) bool { return !side.Settled(o) }) {
+	if err != nil || slices.ContainsFunc(outcomes[:half], func(o error) bool { return !connector.Settled(o) }) {
 		return err
 	}
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
 }
 
 // encode returns the idempotency key and the body of a request. Without the setting batch, it has one record.
-func (c *conn) encode(records []side.Record) (key string, body []byte) {
+func (c *conn) encode(records []connector.Record) (key string, body []byte) {
 	objects, hash := make([][]byte, len(records)), sha256.New()
 	for i := range records {
 		objects[i] = records[i].JSON(c.bridge, records[i].Target)
@@ -130,7 +130,7 @@ func (c *conn) encode(records []side.Record) (key string, body []byte) {
 }
 
 // post makes one request. If the server cannot be reached at all, the outcome is also returned as the error.
-func (c *conn) post(ctx context.Context, records []side.Record) (outcome, err error) {
+func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, err error) {
 	key, body := c.encode(records)
 	began := time.Now()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.settings.URL, bytes.NewReader(body))
@@ -149,7 +149,7 @@ func (c *conn) post(ctx context.Context, records []side.Record) (outcome, err er
 		if failed, ok := errors.AsType[*url.Error](err); ok {
 			err = failed.Err // the address may have a token in it
 		}
-		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" || errors.Is(err, side.ErrLease) {
+		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" || errors.Is(err, connector.ErrLease) {
 			return err, err
 		}
 		return err, ctx.Err()
@@ -180,7 +180,7 @@ func (c *conn) outcome(response *http.Response) error {
 	}
 	denied, wait := slices.Contains(unknownUser, status) || slices.Contains(ambiguous, status), retryAfter(response.Header)
 	if status/100 == 4 && !denied && !slices.Contains(temporary, status) {
-		return &side.Refusal{Reason: reason}
+		return &connector.Refusal{Reason: reason}
 	}
 	if denied && c.denials.tooMany() {
 		wait = max(wait, deniedPause)
@@ -188,9 +188,9 @@ func (c *conn) outcome(response *http.Response) error {
 	switch {
 	case wait > 0:
 		c.waits.Store(true)
-		return &side.Wait{Cause: errors.New(reason), For: wait}
+		return &connector.Wait{Cause: errors.New(reason), For: wait}
 	case slices.Contains(ambiguous, status):
-		return fmt.Errorf("%w: %s", side.ErrDoubt, reason)
+		return fmt.Errorf("%w: %s", connector.ErrDoubt, reason)
 	}
 	return errors.New(reason)
 }

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 func TestAnAnswerThatQuotesTheRequestShowsNoCredential(t *testing.T) {
 	c := &conn{
-		settings: &Settings{URL: "https://example.org/orders/x7Kq9Lm2Zp4RwT8bN3vY?code=in-the-query", SecretHeaders: map[string]*side.Secret{"x-key": nil}},
+		settings: &Settings{URL: "https://example.org/orders/x7Kq9Lm2Zp4RwT8bN3vY?code=in-the-query", SecretHeaders: map[string]*connector.Secret{"x-key": nil}},
 		header:   http.Header{"X-Key": {"Token in-the-header"}},
 	}
 	answer := "no route /orders/x7Kq9Lm2Zp4RwT8bN3vY?code=in-the-query for in-the-header"

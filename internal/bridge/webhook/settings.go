@@ -14,33 +14,33 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/foxmq/foxmq/internal/bridge/side"
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 // Settings are the keys of a webhook.
 type Settings struct {
-	side.Network
-	URL           string                  `toml:"url"`
-	Secret        *side.Secret            `toml:"secret"` // signs the requests
-	Headers       map[string]string       `toml:"headers"`
-	SecretHeaders map[string]*side.Secret `toml:"secret-headers"`
-	Batch         bool                    `toml:"batch"`        // a request has an array of objects
-	MaxRequests   int                     `toml:"max-requests"` // at a time, each for another key
+	connector.Network
+	URL           string                       `toml:"url"`
+	Secret        *connector.Secret            `toml:"secret"` // signs the requests
+	Headers       map[string]string            `toml:"headers"`
+	SecretHeaders map[string]*connector.Secret `toml:"secret-headers"`
+	Batch         bool                         `toml:"batch"`        // a request has an array of objects
+	MaxRequests   int                          `toml:"max-requests"` // at a time, each for another key
 }
 
 // credentials are headers whose values must not be in the settings, which all nodes store.
 var credentials = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
 
 // Check implements side.Settings.
-func (s *Settings) Check(b side.Bridge) (side.Traits, error) {
+func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	u, err := url.Parse(s.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		return side.Traits{}, errors.New("url: want an address such as https://example.org/path")
+		return connector.Traits{}, errors.New("url: want an address such as https://example.org/path")
 	}
-	return side.Traits{Servers: []string{s.URL}, EndsLoops: true, Events: true}, cmp.Or(
-		side.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
-		side.Want(len(b.In) == 0, "in: a webhook only sends"),
-		side.Want(s.MaxRequests >= 0 && s.MaxRequests <= 256, "max-requests: want 1 to 256"),
+	return connector.Traits{Servers: []string{s.URL}, EndsLoops: true, Events: true}, cmp.Or(
+		connector.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
+		connector.Want(len(b.In) == 0, "in: a webhook only sends"),
+		connector.Want(s.MaxRequests >= 0 && s.MaxRequests <= 256, "max-requests: want 1 to 256"),
 		s.CheckTLS(u.Scheme == "https"),
 		s.Secret.Check("secret"),
 		s.checkHeaders(),
@@ -68,7 +68,7 @@ func (s *Settings) checkHeaders() error {
 }
 
 // Load implements side.Settings.
-func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
+func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	encryption, err := s.LoadTLS(b.Dir, true)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s *Settings) Load(b side.Bridge) (side.Dial, error) {
 		}
 		header.Set(name, value)
 	}
-	return func(_ context.Context, lease side.Lease) (side.Conn, error) {
+	return func(_ context.Context, lease connector.Lease) (connector.Conn, error) {
 		return &conn{settings: s, bridge: b, secret: []byte(secret), header: header, client: &http.Client{
 			Timeout: s.Patience(),
 			// Following a redirect could turn the POST into a GET, whose success would lose the message.

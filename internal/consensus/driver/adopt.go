@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A peer may send a forged snapshot. The receiver checks it against its Anchor, a hash that a supermajority has signed, so a

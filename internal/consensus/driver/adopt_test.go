@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // TestAnchorsAgree shows that nodes have one anchor for each round, and adopt the snapshots of any other.

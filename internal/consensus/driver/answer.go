@@ -3,7 +3,7 @@ package driver
 import (
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // answer sends the events that a peer requested and those of their ancestors that it is not known to have, parents first.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
-	"github.com/foxmq/foxmq/internal/event"
 )
 
 // copies returns two nodes that have read different parts of one graph, as from copies of their disks of different times, with

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A beginning survives the wire, and nothing can be added to it but what every receiver drops.

@@ -3,7 +3,7 @@ package driver
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // fromAhead returns one event of each of two others, that were born far ahead of whoever is in round 1.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // cluster is some nodes under test on links of one delay, in virtual time. Nothing arrives at a node that is cut off,

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // maxCreations bounds the own events created by one call. Only a node that is a quorum by itself creates more than one.

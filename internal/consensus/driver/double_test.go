@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // startDouble starts a second process with the key of node 0, which has a disk of its own.

@@ -41,7 +41,7 @@ import (
 	"math"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Config configures a driver. Members, Self, Domain and Source are required.

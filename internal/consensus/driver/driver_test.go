@@ -3,7 +3,7 @@ package driver
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 const ms = int64(1e6)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 const hour = int64(3600e9)

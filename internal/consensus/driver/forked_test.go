@@ -3,7 +3,7 @@ package driver
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Where more members have forked than there may be liars, what each of them has is still worked for.

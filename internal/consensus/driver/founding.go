@@ -1,6 +1,6 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // A node with an empty disk may belong to a new cluster. But it may also have lost its disk, as other members may have, while
 // the cluster's data is on a member that is down or has not sent it yet. If n−f nodes with empty disks founded a new cluster,

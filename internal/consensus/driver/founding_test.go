@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // newlings returns nodes with empty disks, each of which has something to order, that are all cut off.

@@ -3,7 +3,7 @@ package driver
 import (
 	"math/bits"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // usualMembers is the initial capacity of short-lived slices with an element per member. Few clusters are larger. With a

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Memory reports whether a node still has all events that it ever created, as far as it has found out since its start.

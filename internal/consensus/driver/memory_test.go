@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // What a node finds out about its memory depends on what n−f members tell and hand out of its own chain.

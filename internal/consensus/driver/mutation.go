@@ -1,6 +1,6 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Mutation injects a known bug into a driver, for tests that verify that the simulator finds it. Each mutation is
 // checked in exactly one place.

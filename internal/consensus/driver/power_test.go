@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // outage is a cluster that has lost power as a whole. Each node but one lost another part of the end of its log, and they

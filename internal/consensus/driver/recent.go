@@ -1,6 +1,6 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // expiredLimit is the number of IDs kept of events that arrived too late.
 const expiredLimit = 4096

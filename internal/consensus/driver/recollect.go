@@ -1,6 +1,6 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Recollect restores ancient events that the driver keeps for peers that lag. The events are older than those in the
 // snapshot and the log, and must be passed oldest first, in pieces of any size, after Replay and before any other

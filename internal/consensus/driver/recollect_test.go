@@ -3,7 +3,7 @@ package driver
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // recollected returns a node that goes on from the last snapshot of a diary and has got back all that was written

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Snapshot is the state from which another driver can continue, after a restart or on a peer.

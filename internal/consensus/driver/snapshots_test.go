@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // diary is what one node of a cluster was ready for, one after another.

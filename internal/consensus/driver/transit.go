@@ -1,6 +1,6 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/event"
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // A heavy event takes longer to arrive than the delay to a peer, which is measured by the quickest echoes, and light events of
 // other members overtake it. If it were forwarded or requested as early as a light one, it would be sent several times, and the

@@ -3,7 +3,7 @@ package driver
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // A missing event is requested later while heavy events come from their creator, but not later than maxTransit.

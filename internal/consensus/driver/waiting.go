@@ -1,8 +1,8 @@
 package driver
 
 import (
-	"github.com/foxmq/foxmq/internal/event"
-	"github.com/foxmq/foxmq/internal/queues"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // waiter is an event that cannot be inserted yet, because a parent is missing or its birth round is in the future.
@@ -28,7 +28,7 @@ func (w *waiter) Moved(place int) { w.place = place }
 
 // farthest has the waiters of one peer.
 type farthest struct {
-	list  queues.Heap[*waiter]
+	list  container.Heap[*waiter]
 	bytes int
 }
 

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // vertex is an event that was inserted.

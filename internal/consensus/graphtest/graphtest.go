@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // View is the part of a node's consensus that is needed to generate a graph. Correct members create events with the

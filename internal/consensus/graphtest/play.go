@@ -3,7 +3,7 @@ package graphtest
 import (
 	"encoding/binary"
 
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // play generates a graph step by step, as directed by its caller.

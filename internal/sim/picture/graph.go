@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // graph is events as one node has taken them in, and what its engine said of them.

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/event"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Name returns the name of a member: a to z by its index, then A to Z, then its number.

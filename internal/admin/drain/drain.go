@@ -1,0 +1,173 @@
+// Package drain sends a node's clients to other nodes: all of them while an operator drains it, and some while it is near its limits
+// (docs/operations.md, "Draining and offloading"). plan.go says where they go.
+//
+// # Concurrency
+//
+// All methods may be called from any goroutine. Only one Run runs at a time.
+package drain
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+)
+
+// confirmWithin is how long one step of a drain waits for the cluster.
+const confirmWithin = 5 * time.Second
+
+// Offloader decides which clients leave. Its zero value sends none away. It outlives the node's parts, so that a node which restarts
+// in place goes on draining.
+type Offloader struct {
+	mu       sync.Mutex
+	rate     int       // clients a second; 0: the node does not drain; guarded by mu, as all fields
+	from     time.Time // when the first ones leave
+	stay     *int      // clients after the last step of the drain; nil before the first
+	problem  string    // see Progress
+	targets  targets   // none unless the node drains or is crowded
+	fallback string    // what drained clients are told if there is no target
+}
+
+// Drain begins to drain the node, or changes the rate.
+func (o *Offloader) Drain(rate int, wait time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if from := time.Now().Add(wait); o.rate == 0 || from.Before(o.from) {
+		o.from = from
+	}
+	o.rate = rate
+}
+
+// Undo ends a drain.
+func (o *Offloader) Undo() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rate, o.stay, o.problem, o.targets = 0, nil, "", nil
+}
+
+// Progress describes a drain.
+type Progress struct {
+	Draining bool   `json:"draining"`
+	Rate     int    `json:"rate,omitzero" jsonschema:"clients a second"`
+	Clients  *int   `json:"clients,omitzero" jsonschema:"that are left; absent until the wait is over"`
+	Problem  string `json:"problem,omitzero" jsonschema:"why the cluster has not learned that the clients are gone, so that their work still waits for them"`
+}
+
+// Progress returns how far a drain is.
+func (o *Offloader) Progress() Progress {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return Progress{o.rate > 0, o.rate, o.stay, o.problem}
+}
+
+// Redirect is a broker.Redirect.
+func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.rate > 0 && time.Now().Before(o.from) {
+		return "", false
+	}
+	if v5 {
+		if reference, ok := o.targets.next(); ok {
+			return reference, true
+		}
+	}
+	return o.fallback, o.rate > 0
+}
+
+// Node is the parts of a node that an Offloader works on.
+type Node struct {
+	Load func() Load
+	Shed func(most int, redirect broker.Redirect) (stay int)
+	// Confirm returns an error unless the cluster orders what this node submits, such as the ends of connections.
+	Confirm func(context.Context) error
+	// Others returns the loads of the other nodes that answer.
+	Others func(context.Context) []Load
+	Log    *zap.Logger
+}
+
+// Share tells the members this node's load when they ask, and returns Node.Others.
+func Share(members *rpc.Members, load func() Load) func(context.Context) []Load {
+	question := rpc.Define(members, "load", func(context.Context, *struct{}) (Load, error) { return load(), nil })
+	return func(ctx context.Context) (others []Load) {
+		answers, _ := question.All(ctx, &struct{}{})
+		for _, a := range answers {
+			if a.Node != members.Self() {
+				others = append(others, a.Value)
+			}
+		}
+		return others
+	}
+}
+
+// Run sends clients away, some each second, until ctx ends.
+func (o *Offloader) Run(ctx context.Context, n Node) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for wasCrowded := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		own := n.Load()
+		isCrowded := own.Reference != "" && own.use() >= crowded
+		var others []Load
+		if isCrowded || o.Progress().Draining {
+			within, cancel := context.WithTimeout(ctx, time.Second) // a node that hangs must not slow the drain
+			others = n.Others(within)
+			cancel()
+		}
+		if isCrowded && !wasCrowded {
+			n.Log.Warn("near a limit; sending MQTT 5 clients to nodes with more room", zap.Int("nodes", len(targetsOf(others))))
+		}
+		if most := o.plan(&own, isCrowded, others); most > 0 {
+			o.shed(ctx, n, most)
+		}
+		wasCrowded = isCrowded
+	}
+}
+
+// plan decides where clients go in the next second, and returns how many connected ones do.
+func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.targets, o.fallback = nil, ""
+	if isCrowded || o.rate > 0 {
+		o.targets = targetsOf(others)
+	}
+	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
+		o.fallback = own.Reference // it can only mean a load balancer, or another cluster
+	}
+	switch {
+	case o.rate > 0 && !time.Now().Before(o.from):
+		return o.rate
+	case o.rate == 0 && len(o.targets) > 0:
+		return own.excess()
+	}
+	return 0
+}
+
+// shed sends so many clients away, and records how far a drain is. After the last one it has the cluster confirm that.
+func (o *Offloader) shed(ctx context.Context, n Node, most int) {
+	stay, problem := n.Shed(most, o.Redirect), ""
+	if p := o.Progress(); p.Draining && stay == 0 && (p.Clients == nil || *p.Clients > 0 || p.Problem != "") {
+		within, cancel := context.WithTimeout(ctx, confirmWithin)
+		defer cancel()
+		if err := n.Confirm(within); err != nil {
+			problem = err.Error()
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.rate > 0 {
+		o.stay, o.problem = &stay, problem
+	}
+}

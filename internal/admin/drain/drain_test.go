@@ -1,0 +1,63 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/broker"
+)
+
+func load(reference string, connections int64) Load {
+	return Load{Reference: reference, Ready: true, Connections: connections, MaxConnections: 1000, MaxQueuedBytes: 100}
+}
+
+func TestWhoLeavesAndWhereTo(t *testing.T) {
+	unready, clogged := load("unready", 0), load("clogged", 0)
+	unready.Ready, clogged.QueuedBytes = false, 80
+	for _, c := range []struct {
+		what   string
+		own    Load
+		others []Load
+		rate   int
+		want   string // connections after 1, 3 and 60 s, and where the others went
+	}{
+		{"room enough", load("me", 899), []Load{load("a", 0)}, 0, "[899 899 899] map[]"},
+		{"crowded", load("me", 1000), []Load{load("a", 700), load("b", 701), load("", 0), load("\x00", 0), unready, clogged}, 0, "[990 972 900] map[a:100]"},
+		{"no reference", load("", 1000), []Load{load("a", 0)}, 0, "[1000 1000 1000] map[]"},
+		{"nobody has room", load("me", 1000), []Load{load("a", 800)}, 0, "[1000 1000 1000] map[]"},
+		{"drained", load("", 100), []Load{load("a", 0), load("b", 0)}, 10, "[100 80 0] map[a:50 b:50]"},
+		{"drained beyond their room", load("me", 500), []Load{load("a", 700)}, 500, "[500 0 0] map[:400 a:100]"},
+		{"drained alone", load("balancer", 5), nil, 10, "[5 0 0] map[balancer:5]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var o Offloader
+			o.Drain(c.rate, 2*time.Second)
+			var connections []int64
+			went := map[string]int{}
+			ctx, cancel := context.WithTimeout(t.Context(), 62*time.Second)
+			defer cancel()
+			o.Run(ctx, Node{
+				Load:   func() Load { connections = append(connections, c.own.Connections); return c.own },
+				Others: func(context.Context) []Load { return c.others }, Log: zap.NewNop(),
+				Confirm: func(context.Context) error { return nil },
+				Shed: func(most int, redirect broker.Redirect) int {
+					for range min(most, int(c.own.Connections)) {
+						if reference, leave := redirect(true); leave {
+							went[reference]++
+							c.own.Connections--
+						}
+					}
+					return int(c.own.Connections)
+				},
+			})
+			if got := fmt.Sprint([]int64{connections[1], connections[3], connections[60]}, went); got != c.want {
+				t.Errorf("%s: got %s, want %s", c.what, got, c.want)
+			}
+		})
+	}
+}

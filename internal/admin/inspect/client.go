@@ -1,0 +1,140 @@
+package inspect
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// How much of a client is shown.
+const (
+	shownMessages      = 100
+	shownSubscriptions = 1000
+)
+
+// DetailQuery asks for one client.
+type DetailQuery struct {
+	ClientID string `path:"clientid"`
+	Payloads
+}
+
+// ClientDetail is a client with what it has.
+type ClientDetail struct {
+	Client
+	SubscriptionList []Subscription `json:"subscriptions" jsonschema:"at most 1,000"`
+	Queue            []Message      `json:"mqueue_messages" jsonschema:"the first 100 that wait to be sent"`
+	Flights          []Flight       `json:"inflight_messages" jsonschema:"at most 100 that it has not acknowledged"`
+	Will             *Message       `json:"will,omitzero"`
+	Meta             Origin         `json:"meta"`
+}
+
+// Flight is a message that a client has not acknowledged.
+type Flight struct {
+	PacketID uint16   `json:"packet_id"`
+	Awaits   string   `json:"awaits" jsonschema:"the next packet: PUBACK, PUBREC, PUBREL or PUBCOMP"`
+	Message  *Message `json:"message,omitzero" jsonschema:"absent if it is never sent again, and so is not kept"`
+}
+
+// Client returns one client, or ErrNotFound.
+func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (*ClientDetail, error) {
+	var stored *ClientDetail
+	if err := c.look(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
+		return nil, err
+	}
+	nodes := c.cfg.Members.Numbers() // one of them may be ahead of this node, or have admitted it without a quorum
+	if stored != nil {
+		if nodes = []int{stored.Node}; !stored.Connected {
+			return stored, nil
+		}
+	}
+	answers, silent := c.client.Each(ctx, nodes, func(int) *DetailQuery { return q })
+	for _, a := range answers {
+		if a.Value != nil {
+			a.Value.ClientID, a.Value.Node = q.ClientID, a.Node
+			return a.Value, nil
+		}
+	}
+	if stored == nil {
+		return nil, ErrNotFound
+	}
+	stored.Meta.Silent = silent
+	return stored, nil
+}
+
+// storedClient returns what the replicated state has of a client, or nil.
+func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail {
+	s, ok := m.ViewSession(q.ClientID)
+	if !ok {
+		return nil
+	}
+	d := newDetail(m, q, c.describeStored(&s))
+	for delivery := range m.ViewQueue(q.ClientID) {
+		if d.Queue = append(d.Queue, q.showDelivery(delivery)); len(d.Queue) == shownMessages {
+			break
+		}
+	}
+	return d
+}
+
+// connectedClient returns a client of this node, or nil.
+func (c *Cluster) connectedClient(_ context.Context, q *DetailQuery) (d *ClientDetail, err error) {
+	q.PayloadLimit = min(q.PayloadLimit, maxPayloadLimit)
+	err = c.look(func(m *replica.Machine) {
+		v, ok := c.cfg.Broker.View(q.ClientID)
+		if !ok {
+			return
+		}
+		d = newDetail(m, q, c.describeConnected(m, v))
+		d.addSubscriptions(v.Subscriptions(), false)
+		queued, inFlight := v.Messages(shownMessages)
+		for i := range queued {
+			d.Queue = append(d.Queue, q.showDelivery(&queued[i]))
+		}
+		d.addFlights(m, q, inFlight)
+	})
+	return d, err
+}
+
+func newDetail(m *replica.Machine, q *DetailQuery, row *Client) *ClientDetail {
+	d := &ClientDetail{
+		Client: *row, SubscriptionList: []Subscription{}, Queue: []Message{}, Flights: []Flight{}, Meta: Origin{m.Index(), []rpc.Silent{}},
+	}
+	d.addSubscriptions(m.ViewSubscriptions(q.ClientID), row.Lasting)
+	if s, _ := m.ViewSession(q.ClientID); s.Will != nil {
+		d.Will = new(q.Show(s.Will))
+	}
+	return d
+}
+
+func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], lasting bool) {
+	for s := range all {
+		if len(d.SubscriptionList) == shownSubscriptions {
+			break
+		}
+		d.SubscriptionList = append(d.SubscriptionList, *describeSubscription(d.ClientID, d.Node, lasting, s))
+	}
+	slices.SortFunc(d.SubscriptionList, func(a, b Subscription) int { return strings.Compare(a.Topic, b.Topic) })
+}
+
+func (d *ClientDetail) addFlights(m *replica.Machine, q *DetailQuery, flights []session.Flight) {
+	numbered := map[uint64]int{} // where in the list
+	for i, f := range flights {
+		if d.Flights = append(d.Flights, Flight{PacketID: f.PacketID, Awaits: f.Awaits}); f.Numbered {
+			numbered[f.Number] = i
+		}
+	}
+	for delivery := range m.ViewQueue(q.ClientID) {
+		if i, ok := numbered[delivery.Number]; ok {
+			d.Flights[i].Message = new(q.showDelivery(delivery))
+			delete(numbered, delivery.Number)
+		}
+		if len(numbered) == 0 {
+			break
+		}
+	}
+}

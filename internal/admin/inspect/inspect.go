@@ -1,0 +1,79 @@
+// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages and the nodes' figures. Its
+// types are those of the HTTP API, with EMQX's names where they fit.
+//
+// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Users, addresses, rates and the
+// subscriptions of local sessions are known only to a client's own node, which is asked (package ask); list.go merges the answers.
+//
+// # Concurrency
+//
+// All methods may be called from any goroutine. The state is read on the node's apply goroutine, in steps so short that the stream
+// does not wait for them (walk.go).
+package inspect
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// ErrNotFound means that there is no such client or message.
+var ErrNotFound = errors.New("not found")
+
+// OwnClients begins the ids of the clients through which the API publishes and subscribes. Lists leave them out.
+const OwnClients = "$foxmq/admin/"
+
+// State is this node's replicated state.
+type State interface {
+	// Do runs f on the apply goroutine.
+	Do(f func(*replica.Machine)) error
+	// Index returns the index of the last transaction that was applied.
+	Index() uint64
+	// Restored reports whether the state has been read from the disk. Do waits for that.
+	Restored() bool
+	// SystemTime converts a time of the machine to that of the system's clock.
+	SystemTime(at int64) time.Time
+}
+
+// Config has what a Cluster looks at.
+type Config struct {
+	State   State
+	Broker  *broker.Broker
+	Members *rpc.Members
+	Reading func() Reading // of this node, now
+	// Problems returns what is wrong, given the answers of all nodes.
+	Problems func(context.Context, Nodes) []Problem
+}
+
+// Cluster is the cluster as this node can see it.
+type Cluster struct {
+	cfg     Config
+	walking chan struct{} // capacity 1: one walk at a time, however many look
+	past    past
+
+	clients       *lister[ClientQuery, Client]
+	subscriptions *lister[SubscriptionQuery, Subscription]
+	client        *rpc.Question[DetailQuery, *ClientDetail]
+	node          *rpc.Question[struct{}, Node]
+	history       *rpc.Question[struct{}, []Point]
+}
+
+// New returns a Cluster, and defines the questions that it asks and answers.
+func New(cfg Config) *Cluster {
+	c := &Cluster{cfg: cfg, walking: make(chan struct{}, 1)}
+	c.clients = newLister(c, "clients", c.connectedClients(), c.storedClients)
+	c.subscriptions = newLister(c, "subscriptions", c.localSubscriptions(), c.storedSubscriptions)
+	c.client = rpc.Define(cfg.Members, "client", c.connectedClient)
+	c.node = rpc.Define(cfg.Members, "node", c.thisNode)
+	c.history = rpc.Define(cfg.Members, "history", c.past.points)
+	return c
+}
+
+// Origin says what an answer rests on.
+type Origin struct {
+	Index  uint64       `json:"index" jsonschema:"the index of the stream at which the replicated part was read"`
+	Silent []rpc.Silent `json:"unanswered" jsonschema:"nodes that did not answer: what only they know is missing"`
+}

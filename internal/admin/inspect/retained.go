@@ -1,0 +1,192 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// maxPageBytes ends a page of retained messages before its limit.
+const maxPageBytes = 16 << 20
+
+// Scrolling selects a page of a list that is sorted by topic.
+type Scrolling struct {
+	Cursor string `query:"cursor" jsonschema:"meta.cursor of the page before"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
+}
+
+// Scroll is such a page.
+type Scroll[R any] struct {
+	Data []R        `json:"data"`
+	Meta ScrollMeta `json:"meta"`
+}
+
+// ScrollMeta describes a page.
+type ScrollMeta struct {
+	HasNext bool   `json:"hasnext"`
+	Cursor  string `json:"cursor,omitzero" jsonschema:"asks for the next page"`
+	Total   int    `json:"total" jsonschema:"all retained messages of the cluster"`
+	Index   uint64 `json:"index" jsonschema:"the index of the stream at which the page was read"`
+}
+
+func scrolled(m *replica.Machine, cursor string) ScrollMeta {
+	return ScrollMeta{HasNext: cursor != "", Cursor: cursor, Total: m.Counts().Retained, Index: m.Index()}
+}
+
+// RetainedQuery filters retained messages.
+type RetainedQuery struct {
+	Filter string `query:"filter" default:"#" jsonschema:"as in MQTT, # leaves out topics that begin with $"`
+	Scrolling
+	Payloads
+}
+
+// ErrFilter says what a filter must be.
+var ErrFilter = errors.New("filter: want a topic filter such as sensors/+/heat, with # as %23 and + as %2B")
+
+// Check says what is wrong with the query.
+func (q *RetainedQuery) Check() error {
+	if !topic.ValidFilter(q.Filter) {
+		return ErrFilter
+	}
+	return nil
+}
+
+// Retained returns a page of retained messages.
+func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Message], error) {
+	var found []replica.Retained
+	var cursor string
+	bytes := 0
+	take := func(r replica.Retained) bool {
+		switch {
+		case c.expired(&r):
+		case len(found) == q.Limit || bytes > maxPageBytes:
+			cursor = found[len(found)-1].Message.Topic
+		default:
+			found = append(found, r)
+			bytes += len(r.Message.Topic) + len(r.ClientID) + len(r.Message.Properties) + min(len(r.Message.Payload), q.PayloadLimit)
+		}
+		return cursor == ""
+	}
+	page := Scroll[Message]{Data: []Message{}}
+	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
+		for after, more := q.Cursor, true; more && cursor == ""; {
+			if after, more = m.SomeRetained(q.Filter, after, new(16), take); !goOn() {
+				return
+			}
+		}
+		page.Meta = scrolled(m, cursor)
+	}, nil)
+	for i := range found {
+		page.Data = append(page.Data, c.showRetained(&found[i], q.Payloads))
+	}
+	return page, err
+}
+
+// RetainedMessage returns the retained message of a topic, whole, or ErrNotFound.
+func (c *Cluster) RetainedMessage(name string, visible bool) (Message, error) {
+	var r replica.Retained
+	var ok bool
+	switch err := c.look(func(m *replica.Machine) { r, ok = retainedAt(m, name) }); {
+	case err != nil:
+		return Message{}, err
+	case !ok || c.expired(&r):
+		return Message{}, ErrNotFound
+	}
+	return c.showRetained(&r, Payloads{math.MaxInt, visible}), nil
+}
+
+func retainedAt(m *replica.Machine, name string) (replica.Retained, bool) {
+	r, ok := m.RetainedFrom(name, name)
+	return r, ok && r.Message.Topic == name
+}
+
+func (c *Cluster) showRetained(r *replica.Retained, p Payloads) Message {
+	shown := p.Show(r.Message)
+	shown.Index, shown.Time, shown.From = r.Index, time.Unix(0, r.Time+r.Gaps).UTC(), r.ClientID
+	if r.Message.HasExpiry {
+		shown.ExpiresAt = c.expiry(r)
+	}
+	return shown
+}
+
+func (c *Cluster) expiry(r *replica.Retained) time.Time {
+	return c.cfg.State.SystemTime(r.Time).Add(time.Duration(r.Message.Expiry) * time.Second)
+}
+
+// expired reports whether a message is only there because the time of an idle cluster stands still.
+func (c *Cluster) expired(r *replica.Retained) bool {
+	return r.Message.HasExpiry && c.expiry(r).Before(time.Now())
+}
+
+// TopicQuery asks for one level of the tree of retained topics.
+type TopicQuery struct {
+	Prefix string `query:"prefix" jsonschema:"the levels above, with their last slash; absent: the top"`
+	Scrolling
+	Payloads
+}
+
+// Check says what is wrong with the query.
+func (q *TopicQuery) Check() error {
+	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
+		return errors.New("prefix: want a topic with a slash at its end")
+	}
+	return nil
+}
+
+// Branch is a place in the tree of retained topics.
+type Branch struct {
+	Name    string   `json:"name" jsonschema:"of its level, which may be empty"`
+	Topic   string   `json:"topic"`
+	Below   int      `json:"below" jsonschema:"retained messages on the levels below"`
+	Message *Message `json:"message,omitzero" jsonschema:"what is retained on the topic itself"`
+}
+
+// Topics returns a page of the branches below a prefix.
+func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], error) {
+	page := Scroll[Branch]{Data: []Branch{}}
+	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
+		for from, bytes := q.Cursor, 0; goOn(); {
+			r, ok := m.RetainedFrom(q.Prefix, from)
+			if !ok {
+				page.Meta = scrolled(m, "")
+				return
+			}
+			var b *Branch
+			if b, from = c.branch(m, q, &r); b == nil {
+				continue
+			}
+			if len(page.Data) == q.Limit || bytes > maxPageBytes {
+				page.Meta = scrolled(m, r.Message.Topic)
+				return
+			}
+			page.Data, bytes = append(page.Data, *b), bytes+3*len(b.Topic)+q.PayloadLimit
+		}
+	}, nil)
+	return page, err
+}
+
+// branch returns the branch that begins with a message, or nil, and where the next one is looked for. A topic and those below it need
+// not be neighbours: "a b" is between "a" and "a/b".
+func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
+	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
+	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}
+	if below {
+		next = b.Topic + "0" // the character after the slash
+		if _, listed := retainedAt(m, b.Topic); listed {
+			return nil, next
+		}
+		return b, next
+	}
+	next = b.Topic + "\x00"
+	if !c.expired(first) {
+		b.Message = new(c.showRetained(first, q.Payloads))
+	} else if b.Below == 0 {
+		return nil, next
+	}
+	return b, next
+}

@@ -1,0 +1,161 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Subscription is a client's subscription.
+type Subscription struct {
+	Topic             string `json:"topic" jsonschema:"the filter; of a shared subscription with $share/ and the group"`
+	ClientID          string `json:"clientid"`
+	Node              int    `json:"node" jsonschema:"where the client is connected, or was last"`
+	QoS               byte   `json:"qos"`
+	NoLocal           byte   `json:"nl" jsonschema:"No Local: 0 or 1"`
+	RetainAsPublished byte   `json:"rap" jsonschema:"Retain As Published: 0 or 1"`
+	ShareGroup        string `json:"share_group,omitzero"`
+	Lasting           bool   `json:"durable" jsonschema:"it belongs to a lasting session"`
+}
+
+// SubscriptionQuery filters subscriptions. They are sorted by filter and client id.
+type SubscriptionQuery struct {
+	MatchTopic string  `query:"match_topic" jsonschema:"those that match this topic: who gets it?"`
+	Topic      *string `query:"topic" jsonschema:"those with this very filter"`
+	ClientID   *string `query:"clientid"`
+	Node       *int    `query:"node" to:"255"`
+	QoS        *byte   `query:"qos" to:"2"`
+	ShareGroup *string `query:"share_group"`
+	Paging
+}
+
+// Check says what is wrong with the query.
+func (q SubscriptionQuery) Check() error {
+	if q.MatchTopic != "" && !topic.ValidName(q.MatchTopic) {
+		return errors.New("match_topic: want a topic without + and #; topic asks for a filter")
+	}
+	return q.check()
+}
+
+func (q *SubscriptionQuery) matchesClient(id string, node int) bool {
+	return is(q.ClientID, id) && is(q.Node, node) && !strings.HasPrefix(id, OwnClients)
+}
+
+func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
+	group, filter := "", s.Filter
+	if strings.HasPrefix(filter, "$") { // Parse checks the whole filter, which takes longer than all the rest
+		group, filter, _ = topic.Parse(filter)
+	}
+	return (is(q.Topic, s.Filter) || is(q.Topic, filter)) && is(q.QoS, s.QoS) && is(q.ShareGroup, group) &&
+		(q.MatchTopic == "" || topic.Match(filter, q.MatchTopic))
+}
+
+// Subscriptions returns a page of the cluster's subscriptions.
+func (c *Cluster) Subscriptions(ctx context.Context, q *SubscriptionQuery) (List[Subscription], error) {
+	return c.subscriptions.list(ctx, q)
+}
+
+// candidates returns the clients that may have wanted subscriptions: all, unless the query names a topic or a client.
+func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool)) iter.Seq[V] {
+	var ids []string
+	switch {
+	case q.ClientID != nil:
+		ids = []string{*q.ClientID}
+	case q.MatchTopic != "":
+		ids = subscribers(q.MatchTopic)
+	default:
+		return all
+	}
+	return func(yield func(V) bool) {
+		seen := map[string]bool{}
+		for _, id := range ids {
+			if v, ok := one(id); ok && !seen[id] && !yield(v) {
+				return
+			}
+			seen[id] = true
+		}
+	}
+}
+
+// visit passes on a subscription if it is wanted, and reports whether to go on.
+func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn func() bool, found func(key)) bool {
+	if q.matches(s) {
+		found(key{text: s.Filter, client: client})
+	}
+	return goOn()
+}
+
+// localSubscriptions are those that only this node has.
+func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
+	self, b := c.cfg.Members.Self(), c.cfg.Broker
+	return source[SubscriptionQuery, Subscription]{
+		scan: func(_ *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {
+			for v := range candidates(q, b.Views(), b.Subscribers, b.View) {
+				if q.matchesClient(v.ID(), self) {
+					for s := range v.Subscriptions() {
+						if !q.visit(v.ID(), s, goOn, found) {
+							return
+						}
+					}
+				}
+				if !goOn() {
+					return
+				}
+			}
+		},
+		row: func(_ *replica.Machine, k key) *Subscription {
+			if v, ok := b.View(k.client); ok {
+				if s, ok := v.Subscription(k.text); ok {
+					return describeSubscription(k.client, self, false, s)
+				}
+			}
+			return nil
+		},
+	}
+}
+
+// storedSubscriptions are those of lasting sessions, and shared ones.
+func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscription] {
+	return source[SubscriptionQuery, Subscription]{
+		scan: func(m *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {
+			if m.Counts().Subscriptions == 0 {
+				return
+			}
+			for v := range candidates(q, m.ViewSessions(), m.Subscribers, m.ViewSession) {
+				if v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node) {
+					for s := range m.ViewSubscriptions(v.ClientID) {
+						if !q.visit(v.ClientID, s, goOn, found) {
+							return
+						}
+					}
+				}
+				if !goOn() {
+					return
+				}
+			}
+		},
+		row: func(m *replica.Machine, k key) *Subscription {
+			if s, ok := m.ViewSubscription(k.client, k.text); ok {
+				v, _ := m.ViewSession(k.client)
+				return describeSubscription(k.client, v.Node, v.Lasting, s)
+			}
+			return nil
+		},
+	}
+}
+
+func describeSubscription(client string, node int, lasting bool, s replica.Subscription) *Subscription {
+	group, _, _ := topic.Parse(s.Filter)
+	return &Subscription{s.Filter, client, node, s.QoS, bit(s.NoLocal), bit(s.RetainAsPublished), group, lasting}
+}
+
+func bit(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}

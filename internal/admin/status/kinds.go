@@ -1,0 +1,132 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// kind is one thing that can be wrong.
+type kind struct {
+	name     string // in JSON, in the log and as a label of foxmq_problems; it never changes
+	alert    string // its rule in packaging/monitoring/alerts.yml
+	severity inspect.Severity
+	title    string // the message of its log lines
+	remedy   string
+	cluster  bool          // several nodes report the same problem
+	after    time.Duration // how long the condition must hold to be a problem
+	brief    bool          // it is normal for a moment, as at a start, so it is logged only if it lasts
+	find     func(*look)   // nil: no node can see it in its own status
+}
+
+// kinds is the one list of what can be wrong. The overview, foxmq status and the log show what it finds, and tests hold the alert
+// rules and docs/problems.md to it. Within a severity, problems are shown in its order: causes before their effects.
+var kinds = slices.Concat(diskKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
+
+// kindIndex returns the position of a kind in the list, or -1 if only a later release has it.
+func kindIndex(name string) int {
+	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
+}
+
+// kindOf returns the kind of a problem that this program has found.
+func kindOf(p *inspect.Problem) *kind { return &kinds[kindIndex(p.Kind)] }
+
+// problem returns a problem of this kind that a node reports.
+func (k *kind) problem(node int, subject, text string) inspect.Problem {
+	return inspect.Problem{
+		Kind: k.name, Severity: k.severity, Subject: printable(subject), Text: printable(text), Remedy: k.remedy,
+		Nodes: []int{node}, Cluster: k.cluster,
+	}
+}
+
+// printable makes a text that clients, peers or other systems have a part in safe for a terminal, and bounds its length.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.600s", text))
+}
+
+// look is what a kind examines, and where it notes what it finds.
+type look struct {
+	*Status
+	queues []replica.QueueView
+	now    time.Time
+	past   counters // nil: there is only this one status
+
+	found []inspect.Problem
+
+	kind    *kind // the one that is looked for
+	first   int   // where its problems begin in found
+	unnamed int   // how many more it has
+}
+
+// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
+const maxSubjects = 20
+
+// all returns the problems of all kinds.
+func (l *look) all() []inspect.Problem {
+	for i := range kinds {
+		l.kind, l.first, l.unnamed = &kinds[i], len(l.found), 0
+		if l.kind.find != nil && (l.past != nil || l.kind.after == 0) {
+			l.kind.find(l)
+		}
+		if l.unnamed > 0 {
+			l.found = append(l.found, l.kind.problem(l.Member, "others", fmt.Sprintf("%s: %d more of this kind", l.kind.title, l.unnamed)))
+		}
+	}
+	return l.found
+}
+
+// mayName reports whether another problem of the current kind may be named. If not, it counts the problem. A kind that can have
+// thousands asks before it makes a text.
+func (l *look) mayName() bool {
+	if len(l.found)-l.first < maxSubjects {
+		return true
+	}
+	l.unnamed++
+	return false
+}
+
+// report notes a problem of the current kind if the condition holds. The subject is "" for the node itself.
+func (l *look) report(holds bool, subject, format string, args ...any) {
+	if holds && l.mayName() {
+		l.found = append(l.found, l.kind.problem(l.Member, subject, fmt.Sprintf(format, args...)))
+	}
+}
+
+// growth returns by how much a counter has grown lately. The name tells the counters of one kind apart.
+func (l *look) growth(name string, value uint64) uint64 {
+	if l.past == nil {
+		return value
+	}
+	return l.past.growth(key{l.kind.name, name}, value, l.now)
+}
+
+// counted reports a problem if a counter has grown lately by more than what is tolerated. The text says what it counts.
+func (l *look) counted(subject string, value, tolerated uint64, text string) {
+	span := " lately"
+	if l.past == nil { // it is not known when they happened
+		span = ""
+	}
+	n := l.growth(subject, value)
+	l.report(n > tolerated, subject, "%s: %d%s", text, n, span)
+}
+
+// nearLimit is the part of a limit, in per cent, from which on its use is a problem.
+const nearLimit = 80
+
+// percent returns how much of a limit is used, or 0 if there is no limit.
+func percent[N int | int64](used, limit N) int {
+	if limit <= 0 {
+		return 0
+	}
+	return int(100 * float64(used) / float64(limit))
+}

@@ -1,0 +1,314 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/recovery"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/test/golden"
+)
+
+// scene is a node at one moment.
+type scene struct {
+	Status
+	queue  replica.QueueView
+	ledger loss.Ledger
+	now    time.Time
+	count  uint64 // for counters: it grows by 1,000 a minute
+}
+
+// healthy returns a busy node of four at which nothing is wrong.
+func healthy(now time.Time) *scene {
+	count := uint64(now.Unix()) * 1000 / 60
+	return &scene{now: now, count: count, Status: Status{
+		Ready: true, Gossip: &gossip.Stats{}, Peers: []gossip.PeerStatus{{Member: 1, Connected: true}},
+		Node: node.Status{
+			Members: 4, Connected: 3, Quorum: true, State: "active", Round: count, Index: count, PoolCount: 5, ClockAhead: new(time.Second),
+			Peers: []node.PeerStatus{{Member: 1, Connected: true, Deaths: 7}},
+		},
+		Store:   OfStore(store.Stats{DiskFree: lowDisk, CheckpointTime: now}),
+		Sources: []sources.Status{{Name: "ldap"}},
+		Bridges: []bridge.Status{{Name: "lake", Owned: true, Running: true, Limit: 100, Bytes: 50, Lost: 9}},
+	}, queue: replica.QueueView{
+		Name: "jobs", QueueSettings: replica.QueueSettings{Messages: 100, Bytes: 1000}, Live: replica.LaneView{Waiting: 79, Bytes: 799},
+	}}
+}
+
+// faults has a way to bring about each kind of problem.
+func faults() map[string]func(*scene) {
+	unready := func(reason string) func(*scene) { return func(s *scene) { s.Ready, s.Reason = false, reason } }
+	all := map[string]func(*scene){
+		"disk_fails":         func(s *scene) { s.Node.Disk = "no space left on device" },
+		"disk_corrupt":       func(s *scene) { s.Store.Scrub.Problem = "a page is damaged" },
+		"disk_nearly_full":   func(s *scene) { s.Store.DiskFree = lowDisk - 1 },
+		"no_checkpoint":      func(s *scene) { s.Store.CheckpointTime = time.Unix(1, 0) },
+		"history_incomplete": func(s *scene) { s.History.Low = true },
+
+		"no_quorum":        func(s *scene) { s.Ready, s.Reason, s.Node.Quorum, s.Node.Connected = false, "no quorum", false, 1 },
+		"withdrawn":        func(s *scene) { s.Ready, s.Reason, s.Node.Withdrawn = false, "too slow", "too slow" },
+		"data_lost":        unready(recovery.AllLost + "; restore them"),
+		"not_ready":        unready("draining"),
+		"behind":           unready("behind"),
+		"order_stalled":    func(s *scene) { s.Node.Index = 1 },
+		"pool_nearly_full": func(s *scene) { s.Node.PoolBytes = 80 },
+		"clock_wrong":      func(s *scene) { s.Node.ClockAhead = new(-11 * time.Second) },
+		"key_used_twice":   func(s *scene) { s.Gossip.Doubles = 1 },
+
+		"member_missing":      func(s *scene) { s.Peers[0].Connected = false },
+		"member_unresponsive": func(s *scene) { s.Node.Peers[0].Unresponsive = true },
+		"member_misbehaves":   func(s *scene) { s.Node.Peers[0].BadSignatures, s.Peers[0].KeptAway = s.count, time.Minute },
+		"member_throttled":    func(s *scene) { s.Peers[0].Crowdings = s.count },
+		"state_disputed":      func(s *scene) { s.Node.Disputes = s.count },
+		"declared_dead":       func(s *scene) { s.Node.Peers[0].Deaths = s.count },
+		"strangers":           func(s *scene) { s.Gossip.Strangers = s.count },
+
+		"queue_refuses":            func(s *scene) { s.queue.Refusing, s.queue.Live.Waiting = true, 100 },
+		"queue_nearly_full":        func(s *scene) { s.queue.Live.Assigned = 1 },
+		"dead_letters_nearly_full": func(s *scene) { s.queue.Dead.Bytes = 800 },
+		"cluster_limit_near":       func(s *scene) { s.Node.Machine.Bans = replica.DefaultLimits.Bans * 8 / 10 },
+		"cluster_limit_reached":    func(s *scene) { s.Node.Machine.RetainedRefused = s.count },
+
+		"bridge_fails":     func(s *scene) { s.Bridges[0].Failing, s.Bridges[0].Problem = true, "connection refused" },
+		"bridge_unowned":   func(s *scene) { s.Bridges[0].Owned = false },
+		"bridge_unfit":     func(s *scene) { s.Bridges[0].Unfit, s.Bridges[0].Problem = true, "a secret is missing" },
+		"bridge_half_full": func(s *scene) { s.Bridges[0].Bytes = 51 },
+		"bridge_refuses":   func(s *scene) { s.Bridges[0].Refusing = true },
+		"bridge_set_aside": func(s *scene) { s.Bridges[0].Aside = 1 },
+
+		"user_source_fails":         func(s *scene) { s.Sources[0].Failing, s.Sources[0].Problem = true, "timeout" },
+		"connections_near_limit":    func(s *scene) { s.Broker.Connections = 80 },
+		"node_limit_reached":        func(s *scene) { s.Broker.RefusedConnections = s.count },
+		"client_queues_nearly_full": func(s *scene) { s.Broker.QueuedBytes = 80 },
+		"slow_readers":              func(s *scene) { s.Broker.QueueDropped = s.count },
+		"logins_refused":            func(s *scene) { s.Users.Refused = s.count },
+		"logins_slowed":             func(s *scene) { s.Users.Slowed = s.count },
+		"handshakes_fail":           func(s *scene) { s.Doors.TLS.Failed = s.count },
+		"probed":                    func(s *scene) { s.Broker.BadLogins = s.count },
+	}
+	for _, r := range loss.Reasons() {
+		prefix := map[bool]string{true: "dropped_", false: "discarded_"}[r.Describe().Fault]
+		if r.Describe().Refusal {
+			prefix = ""
+		}
+		all[prefix+r.String()] = func(s *scene) {
+			s.ledger.Add(loss.Drop{Reason: r, Owner: loss.Owner{Kind: loss.Client, Name: "truck-7"}, Count: 42}, s.now)
+		}
+	}
+	return all
+}
+
+// watched is a Monitor whose time a test sets.
+type watched struct {
+	*Monitor
+	now  time.Time
+	logs *observer.ObservedLogs
+}
+
+func watch() *watched {
+	core, logs := observer.New(zap.InfoLevel)
+	return &watched{NewMonitor(nil, nil, zap.New(core)), time.Unix(0, 0), logs}
+}
+
+// after lets time pass, and looks at a healthy node to which the faults have happened.
+func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
+	w.now = w.now.Add(d)
+	s := healthy(w.now)
+	for _, fault := range faults {
+		fault(s)
+	}
+	s.Losses = s.ledger.Snapshot()
+	s.SetLimits(Limits{100, 100, 100})
+	w.queues.Store(&[]replica.QueueView{s.queue})
+	status := w.examine(s.Status, w.now)
+	w.journal.note(status.Problems, w.now)
+	return status
+}
+
+// TestEveryKindIsFoundAndLogged also shows that a fault is taken for no other kind.
+func TestEveryKindIsFoundAndLogged(t *testing.T) {
+	for _, k := range kinds {
+		fault := faults()[k.name]
+		if k.find == nil {
+			continue // TestProblemsOfTheCluster has it
+		} else if fault == nil {
+			t.Fatalf("faults lacks the kind %s", k.name)
+		}
+		w := watch()
+		if found := w.after(time.Hour).Problems; len(found) > 0 {
+			t.Fatalf("a healthy node has the problems %+v", found)
+		}
+		var found []inspect.Problem
+		for range 8 {
+			found = w.after(time.Minute, fault).Problems
+		}
+		if len(found) != 1 || found[0].Kind != k.name || strings.Contains(found[0].Text, "%!") {
+			t.Errorf("%s: found %+v", k.name, found)
+		}
+		if found := w.after(time.Minute).Problems; len(found) > 0 {
+			t.Errorf("%s is over, but there is %+v", k.name, found)
+		}
+		lines := w.logs.FilterField(zap.String("kind", k.name)).All()
+		if len(lines) != 2 || lines[0].Message != "problem: "+k.title || lines[1].Message != "problem ended: "+k.title ||
+			(lines[0].Level == zap.InfoLevel) != (k.severity == inspect.Info) {
+			t.Errorf("%s: the log has %+v", k.name, lines)
+		}
+	}
+}
+
+// TestTheManualListsEveryKind holds the table at the end of docs/problems.md to the list.
+func TestTheManualListsEveryKind(t *testing.T) {
+	const head = "| kind | severity | what is wrong | what to do | alert |\n|---|---|---|---|---|\n"
+	text, _, _ := strings.Cut(projectFile(t, "docs/problems.md"), head)
+	text += head
+	for i, k := range kinds {
+		if kindIndex(k.name) != i {
+			t.Errorf("there are two kinds %s", k.name)
+		}
+		remedy := k.remedy
+		if remedy == "" {
+			remedy = "the text says it"
+		}
+		text += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", k.name, k.severity, k.title, remedy, k.alert)
+	}
+	golden.Compare(t, "../../../docs/problems.md", text)
+}
+
+func TestWhatHappenedIsAProblemForTenMinutes(t *testing.T) {
+	w := watch()
+	w.after(time.Hour)
+	at := w.now
+	once := func(s *scene) {
+		s.Broker.SlowReaders = 3
+		s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: 40}, at)
+	}
+	want := []string{
+		`queue "jobs" lost 40 messages (queue_full): a full queue dropped new messages`, "clients were closed because they did not read: 3 lately",
+	}
+	for minute := 1; minute <= 12; minute++ {
+		got := texts(w.after(time.Minute, once).Problems)
+		if minute < 10 && !slices.Equal(got, want) || minute > 10 && len(got) > 0 {
+			t.Errorf("after %d minutes: %q", minute, got)
+		}
+	}
+}
+
+func texts(problems []inspect.Problem) (all []string) {
+	for _, p := range problems {
+		all = append(all, p.Text)
+	}
+	return all
+}
+
+func TestTheLogStaysQuiet(t *testing.T) {
+	w := watch()
+	for range 9 {
+		w.after(time.Second, faults()["not_ready"], faults()["member_missing"])
+	}
+	if w.after(time.Second); w.logs.Len() > 0 {
+		t.Errorf("a start is logged: %+v", w.logs.TakeAll())
+	}
+
+	for range 100 {
+		w.after(time.Second, faults()["bridge_fails"])
+		w.after(time.Second)
+	}
+	if w.after(settle); len(w.logs.TakeAll()) != 2 {
+		t.Error("a problem that comes and goes does not make two lines")
+	}
+
+	const seconds = 600
+	for second := range seconds {
+		w.after(time.Second, func(s *scene) {
+			for client := range 20 {
+				s.ledger.Add(loss.Drop{Reason: loss.ClientSlow, Owner: loss.Owner{Name: fmt.Sprint(second, "-", client)}, Count: 1}, s.now)
+			}
+		})
+	}
+	w.after(time.Second, faults()["disk_fails"])
+	w.after(settle)
+	began, ended := w.logs.FilterMessageSnippet("problem: a client").Len(), w.logs.FilterMessageSnippet("problem ended: a client").Len()
+	if began < logBurst || began > logBurst+int(seconds*time.Second/logEvery) || ended != began {
+		t.Errorf("of 12,000 clients, %d beginnings and %d ends are logged", began, ended)
+	}
+	if w.logs.FilterMessage("problem: the disk fails").Len() != 1 {
+		t.Error("one kind keeps another out of the log")
+	}
+}
+
+func TestAGrowingLossIsLoggedAgain(t *testing.T) {
+	w, counts := watch(), []string{}
+	for second := range uint64(200) {
+		w.after(time.Second, func(s *scene) {
+			s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: min(1+second, 42)}, s.now)
+		})
+	}
+	for _, line := range w.logs.All() {
+		counts = append(counts, strings.Fields(fmt.Sprint(line.ContextMap()["detail"]))[3])
+	}
+	if want := []string{"1", "11", "21", "41", "42"}; !slices.Equal(counts, want) {
+		t.Errorf("the log has the counts %v, want %v", counts, want)
+	}
+}
+
+// TestAStuckApplierHidesNoProblem has the reading of the queues hang.
+func TestAStuckApplierHidesNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		core, logs := observer.New(zap.WarnLevel)
+		var stuck atomic.Bool
+		m := NewMonitor(func() Status {
+			s := healthy(time.Now())
+			if s.Node.Machine.WorkQueues = 1; stuck.Load() {
+				faults()["disk_fails"](s)
+			}
+			return s.Status
+		}, func() ([]replica.QueueView, error) {
+			stuck.Store(true)
+			<-t.Context().Done()
+			return nil, node.ErrStopped
+		}, zap.New(core))
+		go m.Run(t.Context())
+		if time.Sleep(time.Minute); logs.FilterMessage("problem: the disk fails").Len() != 1 {
+			t.Errorf("the log has %+v", logs.All())
+		}
+	})
+}
+
+func TestManySubjectsAreCounted(t *testing.T) {
+	found := texts(watch().after(time.Hour, func(s *scene) {
+		for i := range 1000 {
+			s.Bridges = append(s.Bridges, bridge.Status{Name: fmt.Sprint(i)})
+			s.ledger.Add(loss.Drop{Reason: loss.ClientSlow, Owner: loss.Owner{Name: fmt.Sprint(i)}, Count: 2}, s.now)
+		}
+	}).Problems)
+	if len(found) != maxSubjects+1+loss.MaxOwners+1 || found[maxSubjects] != "no node runs a bridge: 980 more of this kind" ||
+		!strings.HasPrefix(found[len(found)-1], "others lost 1968 messages") {
+		t.Errorf("found %q", found)
+	}
+}
+
+func TestManyFullQueuesAreCountedWithoutATextEach(t *testing.T) {
+	s := healthy(time.Now())
+	s.queue.Live.Waiting, s.queue.Dead.Waiting = 100, 100
+	queues := slices.Repeat([]replica.QueueView{s.queue}, 10_000)
+	var found []inspect.Problem
+	allocations := testing.AllocsPerRun(1, func() { found = (&look{Status: &s.Status, queues: queues, now: s.now}).all() })
+	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") || int(allocations) > len(queues) {
+		t.Errorf("%v allocations for %q", allocations, texts(found))
+	}
+}

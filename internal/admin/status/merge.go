@@ -1,0 +1,110 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/bridge"
+)
+
+// maxProblems is how many problems are taken from one node. A correct one has fewer.
+var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
+
+// Merge returns the problems of several nodes, the most severe first. A problem of the cluster comes once, in the words of the
+// first node that reports it: the others may lie, so they can only raise its count of losses. A node of an earlier release reports
+// none, so they are looked for in the rest of its status.
+func Merge(nodes []*Status) []inspect.Problem {
+	type identity struct {
+		key
+		severity inspect.Severity
+	}
+	all, merged := []inspect.Problem{}, map[identity]int{}
+	mostLost := map[int]uint64{} // by position in all; each node counts from its own start
+	for _, s := range nodes {
+		reported := s.Problems
+		if reported == nil {
+			reported = (&look{Status: s, now: time.Now()}).all()
+		}
+		for _, p := range reported[:min(len(reported), maxProblems)] {
+			// A peer may lie.
+			p.Nodes, p.Kind, p.Subject, p.Text, p.Remedy = []int{s.Member}, printable(p.Kind), printable(p.Subject), printable(p.Text), printable(p.Remedy)
+			if !slices.Contains(severities, p.Severity) {
+				p.Severity = inspect.Warning
+			}
+			id := identity{key{p.Kind, p.Subject}, p.Severity}
+			switch i, known := merged[id]; {
+			case !p.Cluster:
+				all = append(all, p)
+			case !known:
+				merged[id], all = len(all), append(all, p)
+			case !slices.Contains(all[i].Nodes, s.Member):
+				all[i].Nodes, mostLost[i] = append(all[i].Nodes, s.Member), max(mostLost[i], p.Lost)
+				slices.Sort(all[i].Nodes)
+			}
+		}
+	}
+	for i, lost := range mostLost {
+		if p := &all[i]; p.Lost > 0 && lost > p.Lost {
+			p.Lost, p.Text = lost, fmt.Sprintf("%s (another node has counted %d)", p.Text, lost)
+		}
+	}
+	sortProblems(all)
+	return all
+}
+
+var severities = []inspect.Severity{inspect.Critical, inspect.Warning, inspect.Info}
+
+func sortProblems(all []inspect.Problem) {
+	slices.SortStableFunc(all, func(a, b inspect.Problem) int {
+		return cmp.Or(
+			cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity)),
+			cmp.Compare(kindIndex(a.Kind), kindIndex(b.Kind)),
+			cmp.Compare(a.Nodes[0], b.Nodes[0]),
+		)
+	})
+}
+
+// ClusterProblems returns the problems of all nodes from their answers to the node self. It calls bridges only if there is a node of an
+// earlier release.
+func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overview) []inspect.Problem {
+	var all []*Status
+	own := &Status{Member: self, Problems: []inspect.Problem{}}
+	for i := range nodes.Data {
+		switch n := &nodes.Data[i]; {
+		case n.Node == self:
+			own.Problems = append(own.Problems, n.Problems...)
+		case n.Problems == nil:
+			all = append(all, earlierStatus(n, len(nodes.Data)+len(nodes.Meta.Silent), bridges()))
+		default:
+			all = append(all, &Status{Member: n.Node, Problems: n.Problems})
+		}
+	}
+	for _, silent := range nodes.Meta.Silent {
+		subject := member(silent.Node)
+		if !slices.ContainsFunc(own.Problems, func(p inspect.Problem) bool { return p.Kind == kindMissing && p.Subject == subject }) {
+			own.Problems = append(own.Problems, kinds[kindIndex(kindNoAnswer)].problem(self, subject, subject+" did not answer: "+silent.Reason))
+		}
+	}
+	return Merge(append([]*Status{own}, all...))
+}
+
+// earlierStatus returns as much of the status of a node of an earlier release as that tells other nodes.
+func earlierStatus(n *inspect.Node, members int, bridges bridge.Overview) *Status {
+	s := &Status{Member: n.Node, Ready: n.Ready, Reason: n.Reason, Limits: n.Limits}
+	s.Node.Members, s.Node.Connected = members, n.Peers
+	s.Broker.QueueDropped = uint64(math.Ceil(min(max(n.Dropped, 0), 1e12)))
+	for _, b := range bridges.Bridges {
+		known := bridge.Status{Name: b.Name, Owned: true, Paused: b.State == "paused"}
+		if b.Owner != nil && *b.Owner == n.Node {
+			known.Failing, known.Problem, known.LagSeconds, known.Aside = b.Problem != "", b.Problem, b.LagSeconds, b.Refused
+		} else if i := slices.IndexFunc(b.Unfit, func(u bridge.Unfit) bool { return u.Node == n.Node }); i >= 0 {
+			known.Unfit, known.Problem = true, b.Unfit[i].Reason
+		}
+		s.Bridges = append(s.Bridges, known)
+	}
+	return s
+}

@@ -1,0 +1,168 @@
+package status
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/histogram"
+)
+
+// metric shows one number of the status. A name that ends in _total is a counter's, any other a gauge's; a duration
+// shows in seconds, a time in seconds since 1970 with 0 for none, and true as 1. A latency.Histogram shows as a histogram.
+type metric struct {
+	field string // path of Go field names in Status, or in one of the two PeerStatus
+	name  string // without foxmq_
+	help  string
+}
+
+// collector turns one picture of the status into metrics whenever it is asked: nothing is counted here, so a metric
+// costs nothing until somebody looks, and is what /status says.
+type collector struct {
+	status func() Status
+	build  *prometheus.Desc
+	wrong  *prometheus.Desc
+	fields []column
+	peers  []column // of gossip.PeerStatus
+	seen   []column // of node.PeerStatus
+	users  []column // of sources.Status
+	bridge []column // of bridge.Status
+	losses []column // of loss.Total
+}
+
+// NewCollector returns a collector of what status returns, which must be safe for concurrent use.
+func NewCollector(of func() Status) prometheus.Collector {
+	return &collector{
+		status: of,
+		build:  prometheus.NewDesc("foxmq_build_info", "Version of the program; always 1.", []string{"version"}, nil),
+		wrong:  prometheus.NewDesc("foxmq_problems", "Problems of this kind that the node reports; foxmq status names them.", []string{"kind"}, nil),
+		fields: columns(reflect.TypeFor[Status](), metrics),
+		peers:  columns(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "peer"),
+		seen:   columns(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "peer"),
+		users:  columns(reflect.TypeFor[sources.Status](), sourceMetrics, "source"),
+		bridge: columns(reflect.TypeFor[bridge.Status](), bridgeMetrics, "bridge"),
+		losses: columns(reflect.TypeFor[loss.Total](), lossMetrics, "reason"),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *collector) Describe(to chan<- *prometheus.Desc) {
+	to <- c.build
+	to <- c.wrong
+	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge, c.losses) {
+		to <- m.desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *collector) Collect(to chan<- prometheus.Metric) {
+	s := c.status()
+	to <- prometheus.MustNewConstMetric(c.build, prometheus.GaugeValue, 1, s.Version)
+	count := map[string]float64{}
+	for _, p := range s.Problems {
+		count[p.Kind]++
+	}
+	for _, k := range kinds {
+		if k.find != nil {
+			to <- prometheus.MustNewConstMetric(c.wrong, prometheus.GaugeValue, count[k.name], k.name)
+		}
+	}
+	collect(to, c.fields, reflect.ValueOf(s))
+	for _, p := range s.Peers {
+		collect(to, c.peers, reflect.ValueOf(p), fmt.Sprint(p.Member))
+	}
+	for _, p := range s.Node.Peers {
+		collect(to, c.seen, reflect.ValueOf(p), fmt.Sprint(p.Member))
+	}
+	for _, u := range s.Sources {
+		collect(to, c.users, reflect.ValueOf(u), u.Name)
+	}
+	for _, t := range s.Losses {
+		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal { // the machine_…_refused_total count those
+			collect(to, c.losses, reflect.ValueOf(t), t.Reason)
+		}
+	}
+	for _, b := range s.Bridges {
+		collect(to, c.bridge, reflect.ValueOf(b), b.Name)
+	}
+}
+
+func collect(to chan<- prometheus.Metric, all []column, of reflect.Value, labels ...string) {
+	for _, m := range all {
+		v, err := of.FieldByIndexErr(m.index)
+		if err == nil && v.Kind() == reflect.Pointer {
+			v = v.Elem()
+		}
+		if err == nil && v.IsValid() { // else it is a part that this node has not, or does not know
+			to <- m.metric(v, labels)
+		}
+	}
+}
+
+// column is a metric whose field has been found.
+type column struct {
+	desc  *prometheus.Desc
+	kind  prometheus.ValueType
+	index []int // for reflect.Value.FieldByIndexErr
+}
+
+// metric returns the metric for a value of the column's field.
+func (c column) metric(v reflect.Value, labels []string) prometheus.Metric {
+	if h, ok := v.Interface().(histogram.Histogram); ok {
+		return prometheus.MustNewConstHistogram(c.desc, h.Count(), h.Seconds, h.Cumulative(), labels...)
+	}
+	return prometheus.MustNewConstMetric(c.desc, c.kind, number(v), labels...)
+}
+
+// columns finds the fields of a table in t. A field that t has not is a mistake in the table.
+func columns(t reflect.Type, table []metric, labels ...string) []column {
+	all := make([]column, len(table))
+	for i, m := range table {
+		c := column{desc: prometheus.NewDesc("foxmq_"+m.name, m.help, labels, nil), kind: prometheus.GaugeValue}
+		if strings.HasSuffix(m.name, "_total") {
+			c.kind = prometheus.CounterValue
+		}
+		at := t
+		for name := range strings.SplitSeq(m.field, ".") {
+			if at.Kind() == reflect.Pointer {
+				at = at.Elem()
+			}
+			f, ok := at.FieldByName(name)
+			if !ok {
+				panic("no field of the status: " + m.field)
+			}
+			c.index = append(c.index, f.Index...)
+			at = f.Type
+		}
+		all[i] = c
+	}
+	return all
+}
+
+// number returns what a field holds.
+func number(v reflect.Value) float64 {
+	switch is := v.Interface().(type) {
+	case time.Duration:
+		return is.Seconds()
+	case time.Time:
+		if is.IsZero() {
+			return 0
+		}
+		return float64(is.UnixMilli()) / 1e3
+	case bool:
+		if is {
+			return 1
+		}
+		return 0
+	}
+	return v.Convert(reflect.TypeFor[float64]()).Float()
+}

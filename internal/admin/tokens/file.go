@@ -1,0 +1,118 @@
+package tokens
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
+)
+
+// entry is a table of tokens.toml, whose key is the token's name.
+type entry struct {
+	Role   Role   `toml:"role"`
+	SHA256 string `toml:"sha256"`
+}
+
+var (
+	validName = regexp.MustCompile(`^[\pL\pN_.@-]{1,64}$`)
+	validHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
+)
+
+func (e entry) check(name string) error {
+	switch {
+	case !validName.MatchString(name):
+		return fmt.Errorf("name %.80q: want 1 to 64 letters, digits and _ . @ -", name)
+	case name == Owner.Name:
+		return fmt.Errorf("the name %s is that of the node's own token: choose another", name)
+	case !validHash.MatchString(e.SHA256):
+		return errors.New("sha256: want the token's hash in 64 hexadecimal digits, as foxmq token add writes it")
+	}
+	return e.Role.Check()
+}
+
+// parse reads a file's content, and reports all mistakes.
+func parse(path string, data []byte) (map[string]entry, error) {
+	entries := map[string]entry{}
+	if err := tomlfile.Decode(path, data, &entries); err != nil {
+		return nil, err
+	}
+	var errs []error
+	lines, names := tomlfile.Lines(data), map[string]string{}
+	for _, name := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return lines[a] - lines[b] }) {
+		e := entries[name]
+		e.SHA256 = strings.ToLower(e.SHA256)
+		err := e.check(name)
+		if other, taken := names[e.SHA256]; taken && err == nil {
+			err = fmt.Errorf("%s has the same token as %s: give each its own", name, other)
+		}
+		if err != nil {
+			errs = append(errs, &tomlfile.Error{File: path, Line: lines[name], Err: err})
+		}
+		entries[name], names[e.SHA256] = e, name
+	}
+	return entries, errors.Join(errs...)
+}
+
+func read(path string) (map[string]entry, error) {
+	data, err := files.ReadText(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return parse(path, data)
+}
+
+func write(path string, entries map[string]entry) error {
+	text := []byte("# Tokens for the admin listener. foxmq token writes this file, and keeps no other comments.\n")
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		text = fmt.Appendf(text, "\n[%q]\nrole = %q\nsha256 = %q\n", name, entries[name].Role, entries[name].SHA256)
+	}
+	if err := files.Overwrite(path, text); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return files.Write(files.File{Path: path, Data: text, Mode: 0o600})
+}
+
+// List returns whom a file names, by name.
+func List(path string) (all []Caller, err error) {
+	entries, err := read(path)
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		all = append(all, Caller{name, entries[name].Role})
+	}
+	return all, err
+}
+
+// Add makes a token, adds its hash to a file, and returns it.
+func Add(path string, c Caller) (string, error) {
+	entries, err := read(path)
+	if err != nil {
+		return "", err
+	}
+	if _, taken := entries[c.Name]; taken {
+		return "", fmt.Errorf("%s has a token named %s: remove it first, or choose another name", path, c.Name)
+	}
+	token := New()
+	entries[c.Name] = entry{c.Role, hash(token)}
+	if err := entries[c.Name].check(c.Name); err != nil {
+		return "", err
+	}
+	return token, write(path, entries)
+}
+
+// Remove removes a token from a file.
+func Remove(path, name string) error {
+	entries, err := read(path)
+	if err != nil {
+		return err
+	}
+	if _, ok := entries[name]; !ok {
+		return fmt.Errorf("%s has no token named %q: foxmq token list shows the names", path, name)
+	}
+	delete(entries, name)
+	return write(path, entries)
+}

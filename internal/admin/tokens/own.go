@@ -1,0 +1,81 @@
+package tokens
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// A node that was given no token keeps one in its data directory, beside the address that it is for.
+const (
+	OwnFile  = "admin-token"
+	addrFile = "admin-addr"
+)
+
+var validOwn = regexp.MustCompile(`^` + prefix + `[A-Z2-7]{26,}$`)
+
+// Own returns the token in a data directory, or a new one.
+func Own(dir string) string {
+	if token, _ := readLine(filepath.Join(dir, OwnFile)); validOwn.MatchString(token) {
+		return token
+	}
+	return New()
+}
+
+// Keep writes a node's token and the address of its admin listener into its data directory.
+func Keep(dir, token, addr string) error {
+	var errs []error
+	for name, line := range map[string]string{OwnFile: token, addrFile: addr} {
+		path := filepath.Join(dir, name)
+		if old, _ := readLine(path); old == line {
+			errs = append(errs, os.Chmod(path, 0o600)) // a copy of the directory may have lost the mode
+		} else {
+			errs = append(errs, files.Write(files.File{Path: path, Data: []byte(line + "\n"), Mode: 0o600}))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Leave notes that the node no longer listens, so that whoever takes its address is not sent its token.
+func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // there may be none
+
+// Find reads the file that the listener at an address has named as that of its token. Any user of the machine can listen and name a
+// file, so it must be a token's file, and of the node with that very address.
+func Find(path, addr string) (string, error) {
+	wrong := fmt.Errorf("%q is not the token of the node at %s", path, addr)
+	if !filepath.IsAbs(path) || filepath.Base(path) != OwnFile || strings.HasPrefix(filepath.ToSlash(path), "//") {
+		return "", wrong
+	}
+	dir, err := os.OpenRoot(filepath.Dir(path)) // no link leads out of it, to another node's token
+	if err != nil {
+		return "", err
+	}
+	defer dir.Close() //nolint:errcheck // only read
+	token, tokenErr := lineOf(dir.Open(OwnFile))
+	owner, addrErr := lineOf(dir.Open(addrFile))
+	switch {
+	case tokenErr != nil:
+		return "", tokenErr
+	case addrErr != nil || owner != addr || !validOwn.MatchString(token):
+		return "", wrong
+	}
+	return token, nil
+}
+
+func readLine(path string) (string, error) { return lineOf(os.Open(path)) }
+
+// lineOf reads and closes a file of one short line.
+func lineOf(f *os.File, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	line, err := io.ReadAll(io.LimitReader(f, 1024))
+	return strings.TrimSpace(string(line)), err
+}

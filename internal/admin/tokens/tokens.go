@@ -1,0 +1,107 @@
+// Package tokens knows who may use the admin listener, and in which role: the holder of the node's own token (own.go), and those whom
+// tokens.toml names (file.go).
+//
+// # Concurrency
+//
+// Identify and Reload may be called from any goroutine.
+package tokens
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// Role is what the holder of a token may do.
+type Role string
+
+// The roles.
+const (
+	Administrator Role = "administrator" // everything
+	Viewer        Role = "viewer"        // look, but not at payloads
+	Publisher     Role = "publisher"     // publish, and nothing else
+)
+
+// Check returns an error if there is no such role.
+func (r Role) Check() error {
+	if r != Administrator && r != Viewer && r != Publisher {
+		return fmt.Errorf("role %q: want administrator, viewer or publisher", r)
+	}
+	return nil
+}
+
+// Caller is the holder of a token.
+type Caller struct {
+	Name string `json:"name" jsonschema:"the token's name, as the log has it"`
+	Role Role   `json:"role" jsonschema:"administrator, viewer or publisher"`
+}
+
+// Owner holds the node's own token.
+var Owner = Caller{Name: "admin", Role: Administrator}
+
+// prefix begins the tokens that are made here, so that they can be recognised where they do not belong.
+const prefix = "foxmq_"
+
+// New returns a new token.
+func New() string { return prefix + rand.Text() }
+
+// hash needs no salt and no cost, since tokens are random. Comparing hashes reveals nothing about a token through time.
+func hash(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:])
+}
+
+// Store has the tokens that are in force.
+type Store struct {
+	own     string // its hash
+	file    *files.Content
+	watcher *files.Watcher
+	callers atomic.Pointer[map[string]Caller] // by hash
+}
+
+// Open returns a Store with the node's own token and those of a file, which need not exist.
+func Open(own, path string, log *zap.Logger) (*Store, error) {
+	s := &Store{own: hash(own), watcher: files.NewWatcher()}
+	s.callers.Store(&map[string]Caller{})
+	s.file = files.NewContent(path, log, func(data []byte) error {
+		entries, err := parse(path, data)
+		if err != nil {
+			return err
+		}
+		callers := map[string]Caller{}
+		for name, e := range entries {
+			callers[e.SHA256] = Caller{name, e.Role}
+		}
+		s.callers.Store(&callers)
+		return nil
+	})
+	_, err := s.file.Read()
+	return s, err
+}
+
+// Run reads the file whenever it changes, until ctx ends.
+func (s *Store) Run(ctx context.Context) {
+	s.watcher.Run(ctx, func(force bool) { s.file.Refresh(force) })
+}
+
+// Reload has the file read now.
+func (s *Store) Reload() { s.watcher.Reload() }
+
+// Identify returns who holds a token, if anybody does.
+func (s *Store) Identify(token string) (c Caller, ok bool) {
+	if token == "" {
+		return c, false
+	}
+	if hash(token) == s.own {
+		return Owner, true
+	}
+	c, ok = (*s.callers.Load())[hash(token)]
+	return c, ok
+}

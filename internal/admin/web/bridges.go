@@ -1,0 +1,53 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+)
+
+func bridges(v *visit) (any, error) { return get[bridge.Overview](v, "/v1/bridges") }
+
+func bridgePath(v *visit, last string) string {
+	return "/v1/bridges/" + segment(v.Query.Get("name")) + "/" + last
+}
+
+// steerBridge returns an action that calls a route of a bridge.
+func steerBridge(last, done string) action {
+	return func(v *visit) (next, outcome string, err error) {
+		return "/bridges", done + " " + short(v.Query.Get("name")) + ".", v.call(http.MethodPut, bridgePath(v, last), nil, nil)
+	}
+}
+
+func refused(v *visit) (any, error) {
+	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
+}
+
+// changeRefused calls a route for the refused message that the form names, or else for all of the bridge.
+func changeRefused(v *visit, method, last string, into any) (next string, err error) {
+	if id := v.Query.Get("id"); id != "" {
+		last += "/" + segment(id)
+	}
+	return link("/refused", v.parameters("name")...), v.call(method, bridgePath(v, last), nil, into)
+}
+
+func discardRefused(v *visit) (next, outcome string, err error) {
+	next, err = changeRefused(v, http.MethodDelete, "refused", nil)
+	return next, "Deleted.", err
+}
+
+func resendRefused(v *visit) (next, outcome string, err error) {
+	var done bridge.Resent
+	next, err = changeRefused(v, http.MethodPost, "resend", &done)
+	if outcome = fmt.Sprintf("Sent again: %s.", count(done.Sent)); done.Kept > 0 {
+		outcome += fmt.Sprintf(" Still set aside: %s, such as %s.", count(done.Kept), done.Reason)
+	}
+	return next, outcome, err
+}
+
+func skipBridge(v *visit) (next, outcome string, err error) {
+	var loss bridge.Loss
+	err = v.call(http.MethodPost, link(bridgePath(v, "skip"), "all", v.Query.Get("all")), nil, &loss)
+	return "/bridges", fmt.Sprintf("Skipped the indexes %s to %s.", count(loss.First), count(loss.Last)), err
+}

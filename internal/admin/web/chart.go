@@ -1,0 +1,101 @@
+package web
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// The box in which lines are drawn. The browser stretches it.
+const plotWidth, plotHeight = 1000, 1000
+
+// perMinute is how many points /v1/history has of a minute.
+const perMinute = 30
+
+// series is a figure at those points, oldest first. NaN is a gap.
+type series struct {
+	name   string
+	colour int
+	values []float64
+	most   float64
+}
+
+func (s *series) add(v float64) {
+	if s.values = append(s.values, v); v > s.most {
+		s.most = v
+	}
+}
+
+// chart is what the templates "chart" and "spark" draw.
+type chart struct {
+	Title string
+	Lines []line
+	X, Y  []string // labels of the axes
+}
+
+type line struct {
+	Name, Colour string
+	Stroke, Area string // SVG paths
+	Last         string
+	Values       string // all of them, separated by |
+}
+
+// newChart draws series over whole minutes.
+func newChart(title string, format func(any) string, all ...series) chart {
+	most, minutes := 0.0, 1
+	for _, s := range all {
+		most, minutes = max(most, s.most), max(minutes, (len(s.values)+perMinute-1)/perMinute)
+	}
+	const rows = 4
+	step := roundUp(most / rows)
+	c := chart{Title: title}
+	for i := minutes; i > 0; i-- {
+		c.X = append(c.X, fmt.Sprintf("−%d min", i))
+	}
+	c.X = append(c.X, "now")
+	for i := rows; i >= 0; i-- {
+		c.Y = append(c.Y, format(float64(i)*step))
+	}
+	for _, s := range all {
+		s.values = append(slices.Repeat([]float64{math.NaN()}, minutes*perMinute-len(s.values)), s.values...)
+		c.Lines = append(c.Lines, s.draw(rows*step, format))
+	}
+	return c
+}
+
+// roundUp returns the next number that reads well on an axis.
+func roundUp(f float64) float64 {
+	if f <= 0 {
+		return 1
+	}
+	power := math.Pow(10, math.Floor(math.Log10(f)))
+	for _, m := range []float64{1, 1.5, 2, 2.5, 3, 4, 5, 6, 8} {
+		if f <= m*power {
+			return m * power
+		}
+	}
+	return 10 * power
+}
+
+func (s *series) draw(top float64, format func(any) string) line {
+	l := line{Name: s.name, Colour: colour(s.colour)}
+	x := func(i int) int { return i * plotWidth / (len(s.values) - 1) }
+	var labels, points []string
+	for i, v := range s.values {
+		if math.IsNaN(v) {
+			labels = append(labels, "–")
+			continue
+		}
+		labels = append(labels, format(v))
+		points = append(points, fmt.Sprint(x(i), int(plotHeight*(1-v/top))))
+		if i+1 == len(s.values) || math.IsNaN(s.values[i+1]) {
+			path := "M" + strings.Join(points, "L")
+			l.Stroke += path + "h0" // a single point is drawn too
+			l.Area += fmt.Sprintf("%sV%dH%dz", path, plotHeight, x(i+1-len(points)))
+			points = nil
+		}
+	}
+	l.Last, l.Values = labels[len(labels)-1], strings.Join(labels, "|")
+	return l
+}

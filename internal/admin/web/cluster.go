@@ -1,0 +1,111 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+// Per cent of a limit from which on it is pointed out.
+const nearLimit, atLimit = 80, 95
+
+// cluster joins how this node sees the members with what they say of themselves.
+type cluster struct {
+	admin.MemberList
+	Nodes  []node
+	Self   inspect.Node
+	Ready  int     // nodes
+	Meters []meter // of the replicated state
+}
+
+type node struct {
+	admin.Member
+	Says    *inspect.Node // nil: it did not answer
+	Silence string        // why not
+	Meters  []meter
+}
+
+// meter is the use of a limit.
+type meter struct {
+	inspect.Limit
+	Node int
+}
+
+// Percent is from 0 to 100.
+func (m meter) Percent() float64 { return min(max(100*float64(m.Used)/float64(max(m.Max, 1)), 0), 100) }
+
+// Tone is the class that colours the meter.
+func (m meter) Tone() string {
+	switch {
+	case m.Percent() >= atLimit:
+		return "bad"
+	case m.Percent() >= nearLimit:
+		return "warn"
+	}
+	return "c1"
+}
+
+func members(v *visit) (any, error) { return get[admin.MemberList](v, "/v1/members") }
+
+func nodes(v *visit) (any, error) { return askCluster(v) }
+
+func askCluster(v *visit) (*cluster, error) {
+	list, err := get[admin.MemberList](v, "/v1/members")
+	if err != nil {
+		return nil, err
+	}
+	answers, err := get[inspect.Nodes](v, "/v1/nodes")
+	return join(list, answers), err
+}
+
+func join(list admin.MemberList, answers inspect.Nodes) *cluster {
+	c := &cluster{MemberList: list}
+	for _, m := range list.Members {
+		n := node{Member: m}
+		for _, silent := range answers.Meta.Silent {
+			if silent.Node == m.Node {
+				n.Silence = silent.Reason
+			}
+		}
+		if i := slices.IndexFunc(answers.Data, func(a inspect.Node) bool { return a.Node == m.Node }); i >= 0 {
+			n.Says = &answers.Data[i]
+			n.Meters = meters(n.Says, false)
+			if n.Says.Ready && !m.Unresponsive {
+				c.Ready++
+			}
+			if m.Self {
+				c.Self, c.Meters = *n.Says, meters(n.Says, true)
+			}
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	return c
+}
+
+func meters(n *inspect.Node, replicated bool) (all []meter) {
+	const most = 16 // a peer may lie
+	for _, l := range n.Limits {
+		if l.Cluster == replicated && l.Max > 0 && len(all) < most {
+			all = append(all, meter{l, n.Node})
+		}
+	}
+	return all
+}
+
+// Fullest returns the limits that are used most, each on the node that uses most of it.
+func (c *cluster) Fullest() (fullest []meter) {
+	const shown = 4
+	all := slices.Clone(c.Meters)
+	for _, n := range c.Nodes {
+		all = append(all, n.Meters...)
+	}
+	slices.SortStableFunc(all, func(a, b meter) int { return cmp.Compare(b.Percent(), a.Percent()) })
+	for _, m := range all {
+		if len(fullest) < shown && !slices.ContainsFunc(fullest, func(other meter) bool { return other.Name == m.Name }) {
+			fullest = append(fullest, m)
+		}
+	}
+	return fullest
+}

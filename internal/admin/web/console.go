@@ -1,0 +1,80 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+const (
+	feedRate    = 10 // messages a second
+	feedTimeout = 10 * time.Second
+)
+
+func publish(v *visit) (next, outcome string, err error) {
+	qos, err := v.number("qos", 8)
+	if err != nil {
+		return "", "", err
+	}
+	form := v.r.PostForm
+	var done admin.Published
+	err = v.call(http.MethodPost, "/v1/publish", admin.Publish{
+		Topic: form.Get("topic"), Payload: form.Get("payload"), Encoding: form.Get("encoding"), QoS: byte(qos), Retain: form.Has("retain"),
+	}, &done)
+	return "/console", fmt.Sprintf("Ordered at index %s, %s.", count(done.Index), clock(done.Time)), err
+}
+
+// watch sends the messages of a filter as server-sent events, until the request or the session ends.
+func (s *site) watch(v *visit) {
+	v.w.Header().Set("Content-Type", "text/event-stream")
+	v.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	f := &feed{site: s, visit: v}
+	v.api.ServeHTTP(f, request(v.r, http.MethodGet, link("/v1/messages", append(v.parameters("filter", "retained"), "rate", feedRate)...), nil))
+	if err := f.refusal(); err != nil {
+		f.send("refused", sentence(err.Error()))
+	}
+}
+
+// feed takes the API's events, and passes them on with each message rendered.
+type feed struct {
+	answer
+	site  *site
+	visit *visit
+}
+
+// FlushError is called through an http.ResponseController, between events.
+func (f *feed) FlushError() error {
+	if session, _ := f.site.identify(f.visit.r); session == nil {
+		return errors.New("the session has ended")
+	}
+	control := http.NewResponseController(f.visit.w)
+	_ = control.SetWriteDeadline(time.Now().Add(feedTimeout)) // Flush fails if the connection has
+	defer f.body.Reset()
+	for event := range bytes.SplitAfterSeq(f.body.Bytes(), []byte("\n\n")) {
+		data, isMessage := bytes.CutPrefix(event, []byte("data:"))
+		if !isMessage {
+			_, _ = f.visit.w.Write(event) // likewise
+			continue
+		}
+		var m inspect.Message
+		var item strings.Builder
+		if err := errors.Join(json.Unmarshal(data, &m), templates()["console"].ExecuteTemplate(&item, "item", &m)); err != nil {
+			return err
+		}
+		f.send("message", item.String())
+	}
+	return control.Flush()
+}
+
+// send writes an event whose text is a JSON string, which has no line ends.
+func (f *feed) send(event, text string) {
+	data, _ := json.Marshal(text) // a string can be encoded
+	fmt.Fprintf(f.visit.w, "event: %s\ndata: %s\n\n", event, data)
+}

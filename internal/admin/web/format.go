@@ -1,0 +1,95 @@
+package web
+
+import (
+	"fmt"
+	"html/template"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// float converts a number of any type, since templates do not.
+func float(number any) float64 {
+	return reflect.ValueOf(number).Convert(reflect.TypeFor[float64]()).Float()
+}
+
+// count formats a whole number: 1,234,567.
+func count(number any) string {
+	s := strconv.FormatFloat(float(number), 'f', 0, 64)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// plural counts things: 1 client, 2 clients.
+func plural(number any, noun string) string {
+	if float(number) != 1 {
+		noun += "s"
+	}
+	return count(number) + " " + noun
+}
+
+// scaled formats a number with three digits, in the first unit that allows it.
+func scaled(f, step float64, units ...string) string {
+	for math.Abs(f) >= 999.5 && len(units) > 1 {
+		f, units = f/step, units[1:]
+	}
+	return strconv.FormatFloat(f, 'g', 3, 64) + units[0]
+}
+
+func compact(number any) string {
+	return scaled(math.Round(float(number)*100)/100, 1000, "", "k", "M", "G")
+}
+
+func size(bytes any) string { return scaled(float(bytes), 1024, " B", " KiB", " MiB", " GiB", " TiB") }
+
+// span formats a duration: 850 µs, 4.21 ms, 3 h 5 min.
+func span(d time.Duration) string {
+	const day = 24 * time.Hour
+	two := func(large time.Duration, name string, small time.Duration, rest string) string {
+		return strings.TrimSuffix(fmt.Sprintf("%d %s %d %s", d/large, name, d.Abs()%large/small, rest), " 0 "+rest)
+	}
+	switch abs := d.Abs(); {
+	case abs < time.Microsecond:
+		return "0"
+	case abs < time.Minute:
+		return scaled(float64(d.Microseconds()), 1000, " µs", " ms", " s")
+	case abs < time.Hour:
+		return two(time.Minute, "min", time.Second, "s")
+	case abs < day:
+		return two(time.Hour, "h", time.Minute, "min")
+	default:
+		return two(day, "d", time.Hour, "h")
+	}
+}
+
+func millis(number any) string { return span(time.Duration(math.Round(float(number) * 1e6))) }
+
+func seconds(number any) string { return millis(float(number) * 1000) }
+
+// when tells a time by its distance from now, which needs no time zone.
+func when(t time.Time) string {
+	switch d := time.Since(t).Round(time.Second); {
+	case t.IsZero():
+		return "–"
+	case d > 0:
+		return span(d) + " ago"
+	case d < 0:
+		return "in " + span(-d)
+	default:
+		return "just now"
+	}
+}
+
+func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
+
+// formats are what templates may call. None returns markup: all that they return is escaped.
+var formats = template.FuncMap{
+	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
+	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,
+	"long": long, "millis": millis, "link": link, "lasted": lasted, "sentence": sentence, "tone": tone,
+	"list": func(items ...any) []any { return items },
+}

@@ -1,0 +1,52 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+// queue is a row of the page.
+type queue struct{ admin.Queue }
+
+// Room returns the use of the limit that the queue is nearer to.
+func (q queue) Room() meter {
+	messages := meter{Limit: inspect.Limit{Name: "messages", Used: int64(q.Waiting + q.InFlight), Max: int64(q.MaxMessages), Cluster: true}}
+	bytes := meter{Limit: inspect.Limit{Name: "size", Used: int64(q.Bytes), Max: int64(q.MaxBytes), Bytes: true, Cluster: true}}
+	if bytes.Percent() > messages.Percent() {
+		return bytes
+	}
+	return messages
+}
+
+func queues(v *visit) (any, error) {
+	all, err := get[admin.QueueList](v, "/v1/queues")
+	var found []queue
+	for _, q := range all.Queues {
+		if strings.Contains(q.Name, v.Query.Get("like")) {
+			found = append(found, queue{q})
+		}
+	}
+	return paginate(v, found, pageRows), err
+}
+
+func setQueue(v *visit) (next, outcome string, err error) {
+	form := v.r.PostForm
+	settings := admin.QueueSettings{Filter: form.Get("filter"), AtLimit: form.Get("at_limit")}
+	most, err := strconv.ParseUint(cmp.Or(form.Get("max_messages"), "0"), 10, 32) // 0 keeps the present value
+	if err != nil {
+		return "", "", badForm("max_messages: want a whole number")
+	}
+	settings.MaxMessages = uint32(most)
+	name := form.Get("name")
+	return "/queues", "Saved the queue " + short(name) + ".", v.call(http.MethodPut, "/v1/queues/"+segment(name), settings, nil)
+}
+
+func removeQueue(v *visit) (next, outcome string, err error) {
+	name := v.Query.Get("name")
+	return "/queues", "Removed " + short(name) + ".", v.call(http.MethodDelete, "/v1/queues/"+segment(name), nil, nil)
+}

@@ -1,0 +1,83 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// The tree shows so many levels, and only one below a long topic, which every link repeats.
+const (
+	treeLevels = 8
+	longTopic  = 1024
+)
+
+// level is the branches below a prefix. A prefix is a topic and a slash, or "" for the top: a topic's first level may be empty.
+type level struct {
+	inspect.Scroll[inspect.Branch]
+	Prefix string
+	Open   *level // below one of the branches; nil: this is the chosen level
+}
+
+// Up returns the prefix above.
+func (l *level) Up() string { return above(l.Prefix) }
+
+func above(prefix string) string {
+	return prefix[:strings.LastIndex(strings.TrimSuffix(prefix, "/"), "/")+1]
+}
+
+// tree returns the levels on the way to a prefix.
+func tree(v *visit, prefix string) (top *level, err error) {
+	cursor := v.Query.Get("from")
+	for range treeLevels {
+		top = &level{Prefix: prefix, Open: top}
+		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix, "cursor", cursor, "limit", pageRows, "payload_limit", 0)
+		if top.Open != nil {
+			open := strings.TrimSuffix(top.Open.Prefix, "/") // it may be on a later page
+			if top.Meta.HasNext && !slices.ContainsFunc(top.Data, func(b inspect.Branch) bool { return b.Topic == open }) {
+				top.Data = append(top.Data, inspect.Branch{Name: open[len(prefix):], Topic: open})
+			}
+		}
+		if err != nil || prefix == "" || len(prefix) > longTopic {
+			break
+		}
+		prefix, cursor = above(prefix), ""
+	}
+	return top, err
+}
+
+func retained(v *visit) (_ any, err error) {
+	var shown struct {
+		Tree   *level
+		Own    *inspect.Message // of the chosen topic
+		Filter string
+		List   inspect.Scroll[inspect.Message]
+	}
+	at := v.Query.Get("at")
+	if shown.Tree, err = tree(v, at); err != nil {
+		return nil, err
+	}
+	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil { // most have none
+		shown.Own.Truncated = shown.Own.Size > longText
+	}
+	shown.Filter = cmp.Or(v.Query.Get("filter"), at+"#")
+	if topic.ValidFilter(at + "#") { // a topic can have more levels than a filter
+		shown.List, err = get[inspect.Scroll[inspect.Message]](v, "/v1/retained",
+			"filter", shown.Filter, "cursor", v.Query.Get("cursor"), "limit", pageRows, "payload_limit", shortText)
+	}
+	shown.List.Data = slices.DeleteFunc(shown.List.Data, func(m inspect.Message) bool { return m.Topic+"/" == at })
+	if v.Query.Has("filter") {
+		v.Every = byHand // it may go through all topics
+	}
+	return shown, err
+}
+
+func deleteRetained(v *visit) (next, outcome string, err error) {
+	name := v.Query.Get("topic")
+	return link("/retained", "at", above(name+"/")), "Deleted the retained message of " + short(name) + ".",
+		v.call(http.MethodDelete, "/v1/retained/"+segment(name), nil, nil)
+}

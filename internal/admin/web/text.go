@@ -1,0 +1,78 @@
+package web
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+// How much is shown of what clients chose, in characters.
+const (
+	shortText = 120
+	longText  = 16 << 10
+)
+
+// legible cuts a text after so many characters. It spells out those that are invisible or change the direction of writing,
+// but for those in keep, so that one name cannot pass for another.
+func legible(text string, most int, keep string) string {
+	var b strings.Builder
+	for _, r := range text {
+		switch most--; {
+		case most < 0:
+			return b.String() + "…"
+		case unicode.IsGraphic(r) || strings.ContainsRune(keep, r):
+			b.WriteRune(r)
+		default:
+			fmt.Fprintf(&b, "‹%U›", r)
+		}
+	}
+	return b.String()
+}
+
+func short(text string) string { return legible(text, shortText, "") }
+
+func long(text string) string { return legible(text, longText, "") }
+
+// sentence makes one of an error's message or a problem's text.
+func sentence(message string) string {
+	_, n := utf8.DecodeRuneInString(message)
+	return legible(strings.ToUpper(message[:n])+message[n:], 5*shortText, "") + "."
+}
+
+// digest returns a short name for a text.
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+// payload shows what the API gives of a payload as text, or else as inHex does.
+func payload(m *inspect.Message, inHex func([]byte) string) string {
+	const blanks = "\t\r\n"
+	raw := []byte(m.Payload)
+	if m.Encoding == "base64" {
+		raw, _ = base64.StdEncoding.DecodeString(m.Payload) // a peer that lies is shown in part
+	}
+	var shown string
+	if utf8.Valid(raw) && !bytes.ContainsFunc(raw, func(r rune) bool { return r < ' ' && !strings.ContainsRune(blanks, r) }) {
+		shown = legible(string(raw), longText, blanks)
+	} else {
+		shown = inHex(raw[:min(len(raw), longText)])
+	}
+	if len(raw) < m.Size {
+		shown += "…"
+	}
+	return shown
+}
+
+func preview(m *inspect.Message) string {
+	return payload(m, func(raw []byte) string { return fmt.Sprintf("% x", raw) })
+}
+
+func dump(m *inspect.Message) string { return payload(m, hex.Dump) }

@@ -1,0 +1,98 @@
+// Package web serves the web pages of the admin listener (docs/pages.md).
+//
+// Pages know nothing themselves. They call the API in process as the holder of their session's token (api.go), so that roles and
+// the log of changes are in one place. A page is a view, which gathers data, and the template of its name. A form is an action.
+//
+// # Concurrency
+//
+// The handler and Sessions may be used from any goroutine.
+package web
+
+import (
+	"embed"
+	"net/http"
+
+	"github.com/foxmq/foxmq/internal/admin"
+)
+
+//go:embed static templates
+var files embed.FS
+
+// policy allows nothing inline and nothing from another host.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// API is what the pages need of an [admin.Server].
+type API interface {
+	Identify(token string) (admin.Caller, bool)
+	As(admin.Caller) http.Handler
+}
+
+type site struct {
+	api      API
+	sessions *Sessions
+}
+
+// New returns the pages. The admin listener refuses other sites' requests before they come here.
+func New(api API, sessions *Sessions) http.Handler {
+	s := &site{api, sessions}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /static/{file}", serveStatic)
+	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) { showLogin(w, r, http.StatusOK) })
+	mux.HandleFunc("POST /login", s.logIn)
+	for pattern, serve := range map[string]func(*visit){
+		"GET /{$}":           page{"overview", "Overview", often, overview}.serve,
+		"GET /graph":         page{"graph", "Graph", byHand, members}.serve,
+		"GET /nodes":         page{"nodes", "Nodes", often, nodes}.serve,
+		"GET /members":       page{"members", "Members", often, members}.serve,
+		"GET /clients":       page{"clients", "Clients", rarely, clients}.serve,
+		"GET /client":        page{"client", "Clients", often, client}.serve,
+		"GET /subscriptions": page{"subscriptions", "Subscriptions", rarely, subscriptions}.serve,
+		"GET /retained":      page{"retained", "Retained", rarely, retained}.serve,
+		"GET /console":       page{"console", "Console", byHand, nothing}.serve,
+		"GET /traces":        page{"traces", "Traces", often, traces}.serve,
+		"GET /trace":         page{"trace", "Traces", often, oneTrace}.serve,
+		"GET /bans":          page{"bans", "Bans", often, bans}.serve,
+		"GET /queues":        page{"queues", "Queues", often, queues}.serve,
+		"GET /quotas":        page{"quotas", "Quotas", rarely, quotas}.serve,
+		"GET /users":         page{"users", "Users", rarely, users}.serve,
+		"GET /history":       page{"history", "History", often, history}.serve,
+		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
+		"GET /refused":       page{"refused", "Bridges", rarely, refused}.serve,
+
+		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // an empty frame
+		"GET /graph/events":     graphEvents,
+		"GET /console/messages": s.watch,
+
+		"POST /client/disconnect": action(disconnect).serve,
+		"POST /retained/delete":   action(deleteRetained).serve,
+		"POST /console/publish":   action(publish).serve,
+		"POST /traces/start":      action(startTrace).serve,
+		"POST /traces/stop":       action(stopTrace).serve,
+		"POST /traces/delete":     action(deleteTrace).serve,
+		"POST /bans/add":          action(addBan).serve,
+		"POST /bans/lift":         action(liftBan).serve,
+		"POST /bridges/pause":     steerBridge("pause", "Paused").serve,
+		"POST /bridges/resume":    steerBridge("resume", "Resumed").serve,
+		"POST /bridges/discard":   action(discardRefused).serve,
+		"POST /bridges/resend":    action(resendRefused).serve,
+		"POST /bridges/skip":      action(skipBridge).serve,
+		"POST /queues/set":        action(setQueue).serve,
+		"POST /queues/remove":     action(removeQueue).serve,
+		"POST /quotas/set":        action(setQuota).serve,
+		"POST /users/add":         action(addUser).serve,
+		"POST /users/remove":      action(removeUser).serve,
+		"POST /history/erase":     action(erase).serve,
+		"POST /logout":            s.logOut,
+	} {
+		mux.Handle(pattern, s.loggedIn(serve))
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", policy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cache-Control", "no-store")
+		mux.ServeHTTP(w, r)
+	})
+}

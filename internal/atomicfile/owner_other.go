@@ -1,8 +1,0 @@
-//go:build !unix
-
-package atomicfile
-
-import "os"
-
-// give does nothing: new files get their access rights from the directory.
-func give(*os.File, string) {}

@@ -1,0 +1,164 @@
+package connector
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// The headers of a Kafka record and the fields of a Redis entry, besides the marks and the user properties.
+const (
+	PayloadField = "payload" // only in Redis
+
+	indexHeader       = "foxmq-index"
+	timeHeader        = "foxmq-time"
+	eventHeader       = "foxmq-event"
+	topicHeader       = "mqtt-topic"
+	qosHeader         = "mqtt-qos"
+	retainHeader      = "mqtt-retain"
+	clientHeader      = "mqtt-client-id"
+	expiryHeader      = "mqtt-expiry"
+	formatHeader      = "mqtt-payload-format"
+	contentTypeHeader = "mqtt-content-type"
+	responseHeader    = "mqtt-response-topic"
+	correlationHeader = "mqtt-correlation-data"
+
+	// escapePrefix is put before a user property that could be mistaken for one of the above.
+	escapePrefix = "mqtt-user-"
+	// encodedMark is a user property with the name of a header that has been percent-encoded.
+	encodedMark = "foxmq-encoded"
+)
+
+// timeFormat is RFC 3339 with all nanoseconds, as subscribers get it.
+const timeFormat = "2006-01-02T15:04:05.000000000Z"
+
+// Body returns the payload of a message, or a client event as JSON.
+func (r *Record) Body(b Bridge) []byte {
+	if r.Event != "" {
+		return r.JSON(b, r.Topic)
+	}
+	return r.Payload
+}
+
+// Headers calls add with everything about the record but its body.
+func (r *Record) Headers(cluster string, add func(name, value string)) {
+	optional := func(name, value string) {
+		if value != "" {
+			add(name, value)
+		}
+	}
+	f, via := r.Forwarded(cluster)
+	add(IDMark, r.Place.String())
+	add(indexHeader, strconv.FormatUint(r.Place.Index, 10))
+	add(timeHeader, r.Time.UTC().Format(timeFormat))
+	add(ViaMark, via)
+	optional(clientHeader, r.ClientID)
+	if r.Event != "" {
+		add(eventHeader, r.Event)
+		return
+	}
+	add(topicHeader, r.Topic)
+	add(qosHeader, strconv.Itoa(int(r.QoS)))
+	if r.Retain {
+		add(retainHeader, "1")
+	}
+	if r.HasExpiry {
+		add(expiryHeader, strconv.FormatUint(uint64(r.Expiry), 10))
+	}
+	if f.Text {
+		add(formatHeader, "1")
+	}
+	optional(contentTypeHeader, f.ContentType)
+	optional(responseHeader, f.ResponseTopic)
+	optional(correlationHeader, string(f.CorrelationData))
+	for name, value := range f.UserProperties.All() {
+		if name == PayloadField || strings.HasPrefix(name, "mqtt-") || strings.HasPrefix(name, "foxmq-") {
+			name = escapePrefix + name
+		}
+		add(name, value)
+	}
+}
+
+// SetHeaders is the inverse of Record.Headers, for a message that has its payload. It skips what is too long for MQTT.
+func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
+	var f mqtt.Forwarded
+	for name, value := range headers {
+		switch {
+		case len(name) > math.MaxUint16 || len(value) > math.MaxUint16:
+		case name == correlationHeader:
+			f.CorrelationData = []byte(value)
+		case isText(name) && isText(value):
+			m.setHeader(&f, name, value)
+		default:
+			if name, value = percentEncode(name), percentEncode(value); max(len(name), len(value)) <= math.MaxUint16 {
+				m.setHeader(&f, name, value)
+				f.UserProperties = f.UserProperties.Add(encodedMark, strings.TrimPrefix(name, escapePrefix))
+			}
+		}
+	}
+	m.Properties = f.Append(nil)
+}
+
+func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
+	switch name {
+	case indexHeader, timeHeader, clientHeader: // they belong to another cluster
+	case topicHeader:
+		m.Topic = value
+	case qosHeader:
+		if qos, err := strconv.ParseUint(value, 10, 8); err == nil && qos <= 2 {
+			m.QoS = byte(qos)
+		}
+	case retainHeader:
+		m.Retain, _ = strconv.ParseBool(value)
+	case expiryHeader:
+		if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+			m.Expiry, m.HasExpiry = uint32(seconds), true
+		}
+	case formatHeader:
+		f.Text = value == "1" && utf8.Valid(m.Payload)
+	case contentTypeHeader:
+		f.ContentType = value
+	case responseHeader:
+		if !strings.ContainsAny(value, "+#") {
+			f.ResponseTopic = value
+		}
+	default:
+		f.UserProperties = f.UserProperties.Add(strings.TrimPrefix(name, escapePrefix), value)
+	}
+}
+
+// Disallowed reports whether a receiver may take a string with the character for malformed (MQTT 5, section 1.5.4), as Mosquitto does.
+func Disallowed(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Noncharacter_Code_Point, r)
+}
+
+// isText reports whether every receiver takes s for a valid string.
+func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, Disallowed) }
+
+// Text returns a key or a name that may become part of a topic. It is percent-encoded if a receiver could refuse it.
+func Text(s string) string {
+	if isText(s) {
+		return s
+	}
+	return percentEncode(s)
+}
+
+// percentEncode encodes % and the bytes that are not text.
+func percentEncode(s string) string {
+	var encoded []byte
+	for s != "" {
+		_, size := utf8.DecodeRuneInString(s)
+		if s[0] != '%' && isText(s[:size]) {
+			encoded, s = append(encoded, s[:size]...), s[size:]
+		} else { // the other bytes of the character are then invalid, and follow
+			encoded, s = fmt.Appendf(encoded, "%%%02X", s[0]), s[1:]
+		}
+	}
+	return string(encoded)
+}

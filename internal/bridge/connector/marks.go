@@ -1,0 +1,117 @@
+package connector
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// The user properties or headers that a bridge adds to every message.
+const (
+	IDMark  = "foxmq-id"  // the Place
+	ViaMark = "foxmq-via" // the clusters that the message has passed, separated by commas
+)
+
+// OriginMark is the user property for the first IDMark that a message has had. It shows repetitions of earlier bridges.
+const OriginMark = "foxmq-origin"
+
+// FetchedMark is the user property for the clusters from and into which a message was fetched. It becomes part of the ViaMark when
+// the message is sent on. Unlike that one, it does not keep out a client that copies it into an answer.
+const FetchedMark = "foxmq-fetched"
+
+// ClusterProperty is the user property of a CONNACK in which a cluster tells another one's bridge its ID.
+const ClusterProperty = "foxmq-cluster"
+
+// MaxRoute is the number of clusters in its marks at which a message enters no further one. Forgetting some could let it circle.
+const MaxRoute = 240
+
+// maxClusterName bounds an entry of a mark, which a publisher may have written itself. Longer ones name no cluster.
+const maxClusterName = 64
+
+// Route returns the first MaxRoute clusters that some marks list, each once.
+func Route(properties []byte, marks ...string) (route []string) {
+	if !bytes.Contains(properties, []byte("foxmq-")) { // every publish comes through here
+		return nil
+	}
+	f, _ := mqtt.ParseForward(properties) // invalid properties list no cluster
+	for name, value := range f.UserProperties.All() {
+		if !slices.Contains(marks, name) {
+			continue
+		}
+		for cluster := range strings.SplitSeq(value, ",") {
+			route = extend(route, strings.TrimSpace(cluster))
+			if len(route) == MaxRoute {
+				return route
+			}
+		}
+	}
+	return route
+}
+
+func extend(route []string, cluster string) []string {
+	if cluster == "" || len(cluster) > maxClusterName || slices.Contains(route, cluster) {
+		return route
+	}
+	return append(route, cluster)
+}
+
+// Passed reports whether a message with these properties has been in the cluster before.
+func Passed(properties []byte, cluster string) bool {
+	return slices.Contains(Route(properties, ViaMark, FetchedMark), cluster)
+}
+
+// Fetched returns the properties with clusters added to their FetchedMark. Empty names are left out.
+func Fetched(properties []byte, clusters ...string) []byte {
+	var route []string
+	for _, cluster := range clusters {
+		route = extend(route, cluster)
+	}
+	if route == nil {
+		return properties
+	}
+	return mqtt.UserProperties(slices.Clip(properties)).Add(FetchedMark, strings.Join(route, ","))
+}
+
+// ClusterOf returns the cluster whose bridge has this client ID by default, or "". See Bridge.ID.
+func ClusterOf(clientID string) string {
+	rest, ours := strings.CutPrefix(clientID, "foxmq-")
+	if cluster, name, _ := strings.Cut(rest, "-"); ours && name != "" && len(cluster) == 16 && strings.Trim(cluster, "0123456789abcdef") == "" {
+		return cluster
+	}
+	return ""
+}
+
+// Forwarded returns the message's properties without marks, and the clusters that it has passed when it leaves this one.
+func (m *Message) Forwarded(cluster string) (f mqtt.Forwarded, via string) {
+	f, _ = mqtt.ParseForward(m.Properties) // checked before the message was ordered
+	all, origin := f.UserProperties, ""
+	f.UserProperties = nil
+	for name, value := range all.All() {
+		switch {
+		case name == OriginMark:
+			origin = value
+		case name == IDMark:
+			origin = cmp.Or(origin, value)
+		case name != ViaMark && name != FetchedMark:
+			f.UserProperties = f.UserProperties.Add(name, value)
+		}
+	}
+	if origin != "" {
+		f.UserProperties = f.UserProperties.Add(OriginMark, origin)
+	}
+	return f, strings.Join(extend(Route(m.Properties, ViaMark, FetchedMark), cluster), ",")
+}
+
+// Identify gives a message an IDMark unless it has one.
+func (m *Message) Identify(id string) {
+	f, _ := mqtt.ParseForward(m.Properties) // the inbox refuses invalid ones
+	for name := range f.UserProperties.All() {
+		if name == IDMark {
+			return
+		}
+	}
+	m.Properties = mqtt.UserProperties(m.Properties).Add(IDMark, id)
+}

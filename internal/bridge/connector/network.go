@@ -1,0 +1,132 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// Network has the keys that all sides have.
+type Network struct {
+	Timeout    Duration `toml:"timeout"`     // for an answer
+	CAFile     string   `toml:"ca-file"`     // authorities of the server's certificate; default: the system's
+	CertFile   string   `toml:"cert-file"`   // the bridge's own certificate
+	KeyFile    string   `toml:"key-file"`    // its key
+	ServerName string   `toml:"server-name"` // in the server's certificate; default: the host
+}
+
+// Patience returns the timeout.
+func (n *Network) Patience() time.Duration { return n.Timeout.Or(30 * time.Second) }
+
+func (n *Network) namesTLS() bool { return n.CAFile+n.CertFile+n.ServerName != "" }
+
+// Encrypts reports whether servers are reached with TLS. Without a choice they are, unless all are on this machine and no
+// key of TLS is set.
+func (n *Network) Encrypts(choice *bool, servers ...string) bool {
+	if choice != nil {
+		return *choice
+	}
+	return n.namesTLS() || slices.ContainsFunc(servers, func(server string) bool {
+		host, _, _ := net.SplitHostPort(Address(server, "1"))
+		ip, _ := netip.ParseAddr(host)
+		return !ip.IsLoopback() && host != "localhost"
+	})
+}
+
+// CheckTLS validates the keys of TLS.
+func (n *Network) CheckTLS(encrypted bool) error {
+	return cmp.Or(
+		Want((n.CertFile == "") == (n.KeyFile == ""), "cert-file: set both cert-file and key-file, or neither"),
+		Want(encrypted || !n.namesTLS(), "ca-file, cert-file, server-name: the connection has no TLS; turn it on or remove them"),
+		checkFile("ca-file", n.CAFile), checkFile("cert-file", n.CertFile), checkFile("key-file", n.KeyFile),
+	)
+}
+
+// LoadTLS reads the certificates. It returns nil for a connection that is not encrypted.
+func (n *Network) LoadTLS(dir string, encrypted bool) (*tls.Config, error) {
+	if !encrypted {
+		return nil, nil
+	}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: n.ServerName}
+	if n.CAFile != "" {
+		authorities, err := files.ReadPEM(filepath.Join(dir, n.CAFile))
+		if err != nil {
+			return nil, fmt.Errorf("ca-file: %w", err)
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(authorities) {
+			return nil, fmt.Errorf("ca-file: %s has no certificate in PEM form", n.CAFile)
+		}
+	}
+	if n.CertFile == "" {
+		return c, nil
+	}
+	certificate, err := files.ReadPEM(filepath.Join(dir, n.CertFile))
+	if err != nil {
+		return nil, fmt.Errorf("cert-file: %w", err)
+	}
+	key, err := files.ReadPEM(filepath.Join(dir, n.KeyFile))
+	if err != nil {
+		return nil, fmt.Errorf("key-file: %w", err)
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		return nil, fmt.Errorf("cert-file: %w", err)
+	}
+	c.Certificates = []tls.Certificate{pair}
+	return c, nil
+}
+
+// Address completes HOST or HOST:PORT with a default port. It returns "" for anything else.
+func Address(server, defaultPort string) string {
+	host, port, err := net.SplitHostPort(server)
+	if err != nil {
+		host, port = strings.Trim(server, "[]"), defaultPort
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil || host == "" || strings.ContainsAny(host, "/@, ") {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// Dialer returns a function that opens guarded connections, with TLS unless encryption is nil.
+func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: n.Patience()}
+	dial, how := plain.DialContext, "connect"
+	if encryption != nil {
+		dial, how = (&tls.Dialer{NetDialer: plain, Config: encryption}).DialContext, "connect with TLS"
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", how, err)
+		}
+		return lease.Guard(conn), nil
+	}
+}
+
+// Guard returns a connection that checks the lease before each write. It lies below the buffers and retries of client
+// libraries, which would send old data when a frozen node wakes up.
+func (l Lease) Guard(conn net.Conn) net.Conn { return &guarded{conn, l} }
+
+type guarded struct {
+	net.Conn
+	lease Lease
+}
+
+func (g *guarded) Write(p []byte) (int, error) {
+	if !g.lease() {
+		return 0, ErrLease
+	}
+	return g.Conn.Write(p)
+}

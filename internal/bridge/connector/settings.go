@@ -1,0 +1,130 @@
+package connector
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// Duration is a time such as "5s". Zero stands for the default. It is a struct so that a bare number does not count as
+// nanoseconds.
+type Duration struct{ time.Duration }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Duration) UnmarshalText(text []byte) (err error) {
+	d.Duration, err = config.ParseTime(string(text), 0, 24*time.Hour)
+	return err
+}
+
+// Or returns the duration, or the default if it is zero.
+func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.Duration, fallback) }
+
+// Secret says where each node finds a secret.
+//
+// The settings come from the cluster, and name the server to which the secret is sent. So that they cannot make a node give
+// away its key or its tokens, files are names below Bridge.Dir, and variables begin with BRIDGE_.
+type Secret struct {
+	File     string `toml:"file"`
+	Variable string `toml:"variable"`
+}
+
+// Check validates the secret of a key. A nil secret is valid.
+func (s *Secret) Check(key string) error {
+	if s == nil {
+		return nil
+	}
+	if (s.File == "") == (s.Variable == "") {
+		return fmt.Errorf(`%s: want { file = "NAME" } or { variable = "BRIDGE_NAME" }`, key)
+	}
+	return cmp.Or(
+		Want(s.Variable == "" || strings.HasPrefix(s.Variable, "BRIDGE_"), key+": the variable's name must begin with BRIDGE_"),
+		checkFile(key, s.File),
+	)
+}
+
+func checkFile(key, name string) error {
+	return Want(name == "" || filepath.IsLocal(name), key+`: want the name of a file in the node's directory "secrets"`)
+}
+
+// Read returns the secret of a key without its line end, or "" if s is nil.
+func (s *Secret) Read(dir, key string) (string, error) {
+	if s == nil {
+		return "", nil
+	}
+	text, origin := os.Getenv(s.Variable), "variable "+s.Variable
+	if s.File != "" {
+		data, err := files.ReadText(filepath.Join(dir, s.File))
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", key, err)
+		}
+		text, origin = string(data), "file "+s.File
+	}
+	switch text = strings.TrimRight(text, "\r\n"); {
+	case text == "":
+		return "", fmt.Errorf("%s: %s has no value on this node", key, origin)
+	case strings.ContainsFunc(text, unicode.IsControl):
+		return "", fmt.Errorf("%s: %s is not a single line of text", key, origin)
+	}
+	return text, nil
+}
+
+// Fingerprint returns a hash of the secrets and certificates that settings name.
+func Fingerprint(dir string, s Settings) [sha256.Size]byte {
+	var all []byte
+	for _, name := range slices.Sorted(slices.Values(written(reflect.ValueOf(s)))) {
+		if name != "" {
+			data, _ := files.ReadPEM(filepath.Join(dir, name)) // Load says what is wrong
+			all = fmt.Appendf(all, "%q", data)
+		}
+	}
+	return sha256.Sum256(all)
+}
+
+// files searches settings for the names of files, so that no kind of side can forget one.
+func written(v reflect.Value) (names []string) {
+	if v = reflect.Indirect(v); !v.IsValid() || !v.CanInterface() {
+		return nil
+	}
+	switch s := v.Interface().(type) {
+	case Secret:
+		return []string{s.File}
+	case Network:
+		return []string{s.CAFile, s.CertFile, s.KeyFile}
+	}
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			names = append(names, written(v.Field(i))...)
+		}
+	case reflect.Map:
+		for _, value := range v.Seq2() {
+			names = append(names, written(value)...)
+		}
+	}
+	return names
+}
+
+// Login has the keys of sides that ask for a user.
+type Login struct {
+	Username string  `toml:"username"`
+	Password *Secret `toml:"password"`
+}
+
+// Want returns an error with the text unless ok is true. Checks pass such results to cmp.Or.
+func Want(ok bool, text string) error {
+	if ok {
+		return nil
+	}
+	return errors.New(text)
+}

@@ -1,0 +1,81 @@
+package mqttbridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+var errTimeout = errors.New("no answer from the broker within the timeout")
+
+// conn is a connection to the broker. All owners use the same client ID, so the broker closes that of the previous one.
+type conn struct {
+	settings *Settings
+	bridge   connector.Bridge
+	client   *client.Client
+	session  session
+	replay   replay
+	queue    *connector.Queue[delivery]
+	stop     context.CancelFunc // releases the client's reader from a full queue
+	pinging  sync.Mutex
+
+	arrived, acknowledged atomic.Uint64 // messages
+}
+
+func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn, o client.Options) (connector.Conn, error) {
+	life, stop := context.WithCancel(context.Background())
+	c := &conn{settings: s, bridge: b, queue: connector.NewQueue[delivery](), stop: stop}
+	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }
+	if err := c.connect(ctx, socket, o); err != nil {
+		stop()
+		socket.Close()
+		refusal, refused := errors.AsType[*client.RefusedError](err)
+		if refused && refusal.Code == mqtt.UnsupportedProtocolVersion || errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w; check url, version and bridge-bit", err)
+		}
+		return nil, err
+	}
+	// Receive subscribes if a SUBACK may come behind more than the queue holds: a backlog, or an earlier filter's retained messages.
+	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
+		if err := c.subscribe(ctx, false); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *conn) Committed() connector.Place { return connector.Place{} }
+
+func (c *conn) Close() {
+	c.stop()
+	// DISCONNECT flushes the last acknowledgements, unless the broker has stopped reading.
+	defer time.AfterFunc(time.Second, c.client.Close).Stop()
+	c.client.Disconnect()
+}
+
+// ping returns when the broker has read what was sent before.
+func (c *conn) ping(ctx context.Context) error {
+	c.pinging.Lock()
+	defer c.pinging.Unlock()
+	ctx, cancel := c.settings.limit(ctx)
+	defer cancel()
+	return c.client.Ping(ctx)
+}
+
+// lost returns why the connection has ended, or nil.
+func (c *conn) lost() error {
+	if err := c.client.Err(); err != nil {
+		return fmt.Errorf("connection to the broker lost: %w", err)
+	}
+	return nil
+}

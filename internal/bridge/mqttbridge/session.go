@@ -1,0 +1,166 @@
+package mqttbridge
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// Failed filters are tried again after half a second, and at last every 32 seconds.
+const (
+	filterDelay   = 500 * time.Millisecond
+	mostDoublings = 6
+)
+
+// session is what the cluster knows about the bridge's session on the broker; it is kept in the bridge's note. A CONNACK
+// only says that a session exists, not that it has the subscriptions which the settings ask for.
+type session struct {
+	Filters []connector.From `json:"filters,omitempty"` // what the broker has granted
+	// Unsure says that a CONNECT was sent and its answer not noted. It may have replaced a lost session with an empty one.
+	Unsure bool `json:"unsure,omitempty"`
+	// Replaying has the filters whose retained messages may not all have arrived.
+	Replaying []connector.From `json:"replaying,omitempty"`
+	// Failed has the filters that the broker has refused, or closed the connection for, the latest last. They wait for the others.
+	Failed []connector.From `json:"failed,omitempty"`
+	// Doublings is how often the delay before they are tried again has doubled.
+	Doublings int `json:"doublings,omitempty"`
+}
+
+func (c *conn) note(ctx context.Context, s session) error {
+	text, _ := json.Marshal(s) // none of these types can fail
+	if string(text) == cmp.Or(c.bridge.Note.Get(), "{}") {
+		return nil
+	}
+	return c.bridge.Note.Set(ctx, string(text))
+}
+
+// connect resumes the session or begins one.
+func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (err error) {
+	if json.Unmarshal([]byte(c.bridge.Note.Get()), &c.session) != nil {
+		c.session = session{}
+	}
+	connecting := c.session
+	connecting.Unsure = len(connecting.Filters) > 0
+	if err := c.note(ctx, connecting); err != nil {
+		return err
+	}
+	c.replay.expect(c.session.Replaying)
+	c.client, err = client.Connect(ctx, socket, o)
+	if _, refused := errors.AsType[*client.RefusedError](err); refused {
+		return errors.Join(err, c.note(ctx, c.session))
+	}
+	if err == nil && !c.client.Connack().SessionPresent {
+		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
+	}
+	return err
+}
+
+// settle brings the session in line with the settings, and returns when it has all filters and their retained messages.
+func (c *conn) settle(ctx context.Context) error {
+	if c.session.Unsure {
+		if err := c.catchUp(ctx); err != nil {
+			return err
+		}
+		c.session.Unsure = c.arrived.Load() == 0 // an empty session gets no messages
+	}
+	err := c.fetch(ctx, false)
+	for s := &c.session; err == nil && len(s.Failed) > 0; err = c.fetch(ctx, true) {
+		select {
+		case <-time.After(filterDelay << s.Doublings):
+			s.Doublings = min(s.Doublings+1, mostDoublings)
+		case <-c.client.Done():
+			return c.lost()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// fetch subscribes, and returns when the retained messages have arrived.
+func (c *conn) fetch(ctx context.Context, again bool) error {
+	if err := c.subscribe(ctx, again); err != nil {
+		return err
+	}
+	for !c.replay.over() {
+		if err := c.catchUp(ctx); err != nil {
+			return err
+		}
+	}
+	c.session.Replaying = nil
+	return c.note(ctx, c.session)
+}
+
+// subscribe sends the difference between the session and the settings, which is usually none. With again it includes the
+// filters that have failed.
+func (c *conn) subscribe(ctx context.Context, again bool) error {
+	limited, cancel := c.settings.limit(ctx)
+	defer cancel()
+	s := &c.session
+	for _, old := range s.Filters {
+		if !slices.ContainsFunc(c.bridge.In, func(from connector.From) bool { return from.Name == old.Name }) {
+			if err := c.client.Unsubscribe(limited, old.Name); err != nil {
+				return err
+			}
+		}
+	}
+	s.Filters = slices.DeleteFunc(s.Filters, func(old connector.From) bool { return s.Unsure || !slices.Contains(c.bridge.In, old) })
+	s.Failed = without(s.Failed, without(s.Failed, c.bridge.In))
+	missing := without(without(c.bridge.In, s.Filters), s.Failed)
+	if again {
+		missing = append(missing, s.Failed...)
+	}
+	s.Unsure, s.Replaying = false, append(without(s.Replaying, missing), missing...)
+	if err := c.note(ctx, *s); err != nil {
+		return err
+	}
+	c.replay.expect(s.Replaying)
+	for _, from := range missing { // one by one: clouds limit the filters of a packet, and a refusal names its filter
+		if err := c.add(ctx, from); err != nil {
+			_ = c.note(ctx, *s) // at worst the granted filters are sent again
+			return fmt.Errorf("filter %s: %w", from.Name, err)
+		}
+	}
+	if len(s.Failed) == 0 {
+		s.Doublings = 0
+	}
+	return c.note(ctx, *s)
+}
+
+// add subscribes to one filter, and tells how that went. The error is that of the connection.
+func (c *conn) add(ctx context.Context, from connector.From) error {
+	ctx, cancel := c.settings.limit(ctx)
+	defer cancel()
+	group, _, _ := topic.Parse(from.Name)
+	s, v5, it := &c.session, c.settings.v5(), []connector.From{from}
+	err := c.client.SubscribeWith(ctx, mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5})
+	_, refused := errors.AsType[*client.RefusedError](err)
+	if err != nil && !refused {
+		err = cmp.Or(c.lost(), context.Cause(ctx), err)
+	}
+	c.bridge.Tell("filter "+from.Name, err)
+	if s.Failed = without(s.Failed, it); err == nil {
+		s.Filters = append(s.Filters, from)
+		return nil
+	}
+	if s.Failed = append(s.Failed, from); !refused {
+		return err
+	}
+	s.Replaying = without(s.Replaying, it)
+	c.replay.expect(s.Replaying)
+	return nil
+}
+
+func without(all, others []connector.From) []connector.From {
+	return slices.DeleteFunc(slices.Clone(all), func(from connector.From) bool { return slices.Contains(others, from) })
+}

@@ -1,0 +1,121 @@
+// Package mqttbridge is the side of a bridge that is a client of another MQTT broker.
+package mqttbridge
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/endpoint"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// Settings are the keys of a bridge to another broker.
+type Settings struct {
+	connector.Network
+	connector.Login
+	URL       string             `toml:"url"`
+	Version   string             `toml:"version"`
+	ClientID  string             `toml:"client-id"`
+	KeepAlive connector.Duration `toml:"keep-alive"`
+	ALPN      string             `toml:"alpn"`       // which some clouds want on port 443
+	BridgeBit *bool              `toml:"bridge-bit"` // in MQTT 3.1.1; default: true
+	Window    int                `toml:"window"`     // unacknowledged messages of one key
+}
+
+var versions = map[string]mqtt.Version{"": mqtt.V5, "5": mqtt.V5, "5.0": mqtt.V5, "3.1.1": mqtt.V311}
+
+// Check implements side.Settings.
+func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
+	server, err := endpoint.Parse(s.URL)
+	if err != nil {
+		return connector.Traits{}, fmt.Errorf("url: %w", err)
+	}
+	for _, from := range b.In {
+		if _, _, ok := topic.Parse(from.Name); !ok {
+			return connector.Traits{}, fmt.Errorf("in: %.60q is not a topic filter", from.Name)
+		}
+	}
+	traits := connector.Traits{Servers: []string{s.URL}, EndsLoops: s.v5() || s.bridgeBit()}
+	if !s.v5() {
+		traits.Unmarked = server.String()
+	}
+	if s.ClientID != "" {
+		traits.Exclusive = fmt.Sprintf("client-id: %q at %s", s.ClientID, server)
+	}
+	return traits, cmp.Or(
+		connector.Want(server.URL.User == nil, "url: must not contain a user; use username and password"),
+		connector.Want(versions[s.Version] != 0, `version: want "5" or "3.1.1"`),
+		connector.Want(len(s.ClientID)+len(s.Username) <= math.MaxUint16, "client-id, username: too long for MQTT"),
+		connector.Want(s.keepAlive() >= time.Second && s.keepAlive() <= 18*time.Hour, "keep-alive: want 1s to 18h"),
+		connector.Want(s.BridgeBit == nil || !s.v5(), `bridge-bit: only with version = "3.1.1"`),
+		connector.Want(s.Window >= 0 && s.Window <= connector.BatchSize, fmt.Sprint("window: want 1 to ", connector.BatchSize)),
+		connector.Want(s.Password == nil || s.Username != "", "password: needs a username"),
+		s.Password.Check("password"),
+		s.CheckTLS(slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)),
+	)
+}
+
+// Load implements side.Settings.
+func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
+	server, err := endpoint.Parse(s.URL)
+	if err != nil {
+		return nil, fmt.Errorf("url: %w", err)
+	}
+	if server.TLS, err = s.LoadTLS(b.Dir, true); err != nil {
+		return nil, err
+	}
+	if s.ALPN != "" {
+		server.TLS.NextProtos = []string{s.ALPN}
+	}
+	password, err := s.Password.Read(b.Dir, "password")
+	if err != nil {
+		return nil, err
+	}
+	options := client.Options{
+		Version: versions[s.Version], ClientID: cmp.Or(s.ClientID, b.ID()), Username: s.Username, Password: password,
+		KeepAlive: uint16(s.keepAlive() / time.Second), Ping: true, Resume: true, SessionExpiry: math.MaxUint32,
+		ManualAck: true, ReceiveMaximum: connector.BatchSize, Inflight: connector.BatchSize,
+		Prepare: func(p *mqtt.Connect) { p.Bridge, p.HasPassword = s.bridgeBit(), password != "" },
+	}
+	if !s.v5() {
+		options.Inflight = inflight311
+	}
+	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
+		ctx, cancel := s.limit(ctx)
+		defer cancel()
+		socket, err := server.Dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return open(ctx, s, b, lease.Guard(socket), options)
+	}, nil
+}
+
+// inflight311 bounds the unacknowledged messages where the broker cannot tell its own limit.
+const inflight311 = 100
+
+func (s *Settings) v5() bool { return versions[s.Version] == mqtt.V5 }
+
+func (s *Settings) bridgeBit() bool { return !s.v5() && (s.BridgeBit == nil || *s.BridgeBit) }
+
+func (s *Settings) keepAlive() time.Duration { return s.KeepAlive.Or(30 * time.Second) }
+
+// window is 1 by default in MQTT 5, where a broker may turn a message down for now and take the next one.
+func (s *Settings) window() int {
+	if s.v5() {
+		return cmp.Or(s.Window, 1)
+	}
+	return cmp.Or(s.Window, inflight311)
+}
+
+// limit returns the context for one exchange with the broker.
+func (s *Settings) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, s.Patience(), errTimeout)
+}

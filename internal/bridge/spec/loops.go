@@ -1,0 +1,82 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// checkLoops refuses a bridge if messages would return to the cluster without a mark by which to recognise them.
+func (p *Plan) checkLoops(before []*Plan) (err error) {
+	if !p.Traits.EndsLoops {
+		err = p.returnsBy(p)
+	}
+	for _, other := range before {
+		if p.Traits.Unmarked != "" && p.Traits.Unmarked == other.Traits.Unmarked {
+			err = cmp.Or(err, p.returnsBy(other), other.returnsBy(p))
+		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" && slices.Equal(p.Traits.Servers, other.Traits.Servers) {
+			err = cmp.Or(err, p.circlesBy(other), other.circlesBy(p))
+		}
+	}
+	return err
+}
+
+// circlesBy is like returnsBy, but only returns an error if this bridge would then send the message again.
+func (p *Plan) circlesBy(back *Plan) error {
+	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
+		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.image(in.filter()), out.Filter) })
+	})
+	return p.returnsBy(&Plan{Table: Table{Name: back.Name, In: again}})
+}
+
+// returnsBy returns an error if a bridge to the same server receives something that this one sends.
+func (p *Plan) returnsBy(back *Plan) error {
+	overlap := channelsOverlap
+	if p.MQTT != nil {
+		overlap = topicsOverlap
+	}
+	for _, out := range p.Out {
+		for _, in := range back.In {
+			if overlap(out.template.image(out.Filter), in.filter()) {
+				return fmt.Errorf("%q would come back as %q of %s, and nothing marks it; give the two ways different prefixes with `to`",
+					out.Filter, in.From, back.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// topicsOverlap reports whether a topic may match both a template's image and a filter.
+func topicsOverlap(image, filter string) bool {
+	a, b := strings.Split(image, "/"), strings.Split(filter, "/")
+	for ; len(a) > 0 && len(b) > 0; a, b = a[1:], b[1:] {
+		start, open := literal(a[0], "+#")
+		switch {
+		case b[0] == "#":
+			return true
+		case b[0] != "+" && b[0] != start && (!open || !strings.HasPrefix(b[0], start)):
+			return false
+		case strings.Contains(a[0], "#"):
+			return true
+		}
+	}
+	rest := append(a, b...) // one of them is empty
+	return len(rest) == 0 || rest[0] == "#"
+}
+
+// channelsOverlap reports whether a channel may match both a template's image and a pattern of Redis. It compares what precedes
+// their first wildcards.
+func channelsOverlap(image, pattern string) bool {
+	a, openA := literal(image, "+#")
+	b, openB := literal(pattern, `*?[\`)
+	return a == b || openA && strings.HasPrefix(b+"/", a) || openB && strings.HasPrefix(a, b)
+}
+
+// literal returns the text before the first wildcard, and whether there is one.
+func literal(pattern, wildcards string) (start string, open bool) {
+	if at := strings.IndexAny(pattern, wildcards); at >= 0 {
+		return pattern[:at], true
+	}
+	return pattern, false
+}

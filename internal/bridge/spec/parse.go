@@ -1,0 +1,243 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/kafka"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
+)
+
+// Names in the configuration directory.
+const (
+	File       = "bridges.toml"
+	SecretsDir = "secrets"
+)
+
+// Defaults and bounds.
+const (
+	defaultEventsTo = "foxmq-events"
+	maxFrom         = replica.MaxBridgeSource - 64 // a source also names a partition or a database
+	defaultBatch    = 1000
+	kafkaBatch      = 10_000 // a transaction takes several round trips
+	maxBatch        = 20_000
+	defaultRetryMin = 100 * time.Millisecond
+	defaultRetryMax = 10 * time.Second
+	defaultLimit    = 1 << 30
+	minLimit        = 4 << 20 // the stream is measured in segments of 1 MiB
+)
+
+type document[T any] struct {
+	Bridges []T `toml:"bridge"`
+}
+
+// Parse returns the bridges of a file, sorted by name. Errors name the file and the line.
+func Parse(file string, data []byte) ([]*Plan, error) {
+	var typed document[Table]
+	var plain document[map[string]any]
+	if err := cmp.Or(tomlfile.Decode(file, data, &typed), tomlfile.Decode(file, data, &plain)); err != nil {
+		return nil, withRemedy(err)
+	}
+	if len(typed.Bridges) > replica.MaxBridges {
+		return nil, &tomlfile.Error{File: file, Err: fmt.Errorf("%d bridges: want at most %d", len(typed.Bridges), replica.MaxBridges)}
+	}
+	var plans []*Plan
+	for i := range typed.Bridges {
+		p := &Plan{Table: typed.Bridges[i]}
+		if err := p.complete(plain.Bridges[i], plans); err != nil {
+			return nil, &tomlfile.Error{File: file, Line: lineOf(data, i, err), Err: fmt.Errorf("bridge %.70q: %w", p.Name, err)}
+		}
+		plans = append(plans, p)
+	}
+	slices.SortFunc(plans, func(a, b *Plan) int { return strings.Compare(a.Name, b.Name) })
+	return plans, nil
+}
+
+// Of returns the plan of a stored bridge, which a newer release or a faulty member may have written.
+func Of(spec *replica.BridgeSpec) (*Plan, error) {
+	plans, err := Parse("the stored configuration", []byte(spec.Config))
+	if err != nil {
+		return nil, err
+	}
+	if len(plans) != 1 || plans[0].Name != spec.Name || plans[0].Spec.Sends != spec.Sends {
+		return nil, errors.New("the stored configuration is that of another bridge")
+	}
+	return plans[0], nil
+}
+
+// lineOf returns the line of the key with which an error begins, or else that of the nearest table around it.
+func lineOf(data []byte, bridge int, err error) int {
+	key, _, _ := strings.Cut(err.Error(), ":")
+	lines, path := tomlfile.Lines(data), fmt.Sprintf("bridge[%d].%s", bridge, key)
+	for lines[path] == 0 && strings.Contains(path, ".") {
+		path = path[:strings.LastIndexByte(path, '.')]
+	}
+	return lines[path]
+}
+
+// complete checks the table, also against the bridges before it, and sets all other fields.
+func (p *Plan) complete(written map[string]any, before []*Plan) error {
+	if slices.ContainsFunc(before, func(other *Plan) bool { return other.Name == p.Name }) {
+		return errors.New("name: another bridge has it")
+	}
+	for _, step := range []func() error{p.checkKeys, p.checkSide, p.checkEvents, p.checkOut, p.checkIn} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if id := p.Traits.Exclusive; id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
+		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
+	}
+	// Without comments and with sorted keys, so that only a real change restarts the bridge.
+	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
+	if err != nil || len(text) > replica.MaxBridgeConfig {
+		return cmp.Or(err, fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
+	}
+	p.Spec.Name, p.Spec.Config, p.Spec.Sends = p.Name, string(text), len(p.Out)+len(p.Events) > 0
+	return p.checkLoops(before)
+}
+
+func (p *Plan) checkKeys() error {
+	if p.Kafka != nil && p.BatchSize == nil {
+		p.BatchSize = new(kafkaBatch)
+	}
+	p.Key, p.AtLimit = cmp.Or(p.Key, ByTopic), cmp.Or(p.AtLimit, DropOldest)
+	p.BatchSize, p.Limit = cmp.Or(p.BatchSize, new(defaultBatch)), cmp.Or(p.Limit, Size{defaultLimit})
+	p.RetryMax = cmp.Or(p.RetryMax, Delay{max(defaultRetryMax, p.RetryMin.Duration())})
+	p.RetryMin = cmp.Or(p.RetryMin, Delay{min(defaultRetryMin, p.RetryMax.Duration())})
+	switch {
+	case !replica.ValidBridgeName(p.Name):
+		return fmt.Errorf("name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit", replica.MaxBridgeName)
+	case p.Key != ByTopic && p.Key != ByClient:
+		return fmt.Errorf("key: want %q or %q", ByTopic, ByClient)
+	case p.AtLimit != DropOldest && p.AtLimit != Refuse:
+		return fmt.Errorf("at-limit: want %q or %q", DropOldest, Refuse)
+	case *p.BatchSize < 1 || *p.BatchSize > maxBatch:
+		return fmt.Errorf("batch-size: want a number from 1 to %d", maxBatch)
+	case p.RetryMin.Duration() > p.RetryMax.Duration():
+		return errors.New("retry-min: want at most retry-max")
+	case len(p.Out)+len(p.In)+len(p.Events) == 0:
+		return errors.New("it has nothing to do; add [[bridge.out]] or [[bridge.in]]")
+	case max(len(p.Out), len(p.In)) > replica.MaxBridgeFilters:
+		return fmt.Errorf("it has more than %d rules in one direction", replica.MaxBridgeFilters)
+	}
+	return nil
+}
+
+func (p *Plan) checkSide() (err error) {
+	sides := 0
+	take := func(kind string, settings connector.Settings, given bool) {
+		if given {
+			p.Kind, p.Side, sides = kind, settings, sides+1
+		}
+	}
+	take("kafka", p.Kafka, p.Kafka != nil)
+	take("webhook", p.Webhook, p.Webhook != nil)
+	take("mqtt", p.MQTT, p.MQTT != nil)
+	take("redis", p.Redis, p.Redis != nil)
+	if sides != 1 {
+		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
+	}
+	if p.Traits, err = p.Side.Check(p.bridge()); err != nil {
+		return fmt.Errorf("%s.%w", p.Kind, err)
+	}
+	return nil
+}
+
+func (p *Plan) checkEvents() error {
+	switch {
+	case slices.ContainsFunc(p.Events, func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
+		return fmt.Errorf("events: want %q or %q", connector.Connected, connector.Disconnected)
+	case len(p.Events) > 0 && !p.Traits.Events:
+		return errors.New("events: this kind of bridge takes no client events")
+	case p.EventsTo != "" && p.Kafka == nil && p.Redis == nil:
+		return errors.New("events-to: only for Kafka and Redis")
+	}
+	p.EventsTo = cmp.Or(p.EventsTo, defaultEventsTo)
+	if err := kafka.CheckTopic(p.EventsTo); err != nil && p.Kafka != nil {
+		return fmt.Errorf("events-to: %w", err)
+	}
+	return nil
+}
+
+func (p *Plan) checkOut() error {
+	for i := range p.Out {
+		o := &p.Out[i]
+		if err := cmp.Or(o.checkFilter(), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
+			return fmt.Errorf("out[%d].%w", i, err)
+		}
+		p.filters.Subscribe(o.Filter, i, struct{}{})
+		p.Spec.Filters = append(p.Spec.Filters, o.Filter)
+	}
+	return nil
+}
+
+func (o *Out) checkFilter() error {
+	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
+		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, replica.MaxBridgeFilter)
+	}
+	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter) {
+		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
+	}
+	return nil
+}
+
+// checkTarget refuses a rule whose messages the other side would all refuse.
+func (p *Plan) checkTarget(o *Out) error {
+	switch sample := o.template.sample(o.Filter); {
+	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):
+		return errors.New("to: want the name of a Kafka topic: letters, digits, '.', '_' and '-', and no / from {topic}")
+	case p.MQTT != nil && !topic.ValidName(sample):
+		return errors.New("to: want a topic without wildcards; {#} stands for what # has matched")
+	}
+	return nil
+}
+
+func (p *Plan) checkIn() error {
+	for i := range p.In {
+		in := &p.In[i]
+		if in.From == "" || len(in.From) > maxFrom {
+			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive, in up to %d bytes", i, maxFrom)
+		}
+		if slices.ContainsFunc(p.In[:i], func(earlier In) bool { return earlier.From == in.From }) {
+			return fmt.Errorf("in[%d].from: an earlier rule has it, and only the first applies", i)
+		}
+		if err := in.check(in.filter(), "name", "key"); err != nil {
+			return fmt.Errorf("in[%d].%w", i, err)
+		}
+		if sample := in.template.sample(cmp.Or(in.filter(), in.From)); !topic.ValidName(sample) || sample[0] == '$' {
+			return fmt.Errorf("in[%d].to: want a topic that has no wildcards and does not begin with $", i)
+		}
+	}
+	return nil
+}
+
+// filter returns From without the prefix of a shared subscription.
+func (in *In) filter() string {
+	_, filter, _ := topic.Parse(in.From)
+	return filter
+}
+
+func (m *Mapping) check(filter string, fields ...string) (err error) {
+	switch {
+	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
+		return errors.New("qos: want 0, 1 or 2")
+	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
+		return errors.New("max-qos: want 0, 1 or 2, and no qos beside it")
+	case m.Retain != nil && *m.Retain:
+		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
+	}
+	if m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields); err != nil {
+		return fmt.Errorf("to: %w", err)
+	}
+	return nil
+}

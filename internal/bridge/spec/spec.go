@@ -1,0 +1,146 @@
+// Package spec reads bridges.toml: which bridges there are, what each sends and receives, and under which names. Only Load does
+// I/O, so a file means the same on every node.
+package spec
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/kafka"
+	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
+	"github.com/foxmq/foxmq/internal/bridge/redis"
+	"github.com/foxmq/foxmq/internal/bridge/webhook"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Plan is a bridge whose table has been checked and completed with defaults. It does not change, and may be shared.
+type Plan struct {
+	Table
+	Spec   replica.BridgeSpec // what the cluster stores of it
+	Kind   string             // the name of its side's table
+	Side   connector.Settings
+	Traits connector.Traits
+
+	mu      sync.Mutex
+	filters topic.Trie[int, struct{}] // positions in Out; guarded by mu
+}
+
+// Table is a [[bridge]]. docs/bridges.md explains the keys.
+type Table struct {
+	Name      string   `toml:"name"`
+	Key       string   `toml:"key"`
+	Events    []string `toml:"events"`
+	EventsTo  string   `toml:"events-to"`
+	BatchSize *int     `toml:"batch-size"`
+	RetryMin  Delay    `toml:"retry-min"`
+	RetryMax  Delay    `toml:"retry-max"`
+	Limit     Size     `toml:"limit"`
+	AtLimit   string   `toml:"at-limit"`
+	Out       []Out    `toml:"out"`
+	In        []In     `toml:"in"`
+
+	Kafka   *kafka.Settings      `toml:"kafka"`
+	Webhook *webhook.Settings    `toml:"webhook"`
+	MQTT    *mqttbridge.Settings `toml:"mqtt"`
+	Redis   *redis.Settings      `toml:"redis"`
+}
+
+// Values of Key and AtLimit.
+const (
+	ByTopic    = "topic"
+	ByClient   = "client"
+	DropOldest = "drop-oldest"
+	Refuse     = "refuse"
+)
+
+// Out is a rule for messages that leave.
+type Out struct {
+	Filter string `toml:"filter"`
+	Mapping
+}
+
+// In is a rule for messages that arrive.
+type In struct {
+	From string `toml:"from"`
+	Mapping
+}
+
+// Mapping says what becomes of a message.
+type Mapping struct {
+	To  string `toml:"to"`
+	QoS *int   `toml:"qos"` // nil: the message keeps its own
+	// MaxQoS and Retain are for sides that lack a QoS or retained messages, and cannot say so.
+	MaxQoS *int  `toml:"max-qos"`
+	Retain *bool `toml:"retain"` // false clears the flag
+
+	template template
+}
+
+// bridge returns what the side has to know of the table.
+func (p *Plan) bridge() connector.Bridge {
+	b := connector.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
+	b.Rules = fmt.Sprintf("%q%q", p.Events, p.EventsTo)
+	for i := range p.Out {
+		b.Rules += fmt.Sprintf("%q%q", p.Out[i].Filter, p.Out[i].To)
+	}
+	for i := range p.In {
+		b.In = append(b.In, connector.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})
+	}
+	return b
+}
+
+// Match returns the first rule whose filter matches a topic, or nil.
+func (p *Plan) Match(name string) *Out {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first := len(p.Out)
+	p.filters.Match(name, func(i int, _ struct{}) { first = min(first, i) })
+	if first == len(p.Out) {
+		return nil
+	}
+	return &p.Out[first]
+}
+
+// QoSOf returns the QoS at which a message is passed on.
+func (m *Mapping) QoSOf(own byte) byte {
+	switch {
+	case m.QoS != nil:
+		return byte(*m.QoS)
+	case m.MaxQoS != nil:
+		return min(own, byte(*m.MaxQoS))
+	}
+	return own
+}
+
+// RetainOf returns the retain flag with which a message is passed on.
+func (m *Mapping) RetainOf(own bool) bool { return own && (m.Retain == nil || *m.Retain) }
+
+// Delay is a time between two attempts, such as "500ms".
+type Delay struct{ duration time.Duration }
+
+// Duration returns the delay.
+func (d Delay) Duration() time.Duration { return d.duration }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Delay) UnmarshalText(text []byte) (err error) {
+	d.duration, err = config.ParseTime(string(text), 10*time.Millisecond, time.Hour)
+	return err
+}
+
+// Size is a limit on disk space, such as "1GiB".
+type Size struct{ bytes int64 }
+
+// Bytes returns the size.
+func (s Size) Bytes() int64 { return s.bytes }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *Size) UnmarshalText(text []byte) (err error) {
+	if s.bytes, err = config.ParseSize(string(text)); err != nil || s.bytes < minLimit {
+		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// Fields are the values of a template's placeholders.
+type Fields struct{ Topic, Client, Name, Key string }
+
+// template is the value of `to`: text with placeholders in braces.
+type template []part
+
+// part is some text and the placeholder that follows it.
+type part struct {
+	text  string
+	field string // empty: there is none
+	skip  int    // levels of the topic before {#} or a numbered level
+}
+
+const levelField = "level"
+
+// parseTemplate parses a template for the topics of a filter. It may use the topic, its levels and the given fields.
+func parseTemplate(text, filter string, fields []string) (t template, err error) {
+	for text != "" {
+		var p part
+		var opened, closed bool
+		p.text, text, opened = strings.Cut(text, "{")
+		p.field, text, closed = strings.Cut(text, "}")
+		number, _ := strconv.Atoi(p.field)
+		switch {
+		case opened != closed || strings.Contains(p.text, "}"):
+			return nil, errors.New("the braces do not match")
+		case opened && strings.HasSuffix(p.text, "$"): // as EMQX writes them
+			return nil, errors.New("write placeholders without $, such as {topic}")
+		case !opened, p.field == "topic", slices.Contains(fields, p.field):
+		case p.field == "#" && !strings.HasSuffix(filter, "#"):
+			return nil, errors.New("{#} needs a filter that ends in #")
+		case p.field == "#":
+			p.skip = strings.Count(filter, "/")
+		case number >= 1 && number <= topic.MaxLevels:
+			p.field, p.skip = levelField, number-1
+		default:
+			return nil, fmt.Errorf("unknown placeholder %.40q: want {topic}, {#}, {%s} or a level such as {2}", p.field, strings.Join(fields, "}, {"))
+		}
+		t = append(t, p)
+	}
+	return t, nil
+}
+
+// oneLevel keeps a client ID within one level of a topic.
+var oneLevel = strings.NewReplacer("%", "%25", "/", "%2F", "+", "%2B", "#", "%23")
+
+// Map returns the name under which a message is passed on.
+func (m *Mapping) Map(f Fields) (name string) {
+	for _, p := range m.template {
+		name += p.text
+		rest, found := below(f.Topic, p.skip)
+		switch p.field {
+		case "topic", "#":
+			if name += rest; !found { // a/# also matches a
+				name = strings.TrimSuffix(name, "/")
+			}
+		case levelField:
+			level, _, _ := strings.Cut(rest, "/")
+			name += level
+		case "client":
+			name += oneLevel.Replace(f.Client)
+		case "name":
+			name += f.Name
+		case "key":
+			name += f.Key
+		}
+	}
+	return name
+}
+
+// below returns a topic without its first levels, and whether it has more than those.
+func below(name string, levels int) (rest string, found bool) {
+	for found = true; levels > 0 && found; levels-- {
+		_, name, found = strings.Cut(name, "/")
+	}
+	return name, found
+}
+
+// sample returns a name that the template could make of a filter's topics, with harmless values.
+func (t template) sample(filter string) (name string) {
+	for _, p := range t {
+		if name += p.text; p.field == "topic" {
+			name += strings.NewReplacer("+", "x", "#", "x").Replace(filter)
+		} else if p.field != "" {
+			name += "x"
+		}
+	}
+	return name
+}
+
+// image returns a pattern for all names that the template makes of a filter's topics. Its wildcards may share a level with text.
+func (t template) image(filter string) (pattern string) {
+	for _, p := range t {
+		switch pattern += p.text; p.field {
+		case "":
+		case "topic":
+			pattern += filter
+		case "#":
+			pattern += "#"
+		default:
+			pattern += "+"
+		}
+	}
+	return pattern
+}

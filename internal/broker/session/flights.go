@@ -1,0 +1,72 @@
+package session
+
+import (
+	"sort"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// identifiers is the number of packet identifiers: 1 to 65,535.
+const identifiers = 65535
+
+// PacketID returns the packet identifier of a delivery number. So a message keeps its identifier when the client
+// changes nodes.
+func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
+
+// flight is a message of a lasting session that was taken from the queue.
+type flight struct {
+	number uint64
+	state  progress
+}
+
+// flights has the messages whose completion has not been ordered, by ascending number. Their numbers are less than
+// 65,535 apart, so that their identifiers are unique (docs/semantics.md, "Sessions").
+type flights struct{ list container.FIFO[flight] }
+
+// covers reports whether the number may be added.
+func (f *flights) covers(number uint64) bool {
+	oldest := f.list.First()
+	return oldest == nil || number-oldest.number < identifiers
+}
+
+func (f *flights) push(number uint64, state progress) { f.list.Push(flight{number, state}) }
+
+// find returns nil for an unused identifier.
+func (f *flights) find(id uint16) *progress {
+	if f.list.Len() == 0 || id == 0 {
+		return nil
+	}
+	return f.at(f.number(id))
+}
+
+// number returns the number of an identifier, which is unique among those within reach of the oldest one.
+func (f *flights) number(id uint16) uint64 {
+	oldest := f.list.First().number
+	return oldest + uint64((int(id)-int(PacketID(oldest))+identifiers)%identifiers)
+}
+
+// at returns nil for a number that is not in flight.
+func (f *flights) at(number uint64) *progress {
+	place := f.place(number)
+	if place == f.list.Len() || f.list.At(place).number != number {
+		return nil
+	}
+	return &f.list.At(place).state
+}
+
+// place returns the index of the first flight with that number or a higher one.
+func (f *flights) place(number uint64) int {
+	return sort.Search(f.list.Len(), func(i int) bool { return f.list.At(i).number >= number })
+}
+
+// land removes a flight and returns its progress. Its number still counts while an older one is in flight.
+func (f *flights) land(number uint64) progress {
+	before := idle
+	if state := f.at(number); state != nil {
+		before, *state = *state, idle
+	}
+	for f.list.Len() > 0 && f.list.First().state == idle {
+		f.list.Pop()
+	}
+	return before
+}

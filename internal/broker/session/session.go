@@ -1,0 +1,254 @@
+// Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
+// identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
+//
+// A session is local or lasting (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and
+// acknowledgements complete its messages. In a lasting session the stream assigns each message at QoS 1 and 2 a
+// delivery number, which determines its packet identifier, and receipts and completions take effect when they are
+// ordered. Messages from shared subscriptions are numbered in local sessions too, so that the stream learns of their
+// completion.
+//
+// The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
+// passes received packets to it and sends what it returns.
+//
+// # Concurrency
+//
+// A Session has no lock. The broker guards it with the mutex of its connection.
+package session
+
+import (
+	"iter"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// Limits limits a session. Every field must be at least 1, except that Receive 0 means no limit.
+type Limits struct {
+	// Send is how many messages at QoS 1 and 2 may be in flight to the client: its Receive Maximum [MQTT-3.3.4-9], or
+	// the server's own limit if that is lower. At most 65,535.
+	Send int
+	// Receive is the Receive Maximum that the server announced. 0 in MQTT 3.1.1, which has none.
+	Receive int
+	// QueueMessages and QueueBytes limit the queue.
+	QueueMessages int
+	QueueBytes    int
+}
+
+// Session is one client's state. M is the broker's type of a message.
+type Session[M any] struct {
+	limits Limits
+
+	queue  container.FIFO[Entry[M]]
+	queued int // entries in queue that count
+	bytes  int // size of these
+	extra  int // free entries in queue without a number
+	front  []Entry[M]
+	paused bool // until Prepend
+
+	out    window
+	unsent uint64 // lasting: no delivery from this number on has been sent
+	report Report
+	urgent bool // it includes messages that were never sent
+	works  bool // see Work
+	in     inbound
+}
+
+// New returns the state of a new local session.
+func New[M any](limits Limits) *Session[M] {
+	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
+}
+
+// NewLasting returns the state of a lasting session on a new connection. Earlier connections have sent no delivery from
+// unsent on. Push their unfinished deliveries before anything else.
+func NewLasting[M any](limits Limits, unsent uint64) *Session[M] {
+	s := New[M](limits)
+	s.out.lasting, s.unsent = true, unsent
+	return s
+}
+
+// Unsent returns the number from which no delivery of a lasting session has been sent, on this connection or earlier.
+func (s *Session[M]) Unsent() uint64 { return s.unsent }
+
+// Entry is a message in the outbound queue.
+type Entry[M any] struct {
+	Message M
+	Size    int // counts towards QueueBytes
+	// Expires is the time, on the caller's clock, from which the message must not be sent; 0 means never.
+	Expires int64
+	// Number is the ascending delivery number, only with Numbered. In a lasting session all messages at QoS 1 and 2
+	// have one, in a local one those of shared subscriptions.
+	Number   uint64
+	Numbered bool
+	QoS      byte
+	// Retain: send the message with RETAIN [MQTT-3.3.1-8].
+	Retain bool
+	// Again: an earlier connection may have sent the message, so it is sent with DUP [MQTT-3.3.1-1], and does not
+	// expire.
+	Again bool
+	// Received: the client has the message; send PUBREL instead of PUBLISH.
+	Received bool
+	// Free: the entry does not count towards the queue's limits, since something else limits it: the stream for
+	// numbered entries, and otherwise the replay of one command, and MaxExtra for clients that subscribe repeatedly
+	// without reading.
+	Free bool
+	// Withheld: do not send the message, for example because it is too large for the client. Only its delivery number
+	// is completed.
+	Withheld bool
+	// Mark: the entry is not a message but a marker for the broker. It gets no packet identifier and is never dropped.
+	Mark bool
+}
+
+// MaxExtra limits the free entries without a number: twice what one command may replay.
+const MaxExtra = 1 << 17
+
+// Sending is an entry taken from the queue.
+type Sending[M any] struct {
+	Entry[M]
+	PacketID uint16 // 0 at QoS 0 and for entries that are not sent
+	Expired  bool   // do not send it, only count it
+}
+
+// Verdict is the result of Push.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Queued: Pop will come to the entry.
+	Queued Verdict = iota + 1
+	// Dropped: the queue is full, and the message was at QoS 0.
+	Dropped
+	// Overflow: the queue is full, and the message was at QoS 1 or 2, or the entry is a mark. Close the session with
+	// 0x97, so that the client notices the gap.
+	Overflow
+)
+
+// Push appends an entry to the queue.
+func (s *Session[M]) Push(e Entry[M]) Verdict {
+	switch {
+	case e.Free && e.Numbered:
+	case e.Free:
+		if s.extra >= MaxExtra {
+			return e.Refusal()
+		}
+		s.extra++
+	default:
+		if s.queued >= s.limits.QueueMessages || s.bytes+e.Size > s.limits.QueueBytes {
+			return e.Refusal()
+		}
+		s.queued++
+		s.bytes += e.Size
+	}
+	s.queue.Push(e)
+	return Queued
+}
+
+// Refusal returns the verdict for an entry that does not fit.
+func (e *Entry[M]) Refusal() Verdict {
+	if e.QoS == 0 && !e.Mark {
+		return Dropped
+	}
+	return Overflow
+}
+
+// Pause holds up the queue until the next Prepend.
+func (s *Session[M]) Pause() { s.paused = true }
+
+// Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new
+// subscription, of which the broker fetches a few at a time.
+func (s *Session[M]) Prepend(entries []Entry[M]) {
+	s.paused = false
+	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
+	for i := range entries {
+		s.front[i].Free = true
+	}
+}
+
+// Empty reports whether nothing is queued.
+func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
+
+// Bytes returns how much of QueueBytes is used.
+func (s *Session[M]) Bytes() int { return s.bytes }
+
+// Counted returns the queued entries that count, oldest first.
+func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
+	return func(yield func(*Entry[M]) bool) {
+		for i := range s.queue.Len() {
+			if e := s.queue.At(i); !e.Free && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that waits for
+// the client's window holds up everything behind it, so that the order of the stream is kept, whatever the mixture of QoS. In a lasting session an
+// expired message does too, until its completion is ordered: otherwise the next connection might send it after later
+// ones.
+func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
+	if !s.Ready(now) {
+		return false
+	}
+	head := s.head()
+	sending.Entry, sending.PacketID, sending.Expired = *head, 0, head.expired(now)
+	switch {
+	case head.QoS == 0:
+	case !head.lapses(now):
+		sending.PacketID = s.out.open(head.Number, head.Numbered, begin(head))
+		if head.Numbered {
+			s.unsent = max(s.unsent, head.Number+1)
+		}
+	case head.Numbered:
+		s.out.skip(head.Number)
+		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.lasting
+	}
+	if s.works && head.Numbered {
+		s.popped(head)
+	}
+	s.dropHead()
+	return true
+}
+
+// Ready reports whether Pop would find an entry.
+func (s *Session[M]) Ready(now int64) bool {
+	if s.paused {
+		return false
+	}
+	head := s.head()
+	if head == nil || head.lapses(now) {
+		return head != nil
+	}
+	if head.Received { // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
+		return s.out.skipped == 0 && s.out.covers(head.Number)
+	}
+	return s.out.skipped == 0 && (head.QoS == 0 || !s.out.full(head.Number))
+}
+
+// lapses reports whether the entry must not be sent.
+func (e *Entry[M]) lapses(now int64) bool { return e.Withheld || e.expired(now) }
+
+func (e *Entry[M]) expired(now int64) bool { return e.Expires != 0 && e.Expires <= now && !e.Again }
+
+func (s *Session[M]) head() *Entry[M] {
+	if len(s.front) > 0 {
+		return &s.front[0]
+	}
+	return s.queue.First()
+}
+
+func (s *Session[M]) dropHead() {
+	if len(s.front) > 0 {
+		s.front[0] = Entry[M]{}
+		if s.front = s.front[1:]; len(s.front) == 0 {
+			s.front = nil
+		}
+		return
+	}
+	switch head := s.queue.First(); {
+	case head.Free && head.Numbered:
+	case head.Free:
+		s.extra--
+	default:
+		s.queued--
+		s.bytes -= head.Size
+	}
+	s.queue.Pop()
+}

@@ -1,0 +1,210 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/endpoint"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Connection says how to reach a server, and as whom, by flags and by variables of the environment.
+type Connection struct {
+	Properties Properties
+	Topic      string // of -L; "": none
+	Quiet      bool
+
+	settings settings
+	login    login
+	servers  []string
+	url      string
+	flags    *pflag.FlagSet
+	env      *pflag.FlagSet // those of them that may be in the environment, too
+	reach    *servers       // nil before Link
+}
+
+type settings struct {
+	Host         string        `flag:"host" short:"h" default:"localhost" help:"host of the server"`
+	Port         int           `flag:"port" short:"p" from:"1" to:"65535" help:"port of the server (default 1883, or 8883 with TLS)"`
+	Unix         string        `flag:"unix" is:"file" help:"Unix socket of the server"`
+	CertFile     string        `flag:"cert" is:"file" help:"certificate of this client, in PEM form"`
+	KeyFile      string        `flag:"key" is:"file" help:"key of the certificate"`
+	Insecure     bool          `flag:"insecure" help:"do not check the server's certificate: for tests only"`
+	UsernameFile string        `flag:"username-file" is:"file" help:"file with the user name"`
+	PasswordFile string        `flag:"password-file" is:"file" help:"file with the password"`
+	ID           string        `flag:"id" short:"i" help:"client id (default a random one)"`
+	KeepAlive    time.Duration `flag:"keepalive" short:"k" default:"60s" from:"5s" to:"65535s" help:"longest silence of the client"`
+	Version      string        `flag:"protocol-version" short:"V" default:"mqttv5" of:"mqttv5,mqttv311,mqttv31,5,311,31" help:"version of MQTT"`
+	Keep         bool          `flag:"disable-clean-session" short:"c" help:"go on with the session of the client id, and leave it to the server"`
+	Expiry       time.Duration `flag:"session-expiry" short:"x" from:"0" to:"49710d" help:"how long the server keeps the session afterwards"`
+	WillTopic    string        `flag:"will-topic" help:"topic of the will, which the server publishes if this client is lost"`
+	WillPayload  string        `flag:"will-payload" help:"payload of the will"`
+	WillQoS      int           `flag:"will-qos" from:"0" to:"2" help:"QoS of the will"`
+	WillRetain   bool          `flag:"will-retain" help:"retain the will"`
+}
+
+type login struct {
+	Username string `flag:"username" short:"u" help:"user name"`
+	Password string `flag:"password" short:"P" help:"password, which others on this machine can see"`
+	CAFile   string `flag:"cafile" is:"file" help:"certificates to trust, in PEM form (default the system's)"`
+}
+
+// Bind adds the flags.
+func (c *Connection) Bind(flags *pflag.FlagSet) {
+	c.flags, c.env = flags, pflag.NewFlagSet("environment", pflag.ContinueOnError)
+	c.env.StringSliceVar(&c.servers, "server", nil,
+		"`URL` of a server, mqtt, mqtts, ws, wss, quic or unix; with several, one takes over from another")
+	config.Bind(c.env, &c.login)
+	config.Bind(flags, &c.settings)
+	flags.AddFlagSet(c.env)
+	flags.StringVarP(&c.url, "url", "L", "", "`URL` of the server with the topic as its path")
+	flags.BoolVar(&c.Quiet, "quiet", false, "print no errors")
+	flags.Bool("help", false, "show this help")
+	c.Properties.bind(flags)
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "pw" {
+			name = "password"
+		}
+		return pflag.NormalizedName(name)
+	})
+}
+
+// keepFor is how long a server keeps a session whose client looks for another server.
+const keepFor = 5 * time.Minute
+
+// Link returns how to connect, once the flags are parsed. With resume, the session outlives a lost connection. Tell is told when the
+// client turns to another server.
+func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
+	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
+	if err := config.MergeEnv(c.env, os.Getenv); err != nil {
+		return client.Link{}, err
+	}
+	if !named { // the environment does not stand against -h and -p
+		c.servers = nil
+	}
+	all, err := c.endpoints()
+	if err != nil {
+		return client.Link{}, err
+	}
+	o, err := c.options(resume)
+	if err != nil {
+		return client.Link{}, err
+	}
+	c.reach = &servers{all: all, tell: tell, told: map[string]time.Time{}}
+	return client.Link{Dial: c.reach.dial, Retry: c.reach.retry, Options: o}, nil
+}
+
+// Several reports whether there is more than one server.
+func (c *Connection) Several() bool { return len(c.servers) > 1 }
+
+// Fresh reports whether the session is to be a new one.
+func (c *Connection) Fresh() bool { return !c.settings.Keep }
+
+func (c *Connection) endpoints() ([]*endpoint.Endpoint, error) {
+	all, err := c.parseServers()
+	if err != nil {
+		return nil, err
+	}
+	trust, err := c.tls()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range all {
+		e.TLS = trust
+		if u := e.URL.User; u != nil && c.login.Username == "" {
+			c.login.Username = u.Username()
+			c.login.Password, _ = u.Password()
+		}
+	}
+	return all, nil
+}
+
+func (c *Connection) parseServers() (all []*endpoint.Endpoint, err error) {
+	s := &c.settings
+	switch {
+	case c.url != "":
+		e, err := endpoint.Parse(c.url)
+		if err != nil {
+			return nil, fmt.Errorf("--url: %w", err)
+		}
+		c.Topic, e.URL.Path = strings.TrimPrefix(e.URL.Path, "/"), ""
+		return []*endpoint.Endpoint{e}, nil
+	case s.Unix != "":
+		return []*endpoint.Endpoint{{URL: &url.URL{Scheme: "unix", Path: s.Unix}}}, nil
+	case len(c.servers) == 0:
+		address := net.JoinHostPort(s.Host, "")
+		if s.Port != 0 {
+			address += fmt.Sprint(s.Port)
+		}
+		if c.login.CAFile != "" || s.CertFile != "" || s.Insecure || s.Port == 8883 {
+			address = "mqtts://" + address
+		}
+		c.servers = []string{address}
+	}
+	for _, server := range c.servers {
+		e, err := endpoint.Parse(server)
+		if err != nil {
+			return nil, fmt.Errorf("server: %w", err)
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+// versions are the protocol versions by their flags.
+var versions = map[string]mqtt.Version{
+	"mqttv5": mqtt.V5, "5": mqtt.V5, "mqttv311": mqtt.V311, "311": mqtt.V311, "mqttv31": mqtt.V31, "31": mqtt.V31,
+}
+
+// options returns what the CONNECT says.
+func (c *Connection) options(resume bool) (client.Options, error) {
+	s := &c.settings
+	if s.Keep && s.ID == "" {
+		return client.Options{}, errors.New("--disable-clean-session needs the --id of the session")
+	}
+	username, err := secret(c.login.Username, s.UsernameFile)
+	if err != nil {
+		return client.Options{}, err
+	}
+	password, err := secret(c.login.Password, s.PasswordFile)
+	if err != nil {
+		return client.Options{}, err
+	}
+	o := client.Options{
+		Version: versions[s.Version], ClientID: cmp.Or(s.ID, "foxmq"+rand.Text()[:16]), Username: username, Password: password,
+		KeepAlive: uint16(s.KeepAlive / time.Second), Inflight: 1024, SessionExpiry: uint32(s.Expiry / time.Second),
+		Resume:  s.Keep,
+		Goodbye: mqtt.Disconnect{UserProperties: c.Properties.Of("disconnect")},
+		Prepare: func(p *mqtt.Connect) {
+			p.UserProperties = c.Properties.Of("connect")
+			p.HasPassword, p.Password = password != "", []byte(password)
+		},
+	}
+	if s.WillTopic != "" {
+		o.Will = &mqtt.Will{
+			Topic: s.WillTopic, Payload: []byte(s.WillPayload), QoS: byte(s.WillQoS), Retain: s.WillRetain, Forward: c.Properties.Of("will"),
+		}
+	}
+	switch {
+	case s.Expiry > 0:
+	case s.Keep:
+		o.SessionExpiry = forEver
+	case resume && o.Version == mqtt.V5:
+		o.SessionExpiry, o.Goodbye.HasSessionExpiry = uint32(keepFor/time.Second), true
+	}
+	return o, nil
+}
+
+// forEver is a session's expiry interval.
+const forEver = 1<<32 - 1

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"syscall"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+// cause returns the innermost error, without the steps that led to it.
+func cause(err error) error {
+	for {
+		inner := errors.Unwrap(err)
+		if inner == nil {
+			return err
+		}
+		err = inner
+	}
+}
+
+// Explain returns an error of the connection in short, with the server and with what mends it. The client must have ended.
+func (c *Connection) Explain(err error) error {
+	if err == nil || c.reach == nil {
+		return err
+	}
+	server, why := c.reach.all[c.reach.at], cause(err)
+	help := remedy(err)
+	if errors.Is(why, io.EOF) || errors.Is(why, io.ErrUnexpectedEOF) || errors.Is(why, syscall.ECONNRESET) {
+		why, help = errors.New("the server closed the connection"), otherProtocol[server.URL.Scheme]
+	}
+	short := fmt.Errorf("%s: %w", server, why)
+	if help != "" {
+		return hint.With(short, "%s", help)
+	}
+	return short
+}
+
+// otherProtocol says for each scheme what the port may speak instead, if the server does not answer.
+var otherProtocol = map[string]string{
+	"mqtt":  "if the port is for TLS, use mqtts:// or --cafile",
+	"mqtts": "if the port is not for TLS, use mqtt://, or leave out --cafile",
+	"ws":    "is the port for WebSockets? A FoxMQ node has one with --websockets, by default 8080",
+	"wss":   "is the port for WebSockets over TLS? A FoxMQ node has one with --secure-websockets, by default 8443",
+}
+
+// remedy returns what to do about an error; "": nothing is known.
+func remedy(err error) string {
+	if refused, ok := errors.AsType[*client.RefusedError](err); ok {
+		return refusalRemedy(refused)
+	}
+	if foreign, ok := errors.AsType[*client.ForeignError](err); ok {
+		return foreignRemedy(foreign.Answer)
+	}
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "check the host's name, or use its address"
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return "this port speaks no TLS: use mqtt:// without --cafile, or the port for TLS, by default 8883"
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return "--cafile takes the certificate to trust; a FoxMQ node writes its own to key_N.crt in its configuration directory"
+	}
+	if name, ok := errors.AsType[x509.HostnameError](err); ok {
+		return fmt.Sprintf("connect to a name that the certificate has: %q", append(name.Certificate.DNSNames, addresses(name.Certificate)...))
+	}
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "nobody listens there: start a broker, such as foxmq dev, or name another with --server"
+	case errors.Is(err, fs.ErrNotExist):
+		return "there is no such socket: is the broker running with --unix-socket?"
+	}
+	return ""
+}
+
+func addresses(c *x509.Certificate) (all []string) {
+	for _, ip := range c.IPAddresses {
+		all = append(all, ip.String())
+	}
+	return all
+}
+
+func refusalRemedy(refused *client.RefusedError) string {
+	if refused.First > 0 {
+		return fmt.Sprintf("--from %d begins after the gap, and --from 0 with the oldest that is kept", refused.First)
+	}
+	switch refused.Code {
+	case mqtt.BadUserNameOrPassword:
+		return "check --username and --password, or FOXMQ_USERNAME and FOXMQ_PASSWORD"
+	case mqtt.NotAuthorized:
+		if refused.Packet == mqtt.TypeConnect {
+			return "the server wants a login: --username and --password-file"
+		}
+		return "this user may not use that topic: the broker's permissions say who may"
+	case mqtt.UnsupportedProtocolVersion:
+		return "try --protocol-version mqttv311"
+	case mqtt.SessionTakenOver:
+		return "another client has the same --id"
+	case mqtt.PacketTooLarge:
+		return "the message is longer than the server takes"
+	}
+	return ""
+}
+
+// foreignRemedy knows other protocols by the beginning of an answer.
+func foreignRemedy(answer []byte) string {
+	const alert = 21 // TLS's record type, RFC 8446 §5.1
+	switch {
+	case answer[0] == alert:
+		return "this port speaks TLS: use mqtts:// or --cafile"
+	case bytes.HasPrefix(answer, []byte("HTTP/")):
+		return "this port speaks HTTP: use that for MQTT, by default 1883, or ws:// if it is for WebSockets"
+	}
+	return "MQTT has another port, by default 1883"
+}

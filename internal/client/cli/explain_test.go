@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/endpoint"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+// What a test can provoke on this machine is in cmd/foxmq/testdata/clients.txt.
+func TestErrorsSayWhatMendsThem(t *testing.T) {
+	e, err := endpoint.Parse("mqtt://alice:secret@broker.example")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &Connection{reach: &servers{all: []*endpoint.Endpoint{e}}}
+	for want, err := range map[string]error{
+		"no such host; check the host's name":         &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "broker.example"}},
+		"TLS handshake; this port speaks no TLS":      tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"},
+		`; connect to a name that the certificate ha`: x509.HostnameError{Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b"},
+		`"\x15\x03\x01"; this port speaks TLS`:        &client.ForeignError{Answer: []byte("\x15\x03\x01")},
+		"; this port speaks HTTP":                     &client.ForeignError{Answer: []byte("HTTP/1.1 400 Bad Request\r\n")},
+		"; another client has the same --id":          &client.RefusedError{Packet: mqtt.TypeDisconnect, Code: mqtt.SessionTakenOver},
+	} {
+		short := c.Explain(fmt.Errorf("connect: %w", err))
+		if got := short.Error() + "; " + hint.Of(short); !strings.HasPrefix(got, "mqtt://broker.example:1883: ") || !strings.Contains(got, want) {
+			t.Errorf("%s\nwant %s", got, want)
+		}
+	}
+}

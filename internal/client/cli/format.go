@@ -1,0 +1,218 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lestrrat-go/strftime"
+)
+
+// Format prints messages as the option -F of mosquitto_sub says: %t stands for the topic, @H for the hour, \n for the end of a line.
+// Two more are ours: %i and %T, the message's place and time in the order of all messages.
+type Format []directive
+
+// directive is a part of a format: text, or what a message has.
+type directive struct {
+	text      string
+	time      *strftime.Strftime // of @ and a letter
+	verb      byte               // of %; 0: none
+	left      bool
+	zero      bool
+	width     int
+	precision int // -1: none
+}
+
+// maxWidth bounds what a format can make of a short message.
+const maxWidth = 10_000
+
+var errIncomplete = errors.New("it ends within a directive")
+
+// escapes are the characters behind a backslash.
+var escapes = map[byte]string{'\\': "\\", '0': "\x00", 'a': "\a", 'e': "\x1b", 'n': "\n", 'r': "\r", 't': "\t", 'v': "\v"}
+
+// ParseFormat reads a format.
+func ParseFormat(s string) (Format, error) {
+	var f Format
+	for len(s) > 0 {
+		i := strings.IndexAny(s, `%@\`)
+		if i < 0 {
+			i = len(s)
+		}
+		if i > 0 {
+			f = append(f, directive{text: s[:i]})
+			s = s[i:]
+			continue
+		}
+		d, rest, err := parseDirective(s[0], s[1:])
+		if err != nil {
+			return nil, err
+		}
+		f, s = append(f, d), rest
+	}
+	return f, nil
+}
+
+func parseDirective(mark byte, s string) (d directive, rest string, err error) {
+	if mark == '%' {
+		d, s = parseFlags(s)
+	}
+	if s == "" {
+		return d, "", errIncomplete
+	}
+	letter, rest := s[0], s[1:]
+	switch {
+	case letter == mark:
+		d.text = string(mark)
+	case mark == '\\':
+		d.text = escapes[letter]
+	case mark == '@':
+		d.time, err = strftime.New("%"+string(letter), strftime.WithUnixSeconds('s'), nanoseconds)
+	case strings.IndexByte("ACDEFIJPRSTUXijlmnpqrtx", letter) >= 0:
+		d.verb = letter
+	}
+	if err != nil || d.text == "" && d.time == nil && d.verb == 0 {
+		err = fmt.Errorf("unknown directive %c%c", mark, letter)
+	}
+	return d, rest, err
+}
+
+// nanoseconds adds @N, which the function strftime has not.
+var nanoseconds = strftime.WithSpecification('N', strftime.AppendFunc(func(b []byte, t time.Time) []byte {
+	return fmt.Appendf(b, "%09d", t.Nanosecond())
+}))
+
+// parseFlags reads what may be between % and the letter: a minus, a zero, a width, and a point with a precision.
+func parseFlags(s string) (d directive, rest string) {
+	s, d.left = strings.CutPrefix(s, "-")
+	s, d.zero = strings.CutPrefix(s, "0")
+	d.width, s = parseDigits(s)
+	d.precision = -1
+	if after, point := strings.CutPrefix(s, "."); point {
+		d.precision, s = parseDigits(after)
+	}
+	return d, s
+}
+
+func parseDigits(s string) (n int, rest string) {
+	for s != "" && s[0] >= '0' && s[0] <= '9' {
+		n, s = min(10*n+int(s[0]-'0'), maxWidth), s[1:]
+	}
+	return n, s
+}
+
+// Append appends a message in the format.
+func (f Format) Append(dst []byte, m *Message) []byte {
+	for i := range f {
+		switch d := &f[i]; {
+		case d.verb != 0:
+			dst = d.append(dst, m)
+		case d.time != nil:
+			dst = d.time.FormatBuffer(dst, m.Time)
+		default:
+			dst = append(dst, d.text...)
+		}
+	}
+	return dst
+}
+
+// append appends what the message has, in its width.
+func (d *directive) append(dst []byte, m *Message) []byte {
+	value := m.value(d.verb)
+	if d.precision >= 0 && strings.IndexByte("CIRt", d.verb) >= 0 {
+		value = value[:min(d.precision, len(value))]
+	}
+	pad := []byte{' '}
+	if d.zero && !d.left && strings.IndexByte("AEFSXlmx", d.verb) >= 0 {
+		pad = []byte{'0'}
+	}
+	padding := bytes.Repeat(pad, max(0, d.width-len(value)))
+	if d.left {
+		return append(append(dst, value...), padding...)
+	}
+	return append(append(dst, padding...), value...)
+}
+
+// value returns what a letter stands for; nil: the message has none.
+func (m *Message) value(verb byte) []byte {
+	number := func(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
+	switch verb {
+	case 'p':
+		return m.shown(m.Payload)
+	case 't':
+		return m.shown([]byte(m.Topic))
+	case 'x':
+		return hex.AppendEncode(nil, m.Payload)
+	case 'X':
+		return bytes.ToUpper(hex.AppendEncode(nil, m.Payload))
+	case 'l':
+		return number(len(m.Payload))
+	case 'm':
+		return number(int(m.PacketID))
+	case 'n':
+		return number(m.Number)
+	case 'q':
+		return number(int(m.QoS))
+	case 'r':
+		return number(flag(m.Retain))
+	case 'i', 'T':
+		return m.place(verb)
+	case 'I':
+		return m.Time.AppendFormat(nil, "2006-01-02T15:04:05-0700")
+	case 'U':
+		return fmt.Appendf(nil, "%d.%09d", m.Time.Unix(), m.Time.Nanosecond())
+	case 'j', 'J':
+		return m.shown(m.JSON(verb == 'J'))
+	}
+	return m.property(verb)
+}
+
+// place returns the message's place in the order, or the time of that, so that text order is time order.
+func (m *Message) place(verb byte) []byte {
+	switch {
+	case m.Index == 0:
+		return []byte{'-'}
+	case verb == 'T':
+		return m.Time.UTC().AppendFormat(nil, "2006-01-02T15:04:05.000000000Z")
+	case m.Within > 0:
+		return fmt.Appendf(nil, "%d.%d", m.Index, m.Within)
+	}
+	return strconv.AppendUint(nil, m.Index, 10)
+}
+
+// property returns an MQTT 5 property; nil: the message has none.
+func (m *Message) property(verb byte) []byte {
+	p := m.properties()
+	switch {
+	case verb == 'C':
+		return m.shown([]byte(p.ContentType))
+	case verb == 'R':
+		return m.shown([]byte(p.ResponseTopic))
+	case verb == 'D':
+		return m.shown(p.CorrelationData)
+	case verb == 'P':
+		var all [][]byte
+		for name, value := range p.UserProperties.All() {
+			all = append(all, m.shown([]byte(name+":"+value)))
+		}
+		return bytes.Join(all, []byte{' '})
+	case verb == 'E' && m.HasExpiry:
+		return strconv.AppendUint(nil, uint64(m.Expiry), 10)
+	case verb == 'F' && p.Text:
+		return []byte{'1'}
+	case verb == 'S' && len(m.SubscriptionIDs) > 0:
+		return strconv.AppendUint(nil, uint64(m.SubscriptionIDs[0]), 10)
+	}
+	return nil
+}
+
+func flag(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// object is a message as JSON, with the names that mosquitto_sub gives. A payload that is no text is in payload_base64.
+type object struct {
+	Time       string     `json:"tst"`
+	Index      uint64     `json:"index,omitempty"`
+	Number     uint64     `json:"number,omitempty"`
+	Topic      string     `json:"topic"`
+	QoS        byte       `json:"qos"`
+	Retain     int        `json:"retain"`
+	Length     int        `json:"payloadlen"`
+	PacketID   uint16     `json:"mid,omitempty"`
+	Properties properties `json:"properties,omitzero"`
+	Payload    any        `json:"payload,omitempty"`
+	Binary     []byte     `json:"payload_base64,omitempty"`
+}
+
+type properties struct {
+	Format          int      `json:"payload-format-indicator,omitempty"`
+	Expiry          uint32   `json:"message-expiry-interval,omitempty"`
+	ContentType     string   `json:"content-type,omitempty"`
+	ResponseTopic   string   `json:"response-topic,omitempty"`
+	CorrelationData string   `json:"correlation-data,omitempty"`
+	SubscriptionID  uint32   `json:"subscription-identifier,omitempty"`
+	User            userJSON `json:"user-properties,omitempty"`
+}
+
+// userJSON is an object that may have a name twice, as MQTT allows.
+type userJSON mqtt.UserProperties
+
+// MarshalJSON implements json.Marshaler.
+func (u userJSON) MarshalJSON() ([]byte, error) {
+	object := []byte{'{'}
+	for name, value := range mqtt.UserProperties(u).All() {
+		if len(object) > 1 {
+			object = append(object, ',')
+		}
+		object = append(append(object, encode(name)...), ':')
+		object = append(object, encode(value)...)
+	}
+	return append(object, '}'), nil
+}
+
+// encode returns a value as JSON in one line, without the escapes for web pages.
+func encode(v any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		panic(err) // there is nothing in it that could fail
+	}
+	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
+}
+
+// JSON returns the message as an object in one line. With embed a payload that is JSON stands in it as it is, and else as a string.
+func (m *Message) JSON(embed bool) []byte {
+	p := m.properties()
+	o := object{
+		Time: m.Time.Format("2006-01-02T15:04:05.000000-0700"), Index: m.Index, Number: m.Within, Topic: m.Topic, QoS: m.QoS,
+		Retain: flag(m.Retain), Length: len(m.Payload), PacketID: m.PacketID, Properties: properties{
+			Format: flag(p.Text), Expiry: m.Expiry, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic,
+			CorrelationData: string(p.CorrelationData), User: userJSON(p.UserProperties),
+		},
+	}
+	if len(m.SubscriptionIDs) > 0 {
+		o.Properties.SubscriptionID = m.SubscriptionIDs[0]
+	}
+	switch {
+	case embed && json.Valid(m.Payload):
+		o.Payload = json.RawMessage(m.Payload)
+	case utf8.Valid(m.Payload):
+		o.Payload = string(m.Payload)
+	default:
+		o.Binary = m.Payload
+	}
+	return encode(&o)
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Properties are MQTT 5 properties as Mosquitto's clients take them: -D publish content-type text/plain. The words behind the first
+// one are no flags, so they end up among the arguments, from where Rest takes them. All in one word do as well.
+type Properties struct {
+	flags *pflag.FlagSet
+	begun []begun
+	wire  map[string][]byte // by packet
+}
+
+// begun is a property whose other words are among the arguments.
+type begun struct {
+	packet string
+	at     int
+}
+
+// ours are properties that the client sets itself.
+var ours = map[string]string{
+	"connect session-expiry-interval": "the session's expiry is a flag, --session-expiry",
+	"connect receive-maximum":         "the client sets the receive maximum itself",
+	"connect topic-alias-maximum":     "the client takes no topic aliases",
+}
+
+func (p *Properties) bind(flags *pflag.FlagSet) {
+	p.flags, p.wire = flags, map[string][]byte{}
+	flags.VarP(p, "property", "D", "MQTT 5 property, such as: -D publish content-type text/plain")
+}
+
+// Set implements pflag.Value.
+func (p *Properties) Set(s string) error {
+	packet, rest, whole := strings.Cut(s, " ")
+	if !whole {
+		p.begun = append(p.begun, begun{packet, p.flags.NArg()})
+		return nil
+	}
+	name, value, _ := strings.Cut(rest, " ")
+	return p.add(append([]string{packet, name}, strings.SplitN(value, " ", mqtt.PropertyValues(name))...))
+}
+
+// String implements pflag.Value.
+func (p *Properties) String() string { return "" }
+
+// Type implements pflag.Value.
+func (p *Properties) Type() string { return "packet name value" }
+
+func (p *Properties) add(words []string) (err error) {
+	words[0] = strings.ToLower(words[0])
+	if other := ours[words[0]+" "+words[min(1, len(words)-1)]]; other != "" {
+		return errors.New(other)
+	}
+	p.wire[words[0]], err = mqtt.AppendProperty(p.wire[words[0]], words...)
+	return err
+}
+
+// Rest takes the words of properties out of the arguments.
+func (p *Properties) Rest(args []string) ([]string, error) {
+	var rest []string
+	done := 0
+	for _, b := range p.begun {
+		at := max(b.at, done)
+		rest = append(rest, args[done:at]...)
+		done = len(args)
+		if at < len(args) {
+			done = min(at+1+mqtt.PropertyValues(args[at]), len(args))
+		}
+		if err := p.add(append([]string{b.packet}, args[at:done]...)); err != nil {
+			return nil, fmt.Errorf("--property: %w", err)
+		}
+	}
+	return append(rest, args[done:]...), nil
+}
+
+// Of returns the properties of a packet, in wire form.
+func (p *Properties) Of(packet string) []byte { return slices.Clip(p.wire[packet]) }

@@ -1,0 +1,89 @@
+// Package endpoint connects to MQTT servers, which it knows by their URLs: mqtt, mqtts, ws, wss, quic and unix.
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/listener/quic"
+	"github.com/foxmq/foxmq/internal/listener/websocket"
+)
+
+// dialTimeout is how long a connection may take, without MQTT's part of it.
+const dialTimeout = 10 * time.Second
+
+// ports has the default port of each scheme, and unix, which has none.
+var ports = map[string]string{"mqtt": "1883", "mqtts": "8883", "ws": "80", "wss": "443", "quic": "14567", "unix": ""}
+
+// Endpoint is where a server listens.
+type Endpoint struct {
+	URL *url.URL    // with its port; a user in it is for the caller
+	TLS *tls.Config // for mqtts, wss and quic; nil trusts the system's authorities
+}
+
+// Parse reads a URL. One without a scheme, such as localhost or [::1]:1884, has mqtt.
+func Parse(s string) (*Endpoint, error) {
+	if !strings.Contains(s, "://") {
+		s = "mqtt://" + s
+	}
+	u, err := url.Parse(s)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL, which may have a password
+	}
+	u.Scheme = strings.ToLower(u.Scheme)
+	port, known := ports[u.Scheme]
+	switch {
+	case !known:
+		return nil, fmt.Errorf("unknown scheme %q: want mqtt, mqtts, ws, wss, quic or unix", u.Scheme)
+	case u.Scheme == "unix" && u.Host+u.Path == "":
+		return nil, errors.New("want a path, as in unix:///run/foxmq.sock")
+	case u.Scheme != "unix" && u.Hostname() == "":
+		return nil, errors.New("want a host, as in mqtt://localhost:1883")
+	case u.Scheme != "unix":
+		u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
+	}
+	return &Endpoint{URL: u}, nil
+}
+
+// String returns the URL without its user.
+func (e *Endpoint) String() string {
+	u := *e.URL
+	u.User = nil
+	return u.String()
+}
+
+// Dial opens a connection for MQTT.
+func (e *Endpoint) Dial(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, dialTimeout, fmt.Errorf("no answer within %v", dialTimeout))
+	defer cancel()
+	conn, err := e.dial(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", e, err)
+	}
+	return conn, nil
+}
+
+func (e *Endpoint) dial(ctx context.Context) (net.Conn, error) {
+	var d net.Dialer
+	switch e.URL.Scheme {
+	case "mqtts":
+		return (&tls.Dialer{Config: e.TLS}).DialContext(ctx, "tcp", e.URL.Host)
+	case "ws", "wss":
+		return websocket.Dial(ctx, e.String(), e.TLS)
+	case "quic":
+		return quic.Dial(ctx, e.URL.Host, e.TLS)
+	case "unix":
+		return d.DialContext(ctx, "unix", e.URL.Host+e.URL.Path)
+	}
+	return d.DialContext(ctx, "tcp", e.URL.Host)
+}

@@ -1,0 +1,140 @@
+package epoch
+
+import (
+	"crypto/ecdsa"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Link proves the transition from one epoch to the next. It holds the members' seals, by ascending creator, on the state with
+// which the next epoch starts. At least a supermajority signed it, and they all gave up the members that did not.
+//
+// Where the epoch ended because the members changed, it holds that change instead.
+type Link struct {
+	Seals  []event.Stand
+	Change *membership.Change
+}
+
+// ErrLink is returned if a link is malformed or does not continue the current epoch.
+var ErrLink = errors.New("invalid link to the next epoch")
+
+// State returns the digest of the state with which the next epoch starts.
+func (l *Link) State() [sha256.Size]byte {
+	if l.Change != nil {
+		return l.Change.State
+	}
+	return l.Seals[0].State
+}
+
+// Round returns the last valid round of the epoch that ended.
+func (l *Link) Round() uint64 {
+	if l.Change != nil {
+		return l.Change.Round
+	}
+	return l.Seals[0].Round
+}
+
+// Next returns the domain of the epoch to which the link leads.
+func (l *Link) Next() event.Domain {
+	if l.Change != nil {
+		return l.Change.Next
+	}
+	return l.Seals[0].Next
+}
+
+// Verify returns nil if the members with these keys sealed the link to end the epoch with the given domain, else ErrLink.
+func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
+	if len(l.Seals) == 0 || len(l.Seals) < event.Members(len(keys)).Quorum() || l.Next() != next(domain, l.Seals) {
+		return ErrLink
+	}
+	first := &l.Seals[0]
+	missing, expected := first.Without, 0
+	for i := range l.Seals {
+		s := &l.Seals[i]
+		for ; len(missing) > 0 && missing[0] == expected; expected++ {
+			missing = missing[1:]
+		}
+		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next || !alike(s, first) || !s.Verify(keys[expected], domain) {
+			return ErrLink
+		}
+		expected++
+	}
+	if expected+len(missing) != len(keys) {
+		return ErrLink
+	}
+	return nil
+}
+
+// alike reports whether two members report the same state and have given up the same members.
+func alike(a, b *event.Stand) bool {
+	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
+}
+
+// next returns the domain of the epoch after the one with the given domain. The stands must agree. The hash includes a random
+// value of each member, so that no domain is ever used twice.
+func next(domain event.Domain, stands []event.Stand) event.Domain {
+	b := append([]byte("foxmq epoch\n"), domain[:]...)
+	b = binary.BigEndian.AppendUint64(b, stands[0].Round)
+	b = append(b, stands[0].State[:]...)
+	for i := range stands {
+		b = binary.BigEndian.AppendUint64(b, uint64(stands[i].Creator))
+		b = append(b, stands[i].Random[:]...)
+	}
+	return sha256.Sum256(b)
+}
+
+// Append appends the link's encoding.
+func (l *Link) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(l.Seals)))
+	if l.Change != nil {
+		return l.Change.Append(dst)
+	}
+	for i := range l.Seals {
+		dst = l.Seals[i].Append(dst)
+	}
+	return dst
+}
+
+// decodeLink decodes a link from the start of b and returns the remaining bytes.
+func decodeLink(b []byte) (l Link, rest []byte, err error) {
+	count, n := binary.Uvarint(b)
+	if n == 1 && count == 0 {
+		if l.Change, rest, err = membership.DecodeChange(b[n:]); err != nil {
+			return Link{}, nil, ErrLink
+		}
+		return l, rest, nil
+	}
+	if n <= 0 || count == 0 || count > event.MaxMembers {
+		return l, nil, ErrLink
+	}
+	for b = b[n:]; count > 0; count-- {
+		var s event.Stand
+		if s, b, err = event.DecodeStand(b); err != nil {
+			return l, nil, err
+		}
+		l.Seals = append(l.Seals, s)
+	}
+	return l, b, nil
+}
+
+// DecodeLinks decodes a sequence of links that takes up all of b.
+func DecodeLinks(b []byte) (links []Link, err error) {
+	for len(b) > 0 {
+		var l Link
+		if l, b, err = decodeLink(b); err != nil {
+			return nil, err
+		}
+		links = append(links, l)
+	}
+	return links, nil
+}
+
+// Changes reports whether the members change by any of the links.
+func Changes(links []Link) bool {
+	return slices.ContainsFunc(links, func(l Link) bool { return l.Change != nil })
+}

@@ -1,0 +1,125 @@
+package epoch
+
+import (
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Notes is what a member stores about epochs, next to its checkpoints. The zero value is that of a member in epoch 0 that has
+// lost no events.
+type Notes struct {
+	Links     []Link // from epoch 0 to the current one
+	Forgotten bool   // it lost events that it signed in this epoch, and has created none since
+	Sealed    bool   // it has sealed a state, and must not create events in this epoch any more
+	Anew      bool   // it has sealed that the current epoch starts empty
+	Behind    bool   // it has missed a change of members: data of an earlier epoch do not lead to the current one
+}
+
+// Number returns the number of the current epoch.
+func (n *Notes) Number() uint64 { return uint64(len(n.Links)) }
+
+// Domains returns the domains of all epochs, the current one last. First is the domain of epoch 0.
+func (n *Notes) Domains(first event.Domain) []event.Domain {
+	domains := []event.Domain{first}
+	for i := range n.Links {
+		domains = append(domains, n.Links[i].Next())
+	}
+	return domains
+}
+
+// Domain returns the domain of the current epoch. First is the domain of epoch 0.
+func (n *Notes) Domain(first event.Domain) event.Domain {
+	domains := n.Domains(first)
+	return domains[len(domains)-1]
+}
+
+// Lists returns the members of all epochs, those of the current one last. The keys are those of the founding members.
+func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
+	lists := []*membership.List{membership.Founding(keys)}
+	for i, l := range n.Links {
+		if lists = append(lists, lists[i]); l.Change != nil {
+			lists[i+1] = l.Change.List
+		}
+	}
+	return lists
+}
+
+// List returns the members of the current epoch.
+func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(keys)[len(n.Links)] }
+
+// Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to
+// which they lead. The keys are those of the founding members. A member that has lost events may have made some after a
+// change of members, too, so that does not clear Forgotten.
+func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
+	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
+	for _, l := range links {
+		switch {
+		case l.Change != nil && l.Change.Proves(list, domain):
+			list = l.Change.List
+		case l.Change == nil && l.Verify(list.Keys(), domain) == nil:
+			forgotten = false
+		default:
+			return Notes{}, ErrLink
+		}
+		domain = l.Next()
+	}
+	return Notes{Links: slices.Concat(n.Links, links), Forgotten: forgotten}, nil
+}
+
+// notesVersion is the first byte of encoded notes.
+const notesVersion = 1
+
+const (
+	noteForgotten byte = 1 << iota
+	noteSealed
+	noteAnew
+	noteBehind
+	allNotes = noteForgotten | noteSealed | noteAnew | noteBehind
+)
+
+// Append appends the notes' encoding.
+func (n *Notes) Append(dst []byte) []byte {
+	flags := byte(0)
+	if n.Forgotten {
+		flags |= noteForgotten
+	}
+	if n.Sealed {
+		flags |= noteSealed
+	}
+	if n.Anew {
+		flags |= noteAnew
+	}
+	if n.Behind {
+		flags |= noteBehind
+	}
+	dst = append(dst, notesVersion, flags)
+	for i := range n.Links {
+		dst = n.Links[i].Append(dst)
+	}
+	return dst
+}
+
+// ErrNotes is returned if encoded notes are corrupt or were written by a newer program.
+var ErrNotes = errors.New("epoch notes are corrupt or from a newer version")
+
+// DecodeNotes decodes the output of Append. Empty input gives the zero Notes.
+func DecodeNotes(b []byte) (n Notes, err error) {
+	if len(b) == 0 {
+		return n, nil
+	}
+	if len(b) < 2 || b[0] != notesVersion || b[1]&^allNotes != 0 {
+		return n, ErrNotes
+	}
+	n.Forgotten, n.Sealed, n.Anew = b[1]&noteForgotten != 0, b[1]&noteSealed != 0, b[1]&noteAnew != 0
+	n.Behind = b[1]&noteBehind != 0
+	if n.Links, err = DecodeLinks(b[2:]); err != nil {
+		return Notes{}, fmt.Errorf("%w: %w", ErrNotes, err)
+	}
+	n.Anew = n.Anew && len(n.Links) > 0
+	return n, nil
+}

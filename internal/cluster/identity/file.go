@@ -1,0 +1,92 @@
+package identity
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
+)
+
+// note is the content of a data directory's identity file: its cluster and node.
+type note struct {
+	founding *addressbook.Book
+	node     int
+}
+
+// noteFile is the form of the file. The book is in its canonical encoding, so that a search and replace of addresses on
+// the machine does not change it; comments show it to people.
+type noteFile struct {
+	Node     int    `toml:"node"`
+	Founding string `toml:"founding-book"`
+}
+
+func (n *note) encode() []byte {
+	var b bytes.Buffer
+	b.WriteString("# The cluster to which this directory belongs, and its node. FoxMQ reads this file; leave it as it is.\n" +
+		"# The cluster was founded with these nodes. Where they are now, address-book.toml says.\n#\n")
+	for i, m := range n.founding.Members {
+		fmt.Fprintf(&b, "#   node %-3d  key %s  %s\n", i, addressbook.Fingerprint(m.Key), m.Addr)
+	}
+	fmt.Fprintf(&b, "\nnode = %d\nfounding-book = %q\n", n.node, base64.StdEncoding.EncodeToString(n.founding.Encode()))
+	return b.Bytes()
+}
+
+func decodeNote(path string, data []byte) (*note, error) {
+	var f noteFile
+	if err := tomlfile.Decode(path, data, &f); err != nil {
+		return nil, err
+	}
+	encoded, err := base64.StdEncoding.DecodeString(f.Founding)
+	if err != nil {
+		return nil, fmt.Errorf("%s: founding-book: %w", path, err)
+	}
+	founding, err := addressbook.Decode(encoded)
+	if err != nil {
+		return nil, fmt.Errorf("%s: founding-book: %w", path, err)
+	}
+	if f.Node < 0 || f.Node >= event.MaxMembers {
+		return nil, fmt.Errorf("%s: there is no node %d", path, f.Node)
+	}
+	return &note{founding, f.Node}, nil
+}
+
+// readNote returns the content of a data directory's identity file, or nil without a valid one. The events say the
+// same.
+func readNote(dir string) *note {
+	path := filepath.Join(dir, store.IdentityFile)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil
+	}
+	n, err := decodeNote(path, data)
+	if err != nil {
+		return nil
+	}
+	return n
+}
+
+// Save writes the identity into the open data directory, before anything else is added to it.
+func (id *Identity) Save() error { return id.SaveIn(id.DataDir) }
+
+// SaveIn writes the identity into a directory that is to become the data directory.
+func (id *Identity) SaveIn(dir string) error {
+	if id.Book() == nil {
+		return nil // the data directory contains book and key
+	}
+	path := filepath.Join(dir, store.IdentityFile)
+	data := (&note{id.Founding, id.Self}).encode()
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	if err := files.Write(files.File{Path: path, Data: data, Mode: 0o600}); err != nil {
+		return fmt.Errorf("save the node's identity: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+// Package identity determines which node of which cluster this is.
+//
+// A cluster is identified by the hash of its founding book, and its members by their keys and their places in that
+// book. Both are stored in the data directory, so that a later address book can only change addresses. Members change
+// by the links in the directory (package membership), and the address book follows them. The events in
+// the directory are signed for their cluster: if a file contradicts them, the events count.
+//
+// # Concurrency
+//
+// Learn must not run beside any other use of an Identity. Everything else may be called from any goroutine.
+package identity
+
+import (
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// Identity says which node of which cluster this is.
+type Identity struct {
+	Founding *addressbook.Book // names the cluster, and numbers its first members
+	Key      *ecdsa.PrivateKey
+	Self     int    // this node's number
+	Alone    bool   // there was no address book at the start
+	DataDir  string // data directory, which need not exist
+	KeyDir   string // directory for files that belong to the key: beside it, or the configuration directory
+
+	mu    sync.Mutex
+	chain chain // guarded by mu
+
+	keyFile string                           // "": the key is in none
+	present atomic.Pointer[addressbook.Book] // the address book as in the file; nil: none
+	file    *files.Watched
+	watcher *files.Watcher
+}
+
+// Load determines the identity from the address book, the key and the data directory, and changes no existing file. An
+// error of type *Refusal means that these do not belong together.
+func Load(cfg *Config) (*Identity, error) {
+	path := cfg.file(config.AddressBookFile)
+	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}
+	_, _ = id.file.Look() // detect changes from now on
+	if !exists(path) {
+		return id, id.loadAlone(cfg)
+	}
+	if err := mustBeFile(path); err != nil {
+		return nil, err
+	}
+	book, err := addressbook.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	key, source, err := loadKey(cfg, book)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := book.Find(&key.PublicKey); !ok && book.Later != nil {
+		return nil, refuse("if this node was removed, "+HowToReturn, "%s: the key from %s is not in list %d", path, source, book.Later.List)
+	} else if !ok {
+		return nil, refuse("each key_N.pem belongs to the address book that was written with it",
+			"%s: the key from %s is not in it", path, source)
+	}
+	id.Key = key
+	if cfg.SecretKey == "" {
+		id.KeyDir, id.keyFile = filepath.Dir(source), source
+	}
+	return id, id.locate(cfg, book)
+}
+
+// Peers reports whether other nodes have this node's data, too.
+func (id *Identity) Peers() bool {
+	l := id.lists().last()
+	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
+}
+
+// Spare reports whether the cluster can do without this node, and so has a certified state for it to fetch. That takes
+// four members.
+func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
+
+// Moved reports whether the address book differs from the founding book in addresses or order. The first release would
+// take it for another cluster.
+func (id *Identity) Moved() bool {
+	b := id.present.Load()
+	return b != nil && b.Hash() != id.Founding.Hash()
+}
+
+// Book returns the address book as it is in the file, or nil.
+func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
+
+// join makes the node a member of the cluster with that founding book, at the addresses of a later one.
+func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
+	if err := lists.fits(founding, present); err != nil {
+		return err
+	}
+	id.Founding, id.chain, id.Self = founding, lists, lists.number(&id.Key.PublicKey, present)
+	id.present.Store(present)
+	return nil
+}
+
+// Learn sets the founding book that the other members have reported, for a node without data.
+func (id *Identity) Learn(founding *addressbook.Book) error {
+	return id.join(founding, id.Book(), chain{ListOf(founding)})
+}
+
+// loadKey returns the node's key and its source.
+func loadKey(cfg *Config, book *addressbook.Book) (key *ecdsa.PrivateKey, source string, err error) {
+	if cfg.SecretKey != "" {
+		key, err = addressbook.ParseKeyHex(cfg.SecretKey)
+		if err != nil {
+			return nil, "", fmt.Errorf("secret-key: %w", err)
+		}
+		return key, "secret-key", nil
+	}
+	if source = cfg.SecretKeyFile; source == "" {
+		if source, err = onlyKey(cfg.Dir, book); err != nil {
+			return nil, "", err
+		}
+	}
+	if err := mustBeFile(source); err != nil {
+		return nil, "", err
+	}
+	key, err = readKey(source)
+	return key, source, err
+}
+
+// mustBeFile returns an error if the path is a directory.
+func mustBeFile(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return refuse("put the file there; Docker creates a directory if the file to mount is missing",
+			"%s is a directory", path)
+	}
+	return nil
+}
+
+// onlyKey returns the path of the one key_N.pem in dir, or of the only one that is in the book. So a node's next key can wait
+// beside its present one, and neither has to be overwritten.
+func onlyKey(dir string, book *addressbook.Book) (string, error) {
+	keys, err := keyFiles(dir)
+	if err != nil {
+		return "", err
+	}
+	const remedy = "say which node this is: --secret-key-file "
+	switch len(keys) {
+	case 1:
+		return keys[0], nil
+	case 0:
+		return "", refuse(remedy+"FILE", "%s has an address book but no key_N.pem", dir)
+	}
+	listed := slices.DeleteFunc(slices.Clone(keys), func(path string) bool {
+		key, err := readKey(path)
+		if err != nil {
+			return errors.Is(err, membership.ErrRemoved) // any other file that cannot be read may be the one that is meant
+		}
+		_, found := book.Find(&key.PublicKey)
+		return !found
+	})
+	switch len(listed) {
+	case 1:
+		return listed[0], nil
+	case 0:
+		return "", refuse("put the address book there that foxmq members wrote for this node's new key",
+			"none of the %d keys in %s is in the address book", len(keys), dir)
+	default:
+		return "", refuse(remedy+listed[0], "%s has %d keys", dir, len(keys))
+	}
+}
+
+func keyFiles(dir string) (keys []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("find key: %w", err)
+	}
+	for _, e := range entries {
+		if isKey, _ := filepath.Match("key_*.pem", e.Name()); isKey {
+			keys = append(keys, filepath.Join(dir, e.Name()))
+		}
+	}
+	return keys, nil
+}
+
+// exists reports whether the file exists. If that is unknown, opening it will tell.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}

@@ -1,0 +1,186 @@
+package identity
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// BookOf returns the address book for a later list of the cluster with that founding book.
+func BookOf(founding *addressbook.Book, l *membership.List) *addressbook.Book {
+	b := &addressbook.Book{Later: &addressbook.Later{Founding: founding, List: l.Number}}
+	for _, m := range l.Members {
+		b.Members = append(b.Members, addressbook.Member{Key: m.Key, Addr: m.Addr})
+		b.Later.Numbers = append(b.Later.Numbers, m.Number)
+	}
+	return b
+}
+
+// ListOf returns the list that an address book has.
+func ListOf(b *addressbook.Book) *membership.List {
+	l := &membership.List{Number: 1}
+	if b.Later != nil {
+		l.Number = b.Later.List
+	}
+	for i, m := range b.Members {
+		l.Members = append(l.Members, membership.Member{Number: b.Number(i), Key: m.Key, Addr: m.Addr})
+	}
+	slices.SortFunc(l.Members, func(a, b membership.Member) int { return a.Number - b.Number })
+	return l
+}
+
+// chain is the lists of a cluster that a node knows, from the founding one on.
+type chain []*membership.List
+
+// chainOf returns the lists that a data directory knows.
+func chainOf(dir string, founding *addressbook.Book) chain {
+	notes := epochsOf(dir)
+	return notes.Lists(founding.Keys())
+}
+
+func (c chain) last() *membership.List { return c[len(c)-1] }
+
+// errOtherCluster means that an address book names another founding book.
+var errOtherCluster = errors.New("the address book is of another cluster")
+
+// fits returns nil if the book has the keys of one of the lists, or a list that may be still to come.
+func (c chain) fits(founding, book *addressbook.Book) error {
+	if l := book.Later; l != nil && l.Founding.Hash() != founding.Hash() {
+		return errOtherCluster
+	} else if l != nil && (l.Proposed || l.List > c.last().Number) {
+		return nil
+	}
+	var err error
+	for _, l := range c {
+		if _, err = BookOf(founding, l).Relocate(book); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// number returns the number of the member with the key, by the lists or else by the book.
+func (c chain) number(key *ecdsa.PublicKey, book *addressbook.Book) int {
+	for _, l := range c {
+		if place := l.Find(key); place >= 0 {
+			return l.Members[place].Number
+		}
+	}
+	index, _ := book.Find(key)
+	return book.Number(index)
+}
+
+// lists returns the lists that this node knows to be decided.
+func (id *Identity) lists() chain {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	return id.chain
+}
+
+// Expected returns the latest list that this node has heard of, also from its address book, and whether that is only proposed.
+func (id *Identity) Expected() (l *membership.List, proposed bool) {
+	l, b := id.lists().last(), id.present.Load()
+	if b != nil && b.Later != nil && b.Later.List > l.Number {
+		return ListOf(b), b.Later.Proposed
+	}
+	return l, false
+}
+
+// Locate returns the members at their present addresses: those of the address book, or else their own.
+func (id *Identity) Locate(members []membership.Member) []membership.Member {
+	members = slices.Clone(members)
+	b := id.present.Load()
+	for i := 0; b != nil && i < len(members); i++ {
+		if index, ok := b.Find(members[i].Key); ok {
+			members[i].Addr = b.Members[index].Addr
+		} else if index, ok := id.Founding.Find(members[i].Key); ok && members[i].Addr == "" {
+			members[i].Addr = id.Founding.Members[index].Addr
+		}
+	}
+	return members
+}
+
+// Follow takes note of the lists that the cluster has had, and brings the address book up to date. A book that cannot be
+// written is a warning, since the list in the data directory counts.
+func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
+	l := chain(lists).last()
+	id.mu.Lock()
+	if l.Number >= id.chain.last().Number { // else the node has lost its data
+		id.chain = lists
+	}
+	id.mu.Unlock()
+	place := l.Find(&id.Key.PublicKey)
+	if l.Number == 1 || place < 0 {
+		return nil
+	}
+	if err := id.writeBook(l); err != nil {
+		log.Warn("the address book has an earlier list of members and cannot be rewritten", zap.Uint64("list", l.Number),
+			zap.String("hint", "foxmq members book prints the present one"), zap.Error(err))
+	}
+	if number := l.Members[place].Number; number != id.Self {
+		return refuse("start it with the present address book and an empty data directory",
+			"this node was started as member %d, and the cluster has made it member %d", id.Self, number)
+	}
+	return nil
+}
+
+// writeBook replaces the address book, unless it has that list or a later one. A node that was alone gets its key beside it.
+func (id *Identity) writeBook(l *membership.List) error {
+	path := id.file.Path()
+	if b, err := addressbook.Load(path); err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
+		return nil
+	}
+	var keys []*ecdsa.PrivateKey
+	if id.present.Load() == nil {
+		keys = append(keys, id.Key)
+	}
+	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
+	if err := book.Validate(); err != nil { // an edited address may be a newcomer's, too
+		return err
+	}
+	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
+		return err
+	}
+	id.present.Store(book)
+	return nil
+}
+
+// erased is what a key file holds after its node was removed.
+const erased = "# This node was removed from its cluster, and has erased its key.\n"
+
+// EraseKey erases the key of a node that was removed: the keys of a former list could mislead a node that knows no later one.
+// Files that hold another key by now stay as they are.
+func (id *Identity) EraseKey() (err error) {
+	if id.keyFile == "" {
+		return errors.New("the key is in no file")
+	}
+	for _, path := range []string{id.keyFile, aloneFile(id.DataDir, aloneKey)} {
+		if key, loadErr := addressbook.LoadKey(path); loadErr == nil && key.Equal(id.Key) {
+			err = errors.Join(err, files.Write(files.File{Path: path, Data: []byte(erased), Mode: 0o600}))
+		}
+	}
+	return err
+}
+
+// HowToReturn is the remedy for a node that was removed.
+const HowToReturn = "it can join again with a new key: foxmq members add"
+
+// readKey reads a key file.
+func readKey(path string) (*ecdsa.PrivateKey, error) {
+	key, err := addressbook.LoadKey(path)
+	if err != nil {
+		if data, _ := files.Settings.ReadBytes(path); bytes.Equal(data, []byte(erased)) {
+			return nil, fmt.Errorf("%w: %w", membership.ErrRemoved, refuse(HowToReturn, "%s is erased", path))
+		}
+	}
+	return key, err
+}

@@ -1,0 +1,139 @@
+package identity
+
+import (
+	"crypto/ecdsa"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+// owner is the owner of a data directory, as far as its contents tell.
+type owner struct {
+	founding *addressbook.Book // of the cluster for which its events are signed; nil: none of the known books
+	chain    chain             // set by belongs
+	node     int               // the member's number; unknown: written by an earlier release
+	alone    bool              // the node ran without an address book
+	empty    bool              // there are no events
+}
+
+const unknown = -1
+
+// ownerOf examines a data directory. It checks the events against the directory's own books and the present one, if
+// any.
+func ownerOf(dir string, present *addressbook.Book) (owner, error) {
+	sample, err := store.ReadSample(dir)
+	if err != nil {
+		return owner{}, err
+	}
+	c := contents{sample, epochsOf(dir)}
+	noted := readNote(dir)
+	alone, _ := addressbook.Load(aloneFile(dir, config.AddressBookFile)) // nil if there is none
+	switch {
+	case sample.Record == nil && sample.Base == nil:
+		return owner{node: unknown, empty: true, alone: alone != nil && noted == nil}, nil
+	case noted != nil && c.signedFor(noted.founding):
+		return owner{founding: noted.founding, node: noted.node}, nil
+	case present != nil && c.signedFor(present.Origin()):
+		return owner{founding: present.Origin(), node: unknown}, nil
+	case alone != nil && c.signedFor(alone):
+		return owner{founding: alone, alone: true}, nil
+	case noted != nil && unsigned(&sample):
+		return owner{founding: noted.founding, node: noted.node}, nil
+	case alone != nil && unsigned(&sample):
+		return owner{founding: alone, alone: true}, nil
+	}
+	return owner{node: unknown}, nil
+}
+
+// belongs returns a Refusal if the directory has data of another cluster than the present book's.
+func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
+	switch {
+	case o.alone:
+		return refuse("to continue alone, or to grow by foxmq members add, move "+path+" and the key away; "+
+			"to join the cluster without these data, move "+dir+" away",
+			"%s is from when this node ran alone, and cannot join a cluster", dir)
+	case o.founding == nil:
+		return refuse("start this node once with the address book that it had before; then addresses may change",
+			"%s was written with another address book than %s", dir, path)
+	}
+	o.chain = chainOf(dir, o.founding)
+	return otherKeys(dir, path, o.chain.last(), o.chain.fits(o.founding, present))
+}
+
+// contents has what identifies the cluster of a data directory.
+type contents struct {
+	sample store.Sample
+	epochs epoch.Notes
+}
+
+// epochsOf returns a data directory's notes about epochs, none if they are unreadable; then the node will refuse to
+// start later.
+func epochsOf(dir string) epoch.Notes {
+	b, _ := store.ReadNotes(dir)
+	notes, _ := epoch.DecodeNotes(b)
+	return notes
+}
+
+// signedFor reports whether the directory belongs to the cluster with that founding book: its members have signed an
+// event in it, or the state with which a later epoch began.
+func (c *contents) signedFor(founding *addressbook.Book) bool {
+	if len(c.epochs.Links) > 0 {
+		_, err := (&epoch.Notes{}).Follow(c.epochs.Links, founding.Keys(), founding.Domain())
+		return err == nil
+	}
+	return isMembers(firstEvent(&c.sample, founding.Domain()), founding.Keys())
+}
+
+func isMembers(e *event.Event, keys []*ecdsa.PublicKey) bool {
+	return e != nil && e.Creator < len(keys) && e.Verify(keys[e.Creator])
+}
+
+// unsigned reports whether nothing has been signed for the directory's cluster yet, since it was restored from another
+// cluster's backup.
+func unsigned(sample *store.Sample) bool {
+	if sample.Record != nil {
+		return false
+	}
+	base, err := driver.DecodeSnapshot(sample.Base, event.Domain{})
+	return err == nil && len(base.Events)+len(base.Last) == 0
+}
+
+func firstEvent(sample *store.Sample, domain event.Domain) *event.Event {
+	if sample.Record != nil {
+		e, _, _ := event.Decode(sample.Record, domain)
+		return e
+	}
+	base, err := driver.DecodeSnapshot(sample.Base, domain)
+	if err != nil {
+		return nil
+	}
+	for _, events := range [][]*event.Event{base.Events, base.Last} {
+		if len(events) > 0 {
+			return events[0]
+		}
+	}
+	return nil
+}
+
+// Ours reports whether a record of the log was signed for this node's cluster, in any of its epochs.
+func (id *Identity) Ours(record []byte) bool {
+	epochs := epochsOf(id.DataDir)
+	lists := epochs.Lists(id.Founding.Keys())
+	for i, domain := range slices.Backward(epochs.Domains(id.Founding.Domain())) {
+		if isMembers(firstEvent(&store.Sample{Record: record}, domain), lists[i].Keys()) {
+			return true
+		}
+	}
+	return false
+}
+
+// First reports whether a record can begin the log of a node without data: an event made before any other was known.
+func (id *Identity) First(record []byte) bool {
+	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
+	return isMembers(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
+}

@@ -1,0 +1,161 @@
+package membership
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// ErrMalformed is the error of all decoders. They read from the start of their input, return the rest, and keep no reference
+// into it. docs/wire.md has the encodings.
+var ErrMalformed = errors.New("malformed list of members")
+
+// pointSize is the length of a P-256 public key as an uncompressed point.
+const pointSize = 65
+
+func appendInt[T int | int64](dst []byte, n T) []byte { return binary.AppendUvarint(dst, uint64(n)) }
+
+// Append appends the list's encoding.
+func (l *List) Append(dst []byte) []byte {
+	dst = appendInt(binary.AppendUvarint(dst, l.Number), len(l.Members))
+	for _, m := range l.Members {
+		point, _ := m.Key.Bytes() // fails only for a key that no parser returns
+		dst = append(appendInt(dst, m.Number), point...)
+		dst = append(appendInt(dst, len(m.Addr)), m.Addr...)
+	}
+	return dst
+}
+
+// DecodeList decodes a list.
+func DecodeList(b []byte) (*List, []byte, error) {
+	d := decoder{rest: b}
+	l := d.list()
+	return l, d.rest, d.err
+}
+
+// Append appends the change's encoding.
+func (c *Change) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(c.List.Append(dst), c.Round)
+	dst = append(append(dst, c.State[:]...), c.Next[:]...)
+	dst = appendInt(dst, len(c.Votes))
+	for _, v := range c.Votes {
+		dst = append(appendInt(dst, v.Creator), v.Signature[:]...)
+	}
+	return dst
+}
+
+// DecodeChange decodes a change. It verifies no signature.
+func DecodeChange(b []byte) (*Change, []byte, error) {
+	d := decoder{rest: b}
+	c := &Change{List: d.list(), Round: d.number(math.MaxUint64), State: d.digest(), Next: d.digest()}
+	d.each(event.MaxMembers, func() {
+		v := event.Vote{Creator: d.member(), Round: c.Round, Digest: c.Next}
+		copy(v.Signature[:], d.bytes(len(v.Signature)))
+		c.Votes = append(c.Votes, v)
+	})
+	return c, d.rest, d.err
+}
+
+// Empty reports whether the poll holds nothing.
+func (p *Poll) Empty() bool { return len(p.Approvals) == 0 && p.Decided == nil }
+
+// Append appends the poll's encoding.
+func (p *Poll) Append(dst []byte) []byte {
+	if p.Decided != nil {
+		dst = appendInt(p.Decided.Append(append(dst, 1)), len(p.Leaving))
+		for _, member := range p.Leaving {
+			dst = appendInt(dst, member)
+		}
+		return dst
+	}
+	dst = appendInt(append(dst, 0), len(p.Approvals))
+	for _, a := range p.Approvals {
+		dst = appendInt(a.List.Append(appendInt(dst, a.Member)), a.Until)
+	}
+	dst = appendInt(dst, len(p.Ready))
+	for _, r := range p.Ready {
+		dst = appendInt(append(appendInt(dst, r.Member), r.List[:]...), r.Until)
+	}
+	return dst
+}
+
+// DecodePoll decodes a poll.
+func DecodePoll(b []byte) (*Poll, []byte, error) {
+	d, p := decoder{rest: b}, &Poll{}
+	if d.number(1) == 1 {
+		p.Decided = d.list()
+		d.each(event.MaxMembers, func() { p.Leaving = append(p.Leaving, d.member()) })
+	} else {
+		d.each(event.MaxMembers, func() {
+			if a := (Approval{Member: d.member(), List: d.list(), Until: d.time()}); d.err == nil {
+				a.digest = a.List.Digest()
+				p.Approvals = append(p.Approvals, a)
+			}
+		})
+		d.each(event.MaxMembers*event.MaxMembers, func() { p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()}) })
+	}
+	return p, d.rest, d.err
+}
+
+// decoder reads fields from rest. After an error it returns zero values.
+type decoder struct {
+	rest []byte
+	err  error
+}
+
+func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
+
+// number reads a uvarint in its shortest form.
+func (d *decoder) number(most uint64) uint64 {
+	v, size := binary.Uvarint(d.rest)
+	if size <= 0 || size > 1 && d.rest[size-1] == 0 || v > most {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return v
+}
+
+func (d *decoder) member() int { return int(d.number(event.MaxMembers - 1)) }
+func (d *decoder) time() int64 { return int64(d.number(math.MaxInt64)) }
+
+func (d *decoder) bytes(n int) (b []byte) {
+	if len(d.rest) < n {
+		d.fail()
+		return nil
+	}
+	b, d.rest = d.rest[:n], d.rest[n:]
+	return b
+}
+
+func (d *decoder) digest() (digest event.Domain) {
+	copy(digest[:], d.bytes(len(digest)))
+	return digest
+}
+
+// each reads a count, and calls read so often.
+func (d *decoder) each(most uint64, read func()) {
+	for n := d.number(most); n > 0 && d.err == nil; n-- {
+		read()
+	}
+}
+
+func (d *decoder) list() *List {
+	l := &List{Number: d.number(math.MaxUint64)}
+	d.each(event.MaxMembers, func() {
+		number := d.member()
+		key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), d.bytes(pointSize))
+		if err != nil {
+			d.fail()
+		}
+		l.Members = append(l.Members, Member{number, key, string(d.bytes(int(d.number(maxAddr))))})
+	})
+	if d.err == nil && l.check() != nil {
+		d.fail()
+	}
+	return l
+}

@@ -1,0 +1,162 @@
+package membership
+
+import (
+	"crypto/ecdsa"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Member is one node of a list.
+type Member struct {
+	Number int // stays the same in all lists; the replicated state and operators name members by it
+	Key    *ecdsa.PublicKey
+	Addr   string // where it was to be found when the list was made; "" in the founding list
+}
+
+// List is the members of a cluster between two changes. A member's index in it is its place, by which events and votes name
+// their creators. A List is immutable.
+type List struct {
+	Number  uint64   // the founding list is 1
+	Members []Member // by ascending number
+}
+
+// Founding returns the first list of a cluster, in which numbers and places are the same.
+func Founding(keys []*ecdsa.PublicKey) *List {
+	l := &List{Number: 1, Members: make([]Member, len(keys))}
+	for i, key := range keys {
+		l.Members[i] = Member{Number: i, Key: key}
+	}
+	return l
+}
+
+// Size returns how many members there are.
+func (l *List) Size() event.Members { return event.Members(len(l.Members)) }
+
+// Keys returns the members' keys, by place.
+func (l *List) Keys() []*ecdsa.PublicKey {
+	keys := make([]*ecdsa.PublicKey, len(l.Members))
+	for i, m := range l.Members {
+		keys[i] = m.Key
+	}
+	return keys
+}
+
+// Numbers returns the numbers of the members in these places.
+func (l *List) Numbers(places []int) []int {
+	numbers := slices.Clone(places)
+	for i, place := range places {
+		numbers[i] = l.Members[place].Number
+	}
+	return numbers
+}
+
+// Numbers returns the numbers of the members.
+func Numbers(members []Member) (numbers []int) {
+	for _, m := range members {
+		numbers = append(numbers, m.Number)
+	}
+	return numbers
+}
+
+// Place returns the place of the member with the number, or -1.
+func (l *List) Place(number int) int {
+	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Number == number })
+}
+
+// Find returns the place of the member with the key, or -1.
+func (l *List) Find(key *ecdsa.PublicKey) int {
+	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Key != nil && m.Key.Equal(key) })
+}
+
+// Without returns the members whose keys are not in the other list.
+func (l *List) Without(other *List) []Member {
+	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return other.Find(m.Key) >= 0 })
+}
+
+// Digest identifies the list.
+func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("foxmq members 1\n"))) }
+
+// ID returns the start of the digest, by which operators compare lists.
+func (l *List) ID() string { return event.ID(l.Digest()).String() }
+
+// Next returns the list that follows if the members with the numbers in leave go, and those in join come. A newcomer with
+// the number of a member replaces it. One with a negative number gets the lowest that is in neither list.
+func (l *List) Next(leave []int, join []Member) (*List, error) {
+	next := &List{Number: l.Number + 1, Members: slices.Clone(l.Members)}
+	leave = slices.Clone(leave)
+	for _, m := range join {
+		if m.Number >= 0 {
+			leave = append(leave, m.Number)
+		}
+	}
+	for _, number := range leave {
+		place := next.Place(number)
+		if place < 0 {
+			return nil, fmt.Errorf("member %d is not in list %d, or is named twice", number, l.Number)
+		}
+		next.Members = slices.Delete(next.Members, place, place+1)
+	}
+	for _, m := range join {
+		for free := 0; m.Number < 0; free++ {
+			if l.Place(free) < 0 && next.Place(free) < 0 {
+				m.Number = free
+			}
+		}
+		next.Members = append(next.Members, m)
+	}
+	slices.SortFunc(next.Members, func(a, b Member) int { return a.Number - b.Number })
+	return next, next.Follows(l)
+}
+
+// Follows returns why the list cannot be the one after the present one, or nil.
+func (l *List) Follows(present *List) error {
+	if l.Number != present.Number+1 {
+		return fmt.Errorf("list %d cannot follow list %d", l.Number, present.Number)
+	}
+	if err := l.check(); err != nil {
+		return err
+	}
+	stay := 0
+	for _, m := range l.Members {
+		if place := present.Find(m.Key); place >= 0 {
+			if was := present.Members[place].Number; was != m.Number {
+				return fmt.Errorf("member %d has the key of member %d", m.Number, was)
+			}
+			stay++
+		}
+	}
+	switch {
+	case stay == 0: // newcomers know only the new list, and ask its members for the way there
+		return errors.New("at least one member must stay; make the change in two steps")
+	case stay == len(l.Members) && stay == len(present.Members):
+		return errors.New("the list has the same members as the present one")
+	}
+	return nil
+}
+
+// maxAddr bounds an address in bytes: a host name and a port.
+const maxAddr = 253 + 6
+
+// check returns what is wrong with the list by itself, or nil.
+func (l *List) check() error {
+	if len(l.Members) == 0 {
+		return errors.New("a cluster needs at least one member")
+	}
+	last := -1
+	for place, m := range l.Members {
+		switch {
+		case m.Number <= last || m.Number >= event.MaxMembers:
+			return fmt.Errorf("member %d: numbers must ascend, from 0 to %d", m.Number, event.MaxMembers-1)
+		case l.Find(m.Key) != place:
+			return fmt.Errorf("member %d has the key of another member", m.Number)
+		case len(m.Addr) > maxAddr:
+			return fmt.Errorf("member %d: the address is too long", m.Number)
+		}
+		last = m.Number
+	}
+	return nil
+}

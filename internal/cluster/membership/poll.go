@@ -1,0 +1,166 @@
+package membership
+
+import (
+	"crypto/ecdsa"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// ReadyFor is how long a newcomer counts as ready, in ns from the consensus time that it had reached. So one that lags, or has
+// stopped since, does not count.
+const ReadyFor = int64(10 * time.Second)
+
+// Poll is what members and newcomers have said about the list after the present one. Times are consensus times in ns. A Poll
+// is immutable: its methods return the next one, or nil if what was said does not count. The zero value is empty.
+type Poll struct {
+	Approvals []Approval // by ascending member, one of each at most
+	Ready     []Ready    // in the order in which they came
+	Decided   *List      // nil: none yet; nothing counts after that
+	Leaving   []int      // the numbers of the members whose keys are not in Decided
+}
+
+// Approval is the word of a member's operator for a list.
+type Approval struct {
+	Member int // by number
+	List   *List
+	Until  int64
+
+	digest event.Domain // of List, so that a liar cannot have a long one hashed with each transaction
+}
+
+// Ready says that a newcomer has the state and follows the graph.
+type Ready struct {
+	Member int          // by its number in the list
+	List   event.Domain // the digest
+	Until  int64
+}
+
+// Approve replaces a member's approval. One without a list withdraws it.
+func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
+	if p.Decided != nil || a.List != nil && (a.Until <= now || a.List.Follows(present) != nil) {
+		return nil
+	}
+	next := p.At(now)
+	next.Approvals = slices.DeleteFunc(next.Approvals, func(old Approval) bool { return old.Member == a.Member })
+	if a.List == nil {
+		return next.At(now)
+	}
+	a.digest = a.List.Digest()
+	next.Approvals = append(next.Approvals, a)
+	slices.SortFunc(next.Approvals, func(a, b Approval) int { return a.Member - b.Member })
+	return next.At(now).decide(present, a.List)
+}
+
+// SignReady returns the word by which a newcomer of the list says that it has applied the stream up to a consensus time.
+func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.Word, error) {
+	w := &event.Word{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
+	return w, w.Sign(key, l.Digest())
+}
+
+// Confirm records the word of SignReady for the approved list with that digest.
+func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now int64) *Poll {
+	next := p.At(now)
+	l := next.approved(digest)
+	if l == nil || w.Time > now || now-w.Time >= ReadyFor {
+		return nil
+	}
+	r := Ready{Member: w.Creator, List: digest, Until: w.Time + ReadyFor}
+	if old := slices.IndexFunc(next.Ready, func(old Ready) bool { return old.Member == r.Member && old.List == digest }); old >= 0 {
+		if next.Ready[old].Until >= r.Until {
+			return nil
+		}
+		next.Ready = slices.Delete(next.Ready, old, old+1)
+	}
+	place := l.Place(w.Creator)
+	if place < 0 || present.Find(l.Members[place].Key) >= 0 || !w.Verify(l.Members[place].Key, digest) {
+		return nil
+	}
+	next.Ready = append(next.Ready, r)
+	return next.decide(present, l)
+}
+
+// At returns the poll without what has lapsed by that time.
+func (p *Poll) At(now int64) *Poll {
+	next := *p
+	next.Approvals = slices.DeleteFunc(slices.Clone(p.Approvals), func(a Approval) bool { return a.Until <= now })
+	approved := map[event.Domain]bool{}
+	for _, a := range next.Approvals {
+		approved[a.digest] = true
+	}
+	next.Ready = slices.DeleteFunc(slices.Clone(p.Ready), func(r Ready) bool { return r.Until <= now || !approved[r.List] })
+	return &next
+}
+
+// approved returns the list with that digest if a member has approved it, or nil.
+func (p *Poll) approved(digest event.Domain) *List {
+	for _, a := range p.Approvals {
+		if a.digest == digest {
+			return a.List
+		}
+	}
+	return nil
+}
+
+// decide ends the poll if a supermajority of the present list has approved l, and one of l has approved it or is ready.
+func (p *Poll) decide(present, l *List) *Poll {
+	t, leaving := p.tally(l), Numbers(present.Without(l))
+	able := len(t.Ready)
+	for _, member := range t.Approved {
+		if !slices.Contains(leaving, member) {
+			able++
+		}
+	}
+	if len(t.Approved) < present.Size().Quorum() || able < l.Size().Quorum() {
+		return p
+	}
+	return &Poll{Decided: l, Leaving: leaving}
+}
+
+// Tally is how a list stands in a poll.
+type Tally struct {
+	List     *List
+	Approved []int // numbers in the present list, ascending
+	Ready    []int // numbers of newcomers in List, ascending
+}
+
+func (p *Poll) tally(l *List) Tally {
+	t, digest := Tally{List: l}, l.Digest()
+	for _, a := range p.Approvals {
+		if a.digest == digest {
+			t.Approved = append(t.Approved, a.Member)
+		}
+	}
+	for _, r := range p.Ready {
+		if r.List == digest {
+			t.Ready = append(t.Ready, r.Member)
+		}
+	}
+	slices.Sort(t.Ready)
+	return t
+}
+
+// Tallies returns how each approved list stands.
+func (p *Poll) Tallies() (all []Tally) {
+	for _, a := range p.Approvals {
+		if !slices.ContainsFunc(all, func(t Tally) bool { return slices.Contains(t.Approved, a.Member) }) {
+			all = append(all, p.tally(a.List))
+		}
+	}
+	return all
+}
+
+// Admitted returns the lists whose newcomers may read the state and the graph at the member with that number: the decided
+// one, or those that its own operator or that of a correct member has approved.
+func (p *Poll) Admitted(present *List, self int) (lists []*List) {
+	if p.Decided != nil {
+		return []*List{p.Decided}
+	}
+	for _, t := range p.Tallies() {
+		if len(t.Approved) > present.Size().Faulty() || slices.Contains(t.Approved, self) {
+			lists = append(lists, t.List)
+		}
+	}
+	return lists
+}

@@ -1,0 +1,122 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Status describes the list of members and the way to the next one.
+type Status struct {
+	Number      uint64     `json:"number" jsonschema:"of the present list; the founding one is 1"`
+	ID          string     `json:"id,omitempty" jsonschema:"the start of its hash, unless it is the founding one"`
+	Members     []int      `json:"members" jsonschema:"their numbers"`
+	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
+	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
+
+	// For metrics: how many have not switched, have approved the leading proposal, and catch up for it.
+	Behind, Approvals, Learning int `json:"-"`
+}
+
+// Proposal is how a next list stands.
+type Proposal struct {
+	ID         string `json:"id" jsonschema:"the start of the list's hash"`
+	Members    []int  `json:"members" jsonschema:"their numbers"`
+	Leaving    []int  `json:"leaving,omitempty" jsonschema:"present members that are removed or replaced"`
+	Approved   []int  `json:"approved,omitempty" jsonschema:"present members whose operators have approved"`
+	Ready      []int  `json:"ready,omitempty" jsonschema:"newcomers that have caught up"`
+	CatchingUp []int  `json:"catching_up,omitempty" jsonschema:"newcomers that have not, or do not run"`
+	Decided    bool   `json:"decided,omitempty" jsonschema:"the members are about to switch to it"`
+	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
+}
+
+// Status describes the poll. NotSwitched are places in the present list.
+func (p *Poll) Status(present *List, notSwitched []int) Status {
+	s := Status{Number: present.Number, Members: Numbers(present.Members)}
+	if s.Number > 1 {
+		s.ID, s.NotSwitched, s.Behind = present.ID(), present.Numbers(notSwitched), len(notSwitched)
+	}
+	tallies := p.Tallies()
+	if p.Decided != nil {
+		tallies = []Tally{{List: p.Decided}}
+	}
+	for _, t := range tallies {
+		next := Proposal{
+			ID: t.List.ID(), Members: Numbers(t.List.Members), Leaving: Numbers(present.Without(t.List)),
+			Approved: t.Approved, Ready: t.Ready, Decided: p.Decided != nil,
+		}
+		for _, m := range t.List.Without(present) {
+			if !next.Decided && !slices.Contains(t.Ready, m.Number) {
+				next.CatchingUp = append(next.CatchingUp, m.Number)
+			}
+		}
+		if len(t.Approved) > s.Approvals {
+			s.Approvals, s.Learning = len(t.Approved), len(next.CatchingUp)
+		}
+		next.WaitsFor = s.WaitsFor(&next)
+		s.Proposals = append(s.Proposals, next)
+	}
+	return s
+}
+
+// Proposal returns the proposal of the list with that ID, and whether there is one.
+func (s *Status) Proposal(id string) (Proposal, bool) {
+	for _, p := range s.Proposals {
+		if p.ID == id {
+			return p, true
+		}
+	}
+	return Proposal{}, false
+}
+
+// WaitsFor says what has to happen before a proposal is in force. It puts the two conditions of Poll.decide into words.
+func (s *Status) WaitsFor(p *Proposal) string {
+	if p.Decided {
+		return "the members to switch to it"
+	}
+	silent := except(s.Members, p.Approved)
+	staying := except(silent, p.Leaving)
+	approvals := event.Members(len(s.Members)).Quorum() - len(p.Approved)
+	able := event.Members(len(p.Members)).Quorum() - len(except(p.Approved, p.Leaving)) - len(p.Ready)
+	ofPresent := "the approval of " + some(approvals, silent)
+	var ofNext string
+	switch {
+	case able <= max(0, approvals-(len(silent)-len(staying))): // whoever gives those approvals, enough of them stay
+		return ofPresent
+	case len(p.CatchingUp) == 0 && able >= approvals:
+		return "the approval of " + some(able, staying)
+	case len(p.CatchingUp) == 0:
+		return fmt.Sprintf("%s, among them %s", ofPresent, some(able, staying))
+	case len(staying) == 0:
+		ofNext = some(able, p.CatchingUp) + " to start and catch up"
+	default:
+		ofNext = fmt.Sprintf("%d more of its members: %s can approve, and the new %s can start and catch up", able, Name(staying), Name(p.CatchingUp))
+	}
+	if approvals > 0 {
+		return ofPresent + ", and for " + ofNext
+	}
+	return ofNext
+}
+
+func except(members, others []int) []int {
+	return slices.DeleteFunc(slices.Clone(members), func(m int) bool { return slices.Contains(others, m) })
+}
+
+// some names any so many of the members.
+func some(count int, members []int) string {
+	if count >= len(members) {
+		return Name(members)
+	}
+	return fmt.Sprintf("%d of %s", count, Name(members))
+}
+
+// Name names members by their numbers: "member 1", or "members 1, 2".
+func Name(members []int) string {
+	word := "members "
+	if len(members) == 1 {
+		word = "member "
+	}
+	return word + strings.Trim(strings.ReplaceAll(fmt.Sprint(members), " ", ", "), "[]")
+}

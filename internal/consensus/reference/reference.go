@@ -1,0 +1,156 @@
+// Package reference is a reference implementation of the consensus algorithm. It follows the definitions in
+// docs/consensus.md literally, so that it can be checked against that page line by line.
+//
+// After each insertion and each decided round, it recomputes every definition over the whole graph. That is slow, but
+// leaves no state that could be outdated. Production code uses package consensus; tests compare its results with this
+// package event by event. To change the algorithm, change the page first, then both implementations.
+//
+// The graph is in literal.go, rounds and strongly seeing in seeing.go, elections in fame.go, and the order within a
+// decided round in order.go. check.go checks invariants that hold for every graph with at most f faulty members.
+// minutes.go records how a round was decided.
+package reference
+
+import (
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Oracle is the consensus state of one node. It is not safe for concurrent use.
+type Oracle struct {
+	members, quorum        int
+	coinPeriod, roundsKept int
+
+	graph []*vertex // in the order of arrival, so parents before children
+	byID  map[event.ID]*vertex
+
+	pending uint64    // the round being elected; those below it are decided
+	judges  []*vertex // of the last decided round, by creator; nil before there is one
+	births  []uint64  // the least birth round of the judges of each round, the first one's first
+	ancient uint64    // events with a birth round below this are ancient
+	last    int64     // consensus time of the last transaction ordered, ns
+	err     error
+
+	votes     map[ballot]bool // of the election of the pending round, as counted in this evaluation
+	watch     func(Minutes)   // nil if nobody does
+	check     bool
+	violation error
+}
+
+// vertex is one event in the graph.
+type vertex struct {
+	*event.Event
+	place   int       // in the graph
+	parents []*vertex // those to which a link exists, in the event's order
+	self    *vertex   // the self-parent, if a link to it exists
+	ordered bool      // received in a decided round
+	stale   bool      // went ancient before it was ordered
+
+	facts // computed anew in each evaluation
+}
+
+// New returns an oracle without events. Every coinPeriod-th round of voting is a coin round. Events are ancient when
+// their birth round is below those of the judges of the latest roundsKept decided rounds.
+func New(members, coinPeriod, roundsKept int) *Oracle {
+	return &Oracle{
+		members: members, quorum: 2*members/3 + 1,
+		coinPeriod: coinPeriod, roundsKept: roundsKept,
+		byID:    map[event.ID]*vertex{},
+		pending: 1, ancient: 1,
+	}
+}
+
+// Begin sets the round and the consensus time, in ns, after which the graph starts. It must be called before the first
+// Insert.
+func (o *Oracle) Begin(round uint64, time int64) {
+	o.pending, o.ancient, o.last = round+1, round+1, time
+}
+
+// Insert adds a sealed event and returns the rounds that it decided. Each parent must have been inserted before or be
+// ancient. Known and ancient events are ignored.
+func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
+	if o.byID[ev.ID()] != nil || ev.BirthRound < o.ancient {
+		return nil
+	}
+	o.add(ev)
+	var decided []consensus.Round
+	for {
+		o.evaluate()
+		famous, ok := o.elect()
+		if o.check && o.violation == nil {
+			o.violation = o.verify()
+		}
+		if !ok || o.err != nil {
+			return decided
+		}
+		judges := onePerCreator(famous)
+		if len(judges) < o.quorum {
+			o.err = consensus.ErrJudges
+			return decided
+		}
+		if o.watch != nil {
+			o.watch(o.minutes(judges))
+		}
+		decided = append(decided, o.decide(judges))
+	}
+}
+
+// add adds the event and links it to those of its parents that match its claims.
+func (o *Oracle) add(ev *event.Event) {
+	x := &vertex{Event: ev, place: len(o.graph)}
+	for i := range ev.Parents {
+		claim := &ev.Parents[i]
+		p := o.byID[claim.ID]
+		if p == nil || p.BirthRound < o.ancient ||
+			p.Creator != claim.Creator || p.Seq != claim.Seq || p.BirthRound != claim.BirthRound {
+			continue
+		}
+		if claim == ev.SelfParent() {
+			if p.Time >= ev.Time {
+				continue
+			}
+			x.self = p
+		}
+		x.parents = append(x.parents, p)
+	}
+	o.graph = append(o.graph, x)
+	o.byID[ev.ID()] = x
+}
+
+// evaluate computes the facts of every event, parents first.
+func (o *Oracle) evaluate() {
+	o.votes = map[ballot]bool{}
+	for _, x := range o.graph {
+		o.settle(x)
+	}
+}
+
+// Pending returns the round that is being decided, which follows the latest decided one.
+func (o *Oracle) Pending() uint64 { return o.pending }
+
+// Ancient returns the lowest birth round that is not ancient.
+func (o *Oracle) Ancient() uint64 { return o.ancient }
+
+// Err returns the error that stopped ordering for good, or nil.
+func (o *Oracle) Err() error { return o.err }
+
+// RoundOf returns an event's round, consensus.NegInf if it has none or is unknown.
+func (o *Oracle) RoundOf(id event.ID) int64 {
+	if x := o.byID[id]; x != nil {
+		return x.round
+	}
+	return consensus.NegInf
+}
+
+// Witness reports whether the event is a witness.
+func (o *Oracle) Witness(id event.ID) bool {
+	x := o.byID[id]
+	return x != nil && x.witness()
+}
+
+// Fame returns the current result of the pending round's election for an event.
+func (o *Oracle) Fame(id event.ID) Fame {
+	if x := o.byID[id]; x != nil && o.candidate(x) {
+		return o.fame(x)
+	}
+	return Undecided
+}

@@ -1,0 +1,94 @@
+package verify
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"math/big"
+
+	"filippo.io/nistec"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+var (
+	order     = elliptic.P256().Params().N
+	halfOrder = new(big.Int).Rsh(order, 1)
+)
+
+// table holds multiples of a public key Q, so that multiplying Q takes one addition for each digit of the scalar and no
+// doubling. Its timing depends on its inputs, which are all public. It is immutable.
+type table struct {
+	width int                  // bits of a digit
+	rows  [][]nistec.P256Point // rows[i][d-1] is d × 2^(i×width) × Q
+}
+
+// shape returns the dimensions of a table. Digits are signed, which halves the columns and may carry into a 257th bit.
+func shape(width int) (rows, columns int) { return 256/width + 1, 1 << (width - 1) }
+
+// newTable returns the table of a key, or nil if the key is not a point of P-256.
+func newTable(key *ecdsa.PublicKey, width int) *table {
+	encoded, err := key.Bytes()
+	if err != nil {
+		return nil
+	}
+	base, err := nistec.NewP256Point().SetBytes(encoded)
+	if err != nil {
+		return nil
+	}
+	t := &table{width: width}
+	rows, columns := shape(width)
+	for range rows {
+		row := make([]nistec.P256Point, columns)
+		row[0].Set(base)
+		for d := 1; d < columns; d++ {
+			row[d].Add(&row[d-1], base)
+		}
+		base.Double(&row[columns-1])
+		t.rows = append(t.rows, row)
+	}
+	return t
+}
+
+// addMultiple adds k × Q to sum. Add is complete: it also handles equal points, opposite points and infinity.
+func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
+	var negated nistec.P256Point
+	carry := 0
+	for i, row := range t.rows {
+		digit := carry
+		for b := range t.width {
+			digit += int(k.Bit(i*t.width+b)) << b
+		}
+		if carry = 0; digit > len(row) {
+			digit, carry = digit-2*len(row), 1
+		}
+		switch {
+		case digit > 0:
+			sum.Add(sum, &row[digit-1])
+		case digit < 0:
+			sum.Add(sum, negated.Negate(&row[-digit-1]))
+		}
+	}
+}
+
+// verify is ECDSA verification (FIPS 186-5, 6.4.2) of a signature in low-s form. It must agree with [event.Event.Verify] on
+// every input: nodes that disagree on one signature build different graphs.
+func (t *table) verify(hash event.ID, sig *event.Signature) bool {
+	var r, s, w, u, product, quotient big.Int
+	r.SetBytes(sig[:32])
+	s.SetBytes(sig[32:])
+	if r.Sign() == 0 || r.Cmp(order) >= 0 || s.Sign() == 0 || s.Cmp(halfOrder) > 0 {
+		return false
+	}
+	w.ModInverse(&s, order)
+
+	quotient.QuoRem(product.Mul(u.SetBytes(hash[:]), &w), order, &u)
+	sum, err := nistec.NewP256Point().ScalarBaseMult(u.FillBytes(make([]byte, 32)))
+	if err != nil {
+		return false
+	}
+	quotient.QuoRem(product.Mul(&r, &w), order, &u)
+	t.addMultiple(sum, &u)
+
+	x, err := sum.BytesX() // fails at infinity
+	return err == nil && u.Mod(u.SetBytes(x), order).Cmp(&r) == 0
+}

@@ -1,0 +1,178 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// kind is the first byte of a request that is a question. The name, a space and the arguments follow.
+const kind = '?'
+
+// Bounds on an answer. Objects are counted because "{}" takes a hundred times its size once it is decoded.
+const (
+	maxAnswer  = 32 << 20
+	maxObjects = 200_000
+)
+
+// A peer's questions may keep this node busy for a quarter of the time, after a burst.
+const (
+	timeShare = 4
+	burst     = 10 * time.Second
+	leastCost = 250 * time.Microsecond
+)
+
+// olderFor is how long a peer that knows no questions is left alone. It counts them as requests for checkpoints, and would delay those.
+const olderFor = 5 * time.Second
+
+// ErrOlder means that the member's program does not know the question.
+var ErrOlder = errors.New("the node runs an older release")
+
+// lane is the questions to and from one member that wait for each other.
+type lane struct {
+	member int
+	urgent bool
+}
+
+// peer is the state of a lane.
+type peer struct {
+	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave the link's other stream for catching up
+	older  time.Time     // when it last turned out to know no questions; guarded by asking
+
+	serving sync.Mutex
+	paid    time.Time // until when its questions have used up its share of the time; guarded by serving
+}
+
+// peer returns the state of the lane that a request takes.
+func (m *Members) peer(member int, request []byte) *peer {
+	name, _, _ := bytes.Cut(request[1:], []byte(" "))
+	l := lane{member, m.urgent[string(name)]}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.peers[l] == nil {
+		m.peers[l] = &peer{asking: make(chan struct{}, 1)}
+	}
+	return m.peers[l]
+}
+
+// envelope is an answer on the wire.
+type envelope struct {
+	Answer any    `json:"answer,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// exchange asks a peer and decodes its answer.
+func (m *Members) exchange(ctx context.Context, member int, name string, args, into any) error {
+	encoded, err := json.Marshal(args)
+	if err != nil {
+		return err
+	}
+	answer, err := m.request(ctx, member, fmt.Appendf(nil, "%c%s %s", kind, name, encoded))
+	if err != nil {
+		return err
+	}
+	if len(answer) > maxAnswer || objects(answer) > maxObjects {
+		return errors.New("the answer is too long; ask for less")
+	}
+	e := envelope{Answer: into}
+	if err := json.Unmarshal(answer, &e); err != nil {
+		return errors.New("malformed answer")
+	}
+	switch e.Error {
+	case "":
+		return nil
+	case ErrOlder.Error():
+		return ErrOlder
+	}
+	return fmt.Errorf("%.200s", e.Error)
+}
+
+// objects returns an upper bound for the number of elements in a JSON text that can be decoded into structs: the commas outside of
+// strings that do not separate fields.
+func objects(text []byte) (n int) {
+	most, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case quoted && c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == ',' || c == '{':
+			n++
+			most = max(most, n)
+		case c == ':':
+			n--
+		}
+	}
+	return most
+}
+
+func (m *Members) request(ctx context.Context, member int, request []byte) ([]byte, error) {
+	p := m.peer(member, request)
+	select {
+	case p.asking <- struct{}{}:
+		defer func() { <-p.asking }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if time.Since(p.older) < olderFor {
+		return nil, ErrOlder
+	}
+	answer, err := m.cfg.Request(ctx, member, request)
+	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) { // Serve refuses nothing
+		p.older = time.Now()
+		return nil, ErrOlder
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Close()
+	return io.ReadAll(io.LimitReader(answer, maxAnswer+1))
+}
+
+// Takes reports whether a peer's request is a question.
+func (*Members) Takes(request []byte) bool { return len(request) > 0 && request[0] == kind }
+
+// Serve answers a peer's question. A peer that asks too much has to wait.
+func (m *Members) Serve(ctx context.Context, member int, request []byte, answer io.Writer) error {
+	p := m.peer(member, request)
+	p.serving.Lock()
+	defer p.serving.Unlock()
+	select {
+	case <-time.After(time.Until(p.paid.Add(-burst))):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	start := time.Now()
+	encoded, err := json.Marshal(m.answer(context.WithValue(ctx, askerKey{}, member), request[1:]))
+	if p.paid.Before(start) {
+		p.paid = start
+	}
+	// A node that was suspended meanwhile must not hold that against the peer.
+	p.paid = p.paid.Add(timeShare * min(max(time.Since(start), leastCost), Timeout))
+	if err == nil {
+		_, err = answer.Write(encoded)
+	}
+	return err
+}
+
+func (m *Members) answer(ctx context.Context, question []byte) envelope {
+	name, args, _ := bytes.Cut(question, []byte(" "))
+	answer, known := m.answers[string(name)]
+	if !known {
+		return envelope{Error: ErrOlder.Error()}
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	value, err := answer(ctx, args)
+	if err != nil {
+		return envelope{Error: err.Error()}
+	}
+	return envelope{Answer: value}
+}

@@ -1,0 +1,138 @@
+// Package rpc lets a node ask the members of its cluster for what only they know, such as the addresses of their clients. Questions and
+// answers are JSON, and travel as requests over the members' own links (docs/wire.md). They never touch the ordered stream.
+//
+// An answer is one member's word: it may be false, and whoever uses it checks what it relies on.
+//
+// # Concurrency
+//
+// Questions are defined before the first one is asked or served. After that everything may be called from any goroutine.
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// Timeout is how long an answer is waited for.
+const Timeout = 3 * time.Second
+
+// Config says who the members are and how they are reached.
+type Config struct {
+	Self    int
+	Numbers func() []int // of all members, this node included, ascending
+	// Request sends a request to a peer, which passes it to its Serve.
+	Request func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
+}
+
+// Members asks the members and answers them.
+type Members struct {
+	cfg     Config
+	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
+	urgent  map[string]bool                                                    // likewise
+
+	mu    sync.Mutex
+	peers map[lane]*peer // guarded by mu
+}
+
+// New returns Members that know no question yet.
+func New(cfg Config) *Members {
+	return &Members{
+		cfg: cfg, answers: map[string]func(context.Context, []byte) (any, error){}, urgent: map[string]bool{}, peers: map[lane]*peer{},
+	}
+}
+
+// Self returns this node's number.
+func (m *Members) Self() int { return m.cfg.Self }
+
+// Numbers returns the numbers of all members, ascending.
+func (m *Members) Numbers() []int { return m.cfg.Numbers() }
+
+// Question is a kind of question with arguments Q and answer A.
+type Question[Q, A any] struct {
+	members *Members
+	name    string
+	answer  func(context.Context, *Q) (A, error)
+}
+
+// Define defines a question and how this node answers it. Nodes of other releases may ask it, so Q and A only ever gain fields.
+func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
+	m.answers[name] = func(ctx context.Context, encoded []byte) (any, error) {
+		var q Q
+		if err := json.Unmarshal(encoded, &q); err != nil {
+			return nil, fmt.Errorf("malformed question: %w", err)
+		}
+		return answer(ctx, &q)
+	}
+	return &Question[Q, A]{m, name, answer}
+}
+
+// DefineUrgent is Define for a question that does not wait behind the others. Its answer must be short and come at once.
+func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
+	m.urgent[name] = true
+	return Define(m, name, answer)
+}
+
+type askerKey struct{}
+
+// Asker returns the number of the peer whose question is being answered with that context, or -1 if it is this node's own.
+func Asker(ctx context.Context) int {
+	if member, ok := ctx.Value(askerKey{}).(int); ok {
+		return member
+	}
+	return -1
+}
+
+// One asks one member, which may be this node.
+func (q *Question[Q, A]) One(ctx context.Context, member int, args *Q) (answer A, err error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if member == q.members.Self() {
+		answer, err = q.answer(ctx, args)
+	} else {
+		err = q.members.exchange(ctx, member, q.name, args, &answer)
+	}
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("no answer within %v", Timeout)
+	}
+	return answer, err
+}
+
+// Answer is a member's answer.
+type Answer[A any] struct {
+	Node  int
+	Value A
+}
+
+// Silent is a member that did not answer.
+type Silent struct {
+	Node   int    `json:"node" jsonschema:"the member's number"`
+	Reason string `json:"reason" jsonschema:"why there is no answer"`
+}
+
+// All asks all members at once. Both results are sorted by member, and silent is never nil.
+func (q *Question[Q, A]) All(ctx context.Context, args *Q) (answers []Answer[A], silent []Silent) {
+	return q.Each(ctx, q.members.Numbers(), func(int) *Q { return args })
+}
+
+// Each is All for some members, each with arguments of its own.
+func (q *Question[Q, A]) Each(ctx context.Context, members []int, args func(member int) *Q) (answers []Answer[A], silent []Silent) {
+	values, errs := make([]A, len(members)), make([]error, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		asking.Go(func() { values[i], errs[i] = q.One(ctx, member, args(member)) })
+	}
+	asking.Wait()
+	silent = []Silent{}
+	for i, member := range members {
+		if errs[i] != nil {
+			silent = append(silent, Silent{member, errs[i].Error()})
+		} else {
+			answers = append(answers, Answer[A]{member, values[i]})
+		}
+	}
+	return answers, silent
+}

@@ -1,0 +1,137 @@
+package receipt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
+
+// Cluster is what an Issuer needs of its node.
+type Cluster interface {
+	// Reach returns when the node has applied the index. It fails if the cluster has not come so far.
+	Reach(ctx context.Context, index uint64) error
+	// Certify waits for a certificate whose tree ends at the index or later.
+	Certify(ctx context.Context, index uint64) (*Certificate, error)
+}
+
+// History is the stored stream.
+type History interface {
+	Entry(index uint64) (*leaf.Entry, error)
+	// Withholds reports whether a message of the index was erased, or its topic is left out.
+	Withholds(index uint64, m *leaf.Item) bool
+	// Prove returns the audit path of an index in the tree that ends at the index last.
+	Prove(index, last uint64) ([]merkle.Hash, error)
+}
+
+const (
+	maxRequests = 32 // that are served at once, each of which holds a message in memory
+	issueWithin = 20 * time.Second
+)
+
+// ErrTimeout is returned by Issue if a later request may succeed.
+var ErrTimeout = errors.New("no supermajority voted in time, or too many receipts are requested; try again")
+
+var errWithheld = errors.New("the message was erased, or its topic is left out of the history")
+
+// Issuer makes receipts.
+//
+// Concurrency: safe for use by many goroutines.
+type Issuer struct {
+	cluster  Cluster
+	history  History
+	requests *semaphore.Weighted
+	working  sync.Mutex // held to read and hash, so that all requests together use one processor at most
+}
+
+// NewIssuer returns the issuer of a node.
+func NewIssuer(c Cluster, h History) *Issuer {
+	return &Issuer{cluster: c, history: h, requests: semaphore.NewWeighted(maxRequests)}
+}
+
+// Issue returns an encoded receipt, unless permit returns an error for the message.
+func (s *Issuer) Issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, issueWithin)
+	defer cancel()
+	encoded, err := s.issue(ctx, q, permit)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = ErrTimeout
+	}
+	return encoded, err
+}
+
+func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
+	if err := s.cluster.Reach(ctx, q.Index); err != nil {
+		return nil, err
+	}
+	if err := s.requests.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.requests.Release(1)
+	r, err := s.find(q)
+	if err != nil {
+		return nil, err
+	}
+	if err := permit(r.Message()); err != nil {
+		return nil, err
+	}
+	if s.history.Withholds(q.Index, r.Message()) {
+		return nil, errWithheld
+	}
+	c, err := s.cluster.Certify(ctx, q.Index)
+	if err != nil {
+		return nil, err
+	}
+	if s.history.Withholds(q.Index, r.Message()) { // it was erased while the members voted
+		return nil, errWithheld
+	}
+	r.Certificate = *c
+	return s.complete(r)
+}
+
+// find returns the part of a receipt that is within the index.
+func (s *Issuer) find(q Request) (r *Receipt, err error) {
+	s.working.Lock()
+	defer s.working.Unlock()
+	e, err := s.history.Entry(q.Index)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(e.Items, func(it leaf.Item) bool { return it.Kind == leaf.Message && it.Number == q.Number })
+	if at < 0 {
+		return nil, fmt.Errorf("index %d has no message with number %d", q.Index, q.Number)
+	}
+	r = &Receipt{Detached: q.Detached && len(e.Items[at].Payload) > 0, Index: q.Index, Entry: *e, Item: uint64(at), Items: uint64(len(e.Items))}
+	r.Entry.Items = []leaf.Item{e.Items[at]}
+	var h leaf.Hasher
+	r.ItemPath, err = merkle.Prove(func(n merkle.Node) (merkle.Hash, bool) {
+		if n.Height > 0 {
+			return merkle.Hash{}, false
+		}
+		return h.Item(&e.Items[n.Number]), true
+	}, r.Item, r.Items)
+	return r, err
+}
+
+// complete adds the path from the index to the certified root.
+func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
+	if r.Index < r.Head.First {
+		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, leaf.Level, r.Head.First)
+	}
+	s.working.Lock()
+	defer s.working.Unlock()
+	if r.Path, err = s.history.Prove(r.Index, r.Head.Last); err != nil {
+		return nil, fmt.Errorf("this node lacks a part of the proof; try again, or ask another node: %w", err)
+	}
+	if !r.included() {
+		return nil, errors.New("this node's history does not match the signed hash; ask another node")
+	}
+	return r.Encode(), nil
+}

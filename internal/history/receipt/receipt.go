@@ -1,0 +1,42 @@
+// Package receipt issues and verifies proofs that a supermajority of the members signed a message's place in the stream.
+// docs/receipts.md has the format and the rules.
+package receipt
+
+import (
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
+
+// Receipt leads from a message to the members' signatures.
+type Receipt struct {
+	Detached bool // the payload is not in the encoding; never for an empty one
+	Index    uint64
+	Entry    leaf.Entry // of the index, with the message as its only item
+
+	Item, Items uint64        // the message's position among the items of the index, and their count
+	ItemPath    []merkle.Hash // from the message to the root of these items
+	Path        []merkle.Hash // from the leaf of the index to the root of the stream
+
+	Certificate
+}
+
+// Message returns the message.
+func (r *Receipt) Message() *leaf.Item { return &r.Entry.Items[0] }
+
+// Certificate is the votes of a supermajority on a head of the stream's tree.
+type Certificate struct {
+	Head   leaf.Head
+	State  merkle.Hash // digest of everything else that the votes cover
+	Domain event.Domain
+	Round  uint64
+	Votes  []event.Vote // exactly a supermajority, by ascending creator
+	Links  []Link       // from the founding list of members to the one that voted
+}
+
+// Link is a change of members, with the domain under which the old members voted for it.
+type Link struct {
+	Domain event.Domain
+	Change *membership.Change
+}

@@ -1,0 +1,3 @@
+package listener
+
+func fileLimit() (files int, bounded bool) { return 0, false }

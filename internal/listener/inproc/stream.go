@@ -1,0 +1,181 @@
+package inproc
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"time"
+)
+
+// capacity in bytes is how much one direction holds before its writer waits. The memory is taken as it is needed.
+const capacity = 64 << 10
+
+// stream is one direction of a connection.
+type stream struct {
+	mu       sync.Mutex
+	change   sync.Cond // on mu
+	buf      []byte    // what was written and not read begins at start; guarded by mu
+	start    int       // guarded by mu
+	ended    bool      // the writer has closed; guarded by mu
+	closed   bool      // the reader has; guarded by mu
+	readBy   deadline  // guarded by mu
+	writeBy  deadline  // guarded by mu
+	waitings int       // goroutines in wait; guarded by mu
+}
+
+func newStream() *stream {
+	s := &stream{}
+	s.change.L = &s.mu
+	return s
+}
+
+func (s *stream) read(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		switch {
+		case s.closed:
+			return 0, net.ErrClosed
+		case s.readBy.passed():
+			return 0, os.ErrDeadlineExceeded
+		case len(p) == 0:
+			return 0, nil
+		case s.start < len(s.buf):
+			return s.take(p), nil
+		case s.ended:
+			return 0, io.EOF
+		}
+		s.wait(&s.readBy)
+	}
+}
+
+// take reads from the buffer, which is not empty; mu is held.
+func (s *stream) take(p []byte) int {
+	n := copy(p, s.buf[s.start:])
+	s.start += n
+	if s.start == len(s.buf) {
+		s.buf, s.start = s.buf[:0], 0
+	}
+	s.signal()
+	return n
+}
+
+func (s *stream) write(p []byte) (written int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		switch {
+		case s.ended:
+			return written, net.ErrClosed
+		case s.closed:
+			return written, io.ErrClosedPipe
+		case s.writeBy.passed():
+			return written, os.ErrDeadlineExceeded
+		case written == len(p):
+			return written, nil
+		}
+		room := capacity - (len(s.buf) - s.start)
+		if room == 0 {
+			s.wait(&s.writeBy)
+			continue
+		}
+		n := min(room, len(p)-written)
+		s.put(p[written : written+n])
+		if written += n; written == len(p) {
+			return written, nil
+		}
+	}
+}
+
+// put appends to the buffer; mu is held.
+func (s *stream) put(p []byte) {
+	if s.start > 0 && len(s.buf)+len(p) > cap(s.buf) {
+		s.buf = s.buf[:copy(s.buf, s.buf[s.start:])]
+		s.start = 0
+	}
+	s.buf = append(s.buf, p...)
+	s.signal()
+}
+
+// wait waits until something has changed or the deadline may have passed; mu is held.
+func (s *stream) wait(d *deadline) {
+	d.arm(s)
+	s.waitings++
+	s.change.Wait()
+	s.waitings--
+}
+
+// signal wakes who waits; mu is held.
+func (s *stream) signal() {
+	if s.waitings > 0 {
+		s.change.Broadcast()
+	}
+}
+
+// closeWriter lets the reader have what is left, and then io.EOF.
+func (s *stream) closeWriter() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = true
+	s.writeBy.disarm()
+	s.signal()
+}
+
+// closeReader drops what is left.
+func (s *stream) closeReader() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.buf, s.start = nil, 0
+	s.readBy.disarm()
+	s.signal()
+}
+
+func (s *stream) setReadDeadline(t time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readBy.at = t
+	s.signal()
+}
+
+func (s *stream) setWriteDeadline(t time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writeBy.at = t
+	s.signal()
+}
+
+// deadline is that of a stream's reader or writer. Most are put off long before they pass, and cost no timer: there is
+// one only while somebody waits, and it is set anew only when it has fired or would be late.
+type deadline struct {
+	at    time.Time // zero: none
+	timer *time.Timer
+	fires time.Time // zero: it does not
+}
+
+func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
+
+// arm sees to it that who waits on the stream is woken at the deadline, or sooner; the stream's mu is held.
+func (d *deadline) arm(s *stream) {
+	if d.at.IsZero() || !d.fires.IsZero() && !d.fires.After(d.at) {
+		return
+	}
+	d.fires = d.at
+	if d.timer != nil {
+		d.timer.Reset(time.Until(d.at))
+		return
+	}
+	d.timer = time.AfterFunc(time.Until(d.at), func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		d.fires = time.Time{}
+		s.signal()
+	})
+}
+
+func (d *deadline) disarm() {
+	if d.timer != nil {
+		d.timer.Stop()
+	}
+}

@@ -1,0 +1,98 @@
+// Package listener finds out who has the port that a listener wants.
+package listener
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+// ExplainInUse adds to the error of a listener that does not get its port who has it, or why, and the flag that sets another one.
+func ExplainInUse(err error, flag string) error {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return hint.With(err, "stop %s, or choose another port with --%s", PortHolder(err), flag)
+	case errors.Is(err, syscall.EACCES):
+		return hint.With(err, "ports below 1024 are for privileged programs; choose another with --%s", flag)
+	}
+	return err
+}
+
+// PortHolder names the process that has the port which an error of a listener is about. Linux tells that of the user's own processes, and
+// root of all.
+func PortHolder(err error) string {
+	if at, ok := errors.AsType[*net.OpError](err); ok && at.Addr != nil {
+		listened := at.Addr.String()
+		if strings.HasPrefix(listened, ":") {
+			listened = "[::]" + listened
+		}
+		if addr, err := netip.ParseAddrPort(listened); err == nil {
+			if name := holder(sockets(at.Net, addr)); name != "" {
+				return name
+			}
+		}
+	}
+	return "the program that uses it"
+}
+
+// sockets returns links to the sockets that keep a listener from the address, as they are in /proc/PID/fd [proc_pid_net(5)].
+func sockets(network string, wanted netip.AddrPort) (links []string) {
+	network = strings.TrimRight(network, "46")
+	for _, file := range []string{network, network + "6"} {
+		table, _ := os.ReadFile("/proc/net/" + file) // there is none on other systems
+		for line := range strings.Lines(string(table)) {
+			fields := strings.Fields(line)
+			if len(fields) < 10 || network == "tcp" && fields[3] != "0A" { // TCP_LISTEN
+				continue
+			}
+			if has, ok := parse(fields[1]); ok && has.Port() == wanted.Port() &&
+				(has.Addr() == wanted.Addr().Unmap() || has.Addr().IsUnspecified() || wanted.Addr().IsUnspecified()) {
+				links = append(links, "socket:["+fields[9]+"]")
+			}
+		}
+	}
+	return links
+}
+
+// parse reads an address like 0100007F:075B: words of four bytes in the machine's order, and the port.
+func parse(s string) (netip.AddrPort, bool) {
+	host, port, _ := strings.Cut(s, ":")
+	words, err := hex.DecodeString(host)
+	number, portErr := strconv.ParseUint(port, 16, 16)
+	if err != nil || portErr != nil || len(words)%4 != 0 {
+		return netip.AddrPort{}, false
+	}
+	var b []byte
+	for word := range slices.Chunk(words, 4) {
+		b = binary.NativeEndian.AppendUint32(b, binary.BigEndian.Uint32(word))
+	}
+	ip, ok := netip.AddrFromSlice(b)
+	return netip.AddrPortFrom(ip.Unmap(), uint16(number)), ok
+}
+
+// holder returns the name and number of a process that has one of the sockets, "" if none is seen.
+func holder(links []string) string {
+	if len(links) == 0 {
+		return ""
+	}
+	files, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	for _, file := range files {
+		if link, err := os.Readlink(file); err == nil && slices.Contains(links, link) {
+			process := filepath.Dir(filepath.Dir(file))
+			name, _ := os.ReadFile(filepath.Join(process, "comm"))
+			return fmt.Sprintf("%s (process %s)", strings.TrimSpace(string(name)), filepath.Base(process))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package iplimit
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// Config has the limits of a Guard.
+type Config struct {
+	// MaxConnections limits the open connections of one address; 0: no limit.
+	MaxConnections int
+	// BanAfter is the number of offences within a minute that bans an address; 0: never.
+	BanAfter int
+	// BanTime is the duration of a ban.
+	BanTime time.Duration
+
+	Log *zap.Logger      // nil: silent
+	Now func() time.Time // nil: time.Now
+}
+
+// Guard limits clients by their address.
+type Guard struct {
+	config   Config
+	refusals *zap.Logger
+
+	mu       sync.Mutex
+	open     map[netip.Prefix]int // connections; guarded by mu
+	offences offences             // guarded by mu
+	bans     bans                 // guarded by mu
+	stats    Stats                // guarded by mu
+	lastLine time.Time            // when a ban was last logged; guarded by mu
+	unlogged int                  // bans since then; guarded by mu
+}
+
+// Stats has the counters since New.
+type Stats struct {
+	Banned  int    // addresses banned now
+	Bans    uint64 // bans since New
+	Refused uint64 // connections refused because of a ban
+	Crowded uint64 // connections refused because their address had too many
+}
+
+// New returns a Guard.
+func New(config Config) *Guard {
+	if config.Log == nil {
+		config.Log = zap.NewNop()
+	}
+	if config.Now == nil {
+		config.Now = time.Now
+	}
+	return &Guard{config: config, refusals: logging.Limit(config.Log), open: map[netip.Prefix]int{}, bans: bans{until: map[netip.Prefix]time.Time{}}}
+}
+
+// owner returns the network that is counted as one client; ok is false without an address, as over a Unix socket.
+func owner(from netip.Addr) (p netip.Prefix, ok bool) {
+	from = from.Unmap().WithZone("")
+	bits := 64
+	if from.Is4() {
+		bits = 32
+	}
+	p, err := from.Prefix(bits)
+	return p, err == nil && from.IsValid()
+}
+
+// Offend records an offence of an address, and reports whether the address is banned.
+func (g *Guard) Offend(from netip.Addr) bool {
+	who, ok := owner(from)
+	if !ok || g.config.BanAfter == 0 {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.config.Now()
+	if g.bans.hold(who, now) {
+		return true
+	}
+	if g.offences.count(who, now) < g.config.BanAfter {
+		return false
+	}
+	g.offences.forget(who)
+	g.bans.add(who, now, now.Add(g.config.BanTime))
+	g.stats.Bans++
+	g.logBan(who, now)
+	return true
+}
+
+// Banned reports whether an address is banned.
+func (g *Guard) Banned(from netip.Addr) bool {
+	who, ok := owner(from)
+	if !ok || g.config.BanAfter == 0 {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.bans.hold(who, g.config.Now())
+}
+
+// logInterval is the minimum time between two log lines about bans.
+const logInterval = time.Second
+
+// logBan logs a ban, unless there are too many. The caller holds mu.
+func (g *Guard) logBan(who netip.Prefix, now time.Time) {
+	if now.Sub(g.lastLine) < logInterval {
+		g.unlogged++
+		return
+	}
+	g.config.Log.Warn("address banned for a while", zap.Stringer("address", who),
+		zap.Duration("time", g.config.BanTime), zap.Int("not_logged_before", g.unlogged))
+	g.lastLine, g.unlogged = now, 0
+}
+
+// Stats returns the counters.
+func (g *Guard) Stats() Stats {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.stats
+	s.Banned = g.bans.number(g.config.Now())
+	return s
+}

@@ -1,0 +1,107 @@
+package iplimit
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+
+	"go.uber.org/zap"
+)
+
+// Listen returns a listener that passes on permitted connections of inner and closes the others without a byte. Only
+// connections for which watched is true are checked; nil means all. Use it as close to the socket as the client's own
+// address is known, so that refusals cost no handshake.
+func (g *Guard) Listen(inner net.Listener, watched func(net.Conn) bool) net.Listener {
+	if g.config.MaxConnections == 0 && g.config.BanAfter == 0 {
+		return inner
+	}
+	return &listener{inner, g, watched}
+}
+
+type listener struct {
+	net.Listener
+	guard   *Guard
+	watched func(net.Conn) bool
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		who, ok := owner(Address(c))
+		if !ok || l.watched != nil && !l.watched(c) {
+			return c, nil
+		}
+		if l.guard.enter(who) {
+			return &conn{Conn: c, leave: sync.OnceFunc(func() { l.guard.leave(who) })}, nil
+		}
+		c.Close()
+	}
+}
+
+// enter counts a connection, if it is permitted.
+func (g *Guard) enter(who netip.Prefix) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch most := g.config.MaxConnections; {
+	case g.bans.hold(who, g.config.Now()):
+		g.stats.Refused++
+		return false
+	case most > 0 && g.open[who] >= most:
+		g.stats.Crowded++
+		g.refusals.Info("connection refused, too many from its address", zap.Stringer("address", who), zap.Int("connections", most))
+		return false
+	}
+	g.open[who]++
+	return true
+}
+
+// leave undoes enter.
+func (g *Guard) leave(who netip.Prefix) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.open[who]--; g.open[who] == 0 {
+		delete(g.open, who)
+	}
+}
+
+// Address returns a connection's remote IP address, or zero if it has none.
+func Address(c net.Conn) netip.Addr {
+	known, ok := c.RemoteAddr().(interface{ AddrPort() netip.AddrPort })
+	if !ok {
+		return netip.Addr{}
+	}
+	return known.AddrPort().Addr().Unmap().WithZone("")
+}
+
+// conn is a connection that is counted until it is closed.
+type conn struct {
+	net.Conn
+	leave func()
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	defer c.leave()
+	return c.Conn.Close()
+}
+
+// CloseWrite closes the sending side, if the connection supports that.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// ClientName returns the name that the client has proven, or "".
+func (c *conn) ClientName() string {
+	if named, ok := c.Conn.(interface{ ClientName() string }); ok {
+		return named.ClientName()
+	}
+	return ""
+}

@@ -1,0 +1,94 @@
+package iplimit
+
+import (
+	"net/netip"
+	"time"
+)
+
+const (
+	// window is how long an offence counts.
+	window = time.Minute
+	// size of one of the two generations of offences
+	generation = 1 << 15
+	// maximum number of banned addresses
+	mostBans = 1 << 16
+)
+
+// offences counts the offences of addresses. It has two generations: when the young one is full, it replaces the old
+// one. So at least the last 32,768 addresses are known, with bounded memory.
+type offences struct{ young, old map[netip.Prefix]tally }
+
+// tally counts an address's offences within a window that began with the first of them.
+type tally struct {
+	since time.Time
+	n     int
+}
+
+// count counts an offence and returns how many there were within the window.
+func (o *offences) count(who netip.Prefix, now time.Time) int {
+	t, known := o.young[who]
+	if !known {
+		t = o.old[who]
+	}
+	if now.Sub(t.since) > window {
+		t = tally{since: now}
+	}
+	t.n++
+	if o.young == nil || !known && len(o.young) >= generation {
+		o.old, o.young = o.young, map[netip.Prefix]tally{}
+	}
+	o.young[who] = t
+	return t.n
+}
+
+func (o *offences) forget(who netip.Prefix) {
+	delete(o.young, who)
+	delete(o.old, who)
+}
+
+// bans holds the banned addresses. All bans have the same length, so they end in the order in which they began.
+type bans struct {
+	until map[netip.Prefix]time.Time
+	order []netip.Prefix // oldest first
+}
+
+// add bans an address that is not banned. If there are too many bans, the oldest one ends.
+func (b *bans) add(who netip.Prefix, now, until time.Time) {
+	b.end(now)
+	if len(b.order) >= mostBans {
+		b.drop(1)
+	}
+	b.until[who] = until
+	b.order = append(b.order, who)
+}
+
+func (b *bans) hold(who netip.Prefix, now time.Time) bool {
+	b.end(now)
+	_, banned := b.until[who]
+	return banned
+}
+
+// number returns the number of bans.
+func (b *bans) number(now time.Time) int {
+	b.end(now)
+	return len(b.order)
+}
+
+// end drops expired bans.
+func (b *bans) end(now time.Time) {
+	over := 0
+	for over < len(b.order) && !b.until[b.order[over]].After(now) {
+		over++
+	}
+	b.drop(over)
+}
+
+// drop drops the n oldest bans.
+func (b *bans) drop(n int) {
+	for _, who := range b.order[:n] {
+		delete(b.until, who)
+	}
+	if b.order = b.order[n:]; len(b.order) == 0 {
+		b.order = nil
+	}
+}

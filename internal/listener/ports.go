@@ -1,0 +1,269 @@
+// Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix socket.
+package listener
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"runtime"
+	"slices"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
+	"github.com/foxmq/foxmq/internal/listener/quic"
+	"github.com/foxmq/foxmq/internal/listener/websocket"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// Set is the listeners that are open.
+type Set struct {
+	cfg          Config
+	open         []net.Listener
+	addrs        map[string]net.Addr   // by the names of Addr
+	certificates *Certificates         // nil: no listener needs any
+	handshakes   *Handshakes           // of the listeners with TLS
+	proxied      []*Proxied            // below the listeners
+	websockets   []*websocket.Listener // of the listeners, those that have to be run
+	quic         *quic.Listener        // the same; nil: off
+
+	adminCertificates *Certificates // nil: the admin listener has none of its own
+}
+
+// Open opens the listeners that the configuration asks for, or none.
+func Open(cfg Config) (*Set, error) {
+	s := &Set{
+		cfg: cfg, addrs: map[string]net.Addr{},
+		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // the other half is for who is in
+	}
+	if err := s.openAll(); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Check reads the certificates that Open would read, but for the node's own, which it may have to make.
+func Check(cfg Config) error {
+	_, adminErr := cfg.adminCertificates()
+	if !cfg.tls() {
+		return adminErr
+	}
+	_, err := NewCertificates(cfg.certificates())
+	if errors.Is(err, ErrNone) {
+		return adminErr
+	}
+	return errors.Join(err, adminErr)
+}
+
+func (s *Set) openAll() (err error) {
+	if s.adminCertificates, err = s.cfg.adminCertificates(); err != nil {
+		return err
+	}
+	if s.cfg.tls() {
+		if err := s.certify(); err != nil {
+			return err
+		}
+	}
+	if s.cfg.ProxyProtocol && len(s.cfg.TrustedProxies) == 0 {
+		s.cfg.Log.Named("mqtt::listener").Warn("no trusted proxies are named, so the PROXY protocol is believed from anybody")
+	}
+	cfg := &s.cfg
+	for _, kind := range []struct {
+		name   string
+		flag   string // of its port
+		wanted bool
+		open   func() error
+	}{
+		{"mqtt", "mqtt-addr", true, func() error { return s.openMQTT("MQTT clients", "mqtt::broker", cfg.MQTTAddr, nil) }},
+		{"mqtts", "mqtts-addr", cfg.MQTTS, func() error { return s.openMQTT("MQTT clients over TLS", "mqtt::tls", cfg.MQTTSAddr, s.certificates) }},
+		{"ws", "websockets-addr", cfg.WebSockets, func() error { return s.openWeb("WebSockets", "mqtt::websocket", cfg.WebSocketsAddr, nil) }},
+		{"wss", "secure-websockets-addr", cfg.SecureWebSockets, func() error {
+			return s.openWeb("WebSockets over TLS", "mqtt::websocket", cfg.SecureWebSocketsAddr, s.certificates)
+		}},
+		{"quic", "quic-addr", cfg.QUIC, s.openQUIC},
+		{"unix", "", cfg.UnixSocket != "", s.openUnix},
+	} {
+		if !kind.wanted {
+			continue
+		}
+		if err := kind.open(); err != nil {
+			if kind.flag != "" {
+				err = ExplainInUse(err, kind.flag)
+			}
+			return err
+		}
+		s.addrs[kind.name] = s.open[len(s.open)-1].Addr()
+	}
+	return nil
+}
+
+// certify gets what the TLS listeners show.
+func (s *Set) certify() (err error) {
+	cfg, log := &s.cfg, s.cfg.Log.Named("tls")
+	var own *Own
+	if cfg.TLSCertFile == "" {
+		var addresses []string
+		if cfg.MQTTS {
+			addresses = append(addresses, cfg.MQTTSAddr)
+		}
+		if cfg.SecureWebSockets {
+			addresses = append(addresses, cfg.SecureWebSocketsAddr)
+		}
+		if cfg.QUIC {
+			addresses = append(addresses, cfg.QUICAddr)
+		}
+		if cfg.adminShares() {
+			addresses = append(addresses, cfg.AdminAddr)
+		}
+		if own, err = NewOwn(OwnConfig{
+			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
+			Names: Names(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, everywhere), Log: log,
+		}); err != nil {
+			return err
+		}
+	}
+	files := cfg.certificates()
+	files.Own = own
+	s.certificates, err = NewCertificates(files)
+	return err
+}
+
+// everywhere reports whether a listener with the address has all addresses of the machine.
+func everywhere(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// openMQTT opens a listener for MQTT over TCP, or, with certificates, over TLS.
+func (s *Set) openMQTT(what, name, addr string, certificates *Certificates) error {
+	l, err := s.listenTCP(what, name, addr)
+	if err != nil {
+		return err
+	}
+	if s.cfg.ProxyProtocol {
+		proxied := Proxy(l, ProxyConfig{
+			Trusted: s.cfg.TrustedProxies, Timeout: s.cfg.ConnectTimeout, Refused: s.refusal(name),
+		})
+		s.proxied = append(s.proxied, proxied)
+		l = proxied
+	}
+	l = s.cfg.Guard.Listen(l, nil)
+	if certificates != nil {
+		l = s.handshakes.Listen(l, certificates.TLS(), s.cfg.TLSUsernameFromCert)
+	}
+	s.add(l)
+	return nil
+}
+
+// refusal returns what is said of a connection whose PROXY header is not taken.
+func (s *Set) refusal(name string) func(net.Conn, error) {
+	log := logging.Limit(s.cfg.Log.Named(name))
+	return func(conn net.Conn, why error) {
+		level := zap.InfoLevel
+		if errors.Is(why, io.EOF) { // a health check that only connects
+			level = zap.DebugLevel
+		}
+		log.Log(level, "connection refused", zap.Stringer("remote_addr", conn.RemoteAddr()), zap.Error(why))
+	}
+}
+
+// openWeb opens a listener for WebSockets, over TLS if there are certificates.
+func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error {
+	l, err := s.listenTCP(what, name, addr)
+	if err != nil {
+		return err
+	}
+	l = s.cfg.Guard.Listen(l, func(conn net.Conn) bool { return !s.fromProxy(conn) })
+	if certificates != nil {
+		l = s.handshakes.Listen(l, certificates.WebTLS(), false)
+	}
+	web := websocket.New(l, websocket.Config{
+		Origins: s.cfg.WebSocketsOrigins, TrustedProxies: s.cfg.TrustedProxies, HandshakeTimeout: s.cfg.ConnectTimeout,
+		Silent: s.cfg.Silent,
+	})
+	s.websockets = append(s.websockets, web)
+	s.add(s.cfg.Guard.Listen(web, isForwarded))
+	return nil
+}
+
+// fromProxy tells whether a connection is that of a proxy, whose clients' addresses count, and not its own.
+func (s *Set) fromProxy(conn net.Conn) bool {
+	from := iplimit.Address(conn)
+	return slices.ContainsFunc(s.cfg.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(from) })
+}
+
+// isForwarded tells whether a connection has the address that a proxy has told.
+func isForwarded(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }
+
+func (s *Set) openUnix() error {
+	l, err := Unix(s.cfg.UnixSocket)
+	if err != nil {
+		return fmt.Errorf("listen on Unix socket: %w", err)
+	}
+	s.announce("mqtt::unix", l)
+	s.add(l)
+	return nil
+}
+
+// listenTCP opens a listener and says so in the log under that name. Go turns on TCP's keep-alive probes, which find out
+// that a client has gone that need not speak.
+func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen for %s: %w", what, err)
+	}
+	s.announce(name, l)
+	return l, nil
+}
+
+func (s *Set) announce(name string, l net.Listener) {
+	s.cfg.Log.Named(name).Info("listening for connections", zap.Stringer("listen_addr", l.Addr()))
+}
+
+func (s *Set) add(l net.Listener) { s.open = append(s.open, l) }
+
+// Run runs what the listeners need besides being served, until ctx ends.
+func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
+	for _, web := range s.websockets {
+		group.Go(func() error { return web.Run(ctx) })
+	}
+	if s.quic != nil {
+		group.Go(func() error { return s.quic.Run(ctx) })
+	}
+	for _, certificates := range s.allCertificates() {
+		group.Go(func() error { return certificates.Run(ctx) })
+	}
+}
+
+// Reload reads the certificates again.
+func (s *Set) Reload() {
+	for _, certificates := range s.allCertificates() {
+		certificates.Reload()
+	}
+}
+
+func (s *Set) allCertificates() []*Certificates {
+	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates}, func(c *Certificates) bool { return c == nil })
+}
+
+// Addr returns where a listener listens: mqtt, mqtts, ws, wss, quic or unix. It is nil if there is none.
+func (s *Set) Addr(name string) net.Addr { return s.addrs[name] }
+
+// All returns the listeners, for whoever serves them.
+func (s *Set) All() []net.Listener { return s.open }
+
+// Close closes the listeners again that nobody has served.
+func (s *Set) Close() {
+	for _, l := range s.open {
+		_ = l.Close()
+	}
+}

@@ -1,0 +1,39 @@
+//go:build unix
+
+package listener
+
+import (
+	"net"
+	"syscall"
+	"testing"
+
+	"go.uber.org/zap"
+)
+
+// A client that asks for no keep alive may be silent; that it has gone, TCP must find out.
+func TestTCPProbesSilentClients(t *testing.T) {
+	l, err := (&Set{cfg: Config{Log: zap.NewNop()}}).listenTCP("clients", "test", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	probes := 0
+	err = raw.Control(func(fd uintptr) { probes, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_KEEPALIVE) })
+	if err != nil || probes == 0 {
+		t.Errorf("keep-alive probes %d, %v", probes, err)
+	}
+}

@@ -1,0 +1,108 @@
+package quic
+
+import (
+	"crypto/tls"
+	"errors"
+	"time"
+
+	"github.com/quic-go/quic-go"
+	"go.uber.org/zap"
+)
+
+// Protocol is the ALPN name of MQTT, which a client must offer.
+const Protocol = "mqtt"
+
+// maxStreams is how many streams a client may open on a connection. The first carries MQTT, the others are refused; one
+// more ends the connection (STREAM_LIMIT_ERROR, RFC 9000 §4.6).
+const maxStreams = 8
+
+// Receive windows in bytes. They start small, so that many clients from which nobody reads cannot fill the memory, and
+// grow for clients that are read fast.
+const (
+	firstWindow = 32 << 10
+	maxWindow   = 1 << 20
+)
+
+// keepAlive is the silence after which a connection is probed. Many NATs drop UDP bindings after 30 s (RFC 9308 §3.2).
+const keepAlive = 20 * time.Second
+
+// smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). quic-go's default of 1,280 exceeds the
+// MTU of some tunnels; larger sizes are discovered later in either case.
+const smallestPacket = 1200
+
+// Config configures a Listener. Zero fields stand for their defaults.
+type Config struct {
+	// TLS has the server's certificate; required. Its ALPN protocols are ignored, and only TLS 1.3 is used.
+	TLS *tls.Config
+	// ClientName returns the name that the client's certificate has proven, or "". Nil: no client has one.
+	ClientName func(tls.ConnectionState) string
+	// HandshakeTimeout limits the handshake, and then the wait for the stream. Default 10 s.
+	HandshakeTimeout time.Duration
+	// IdleTimeout is how long a client may be silent, without even answering QUIC's probes, before its connection ends;
+	// the client may choose less. It should be at least the longest timeout of MQTT's keep alive. Default 2 h.
+	IdleTimeout time.Duration
+	// MaxHandshakes limits the connections without a stream. More are refused (CONNECTION_REFUSED). Default 4,096.
+	MaxHandshakes int
+	// ValidateFrom is the number of such connections from which new ones must prove their address (RFC 9000 §8.1.2).
+	// That costs a round trip, but stops forged addresses. Default 128.
+	ValidateFrom int
+	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3); nil: it
+	// cannot.
+	ResetKey *[32]byte
+	Log      *zap.Logger // nil: silent
+}
+
+// withDefaults returns a copy with defaults for zero fields.
+func (c Config) withDefaults() (Config, error) {
+	if c.TLS == nil {
+		return c, errors.New("listen for QUIC: no TLS configuration")
+	}
+	orDefault(&c.HandshakeTimeout, 10*time.Second)
+	orDefault(&c.IdleTimeout, 2*time.Hour)
+	orDefault(&c.MaxHandshakes, 4096)
+	orDefault(&c.ValidateFrom, 128)
+	if c.Log == nil {
+		c.Log = zap.NewNop()
+	}
+	return c, nil
+}
+
+func orDefault[T int | time.Duration](field *T, value T) {
+	if *field == 0 {
+		*field = value
+	}
+}
+
+// quic returns the configuration for quic-go, which allows a handshake twice the idle time.
+func (c *Config) quic() *quic.Config {
+	return &quic.Config{
+		InitialPacketSize:              smallestPacket,
+		HandshakeIdleTimeout:           c.HandshakeTimeout / 2,
+		MaxIdleTimeout:                 c.IdleTimeout,
+		KeepAlivePeriod:                keepAlive,
+		InitialStreamReceiveWindow:     firstWindow,
+		MaxStreamReceiveWindow:         maxWindow,
+		InitialConnectionReceiveWindow: 2 * firstWindow,
+		MaxConnectionReceiveWindow:     maxWindow + firstWindow,
+		MaxIncomingStreams:             maxStreams,
+		MaxIncomingUniStreams:          -1, // none
+		RequireStreamCreditRelease:     true,
+	}
+}
+
+// serverTLS returns a copy of c for MQTT over QUIC.
+func serverTLS(c *tls.Config) *tls.Config {
+	c = c.Clone()
+	c.NextProtos = []string{Protocol}
+	c.MinVersion = tls.VersionTLS13
+	if choose := c.GetConfigForClient; choose != nil {
+		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			chosen, err := choose(hello)
+			if chosen == nil || err != nil {
+				return nil, err
+			}
+			return serverTLS(chosen), nil
+		}
+	}
+	return c
+}

@@ -1,0 +1,89 @@
+package quic
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/quic-go/quic-go"
+)
+
+// How long a connection stays open after CloseWrite and Close, unless the client ends it: the last data may still have
+// to be sent again.
+const (
+	leastLastWords = 250 * time.Millisecond
+	mostLastWords  = 2 * time.Second
+)
+
+// maxAckDelay is how long a client may delay an acknowledgement (RFC 9000 §18.2).
+const maxAckDelay = 25 * time.Millisecond
+
+// Conn is the only stream of a QUIC connection, as a net.Conn.
+type Conn struct {
+	conn   *quic.Conn
+	stream *quic.Stream
+	name   string
+	said   atomic.Bool // CloseWrite was called
+}
+
+// Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or the connection.
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.stream.Read(p)
+	var closed *quic.ApplicationError
+	if errors.As(err, &closed) && closed.Remote {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn. It returns when p has been passed to the network, except for a small buffered rest.
+func (c *Conn) Write(p []byte) (int, error) { return c.stream.Write(p) }
+
+// CloseWrite closes the sending side. It must not be called during a Write.
+func (c *Conn) CloseWrite() error {
+	c.said.Store(true)
+	return c.stream.Close()
+}
+
+// Close implements net.Conn. It ends the connection at once, and written data may be lost; but after CloseWrite it
+// gives the client some time to receive it.
+func (c *Conn) Close() error {
+	if !c.said.Load() {
+		return c.hangUp()
+	}
+	c.stream.CancelRead(codeNormal)
+	if c.conn.Context().Err() == nil {
+		time.AfterFunc(c.lastWords(), func() { _ = c.hangUp() })
+	}
+	return nil
+}
+
+// lastWords returns how long to stay open. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which
+// doubles each time, so this allows for three losses in a row.
+func (c *Conn) lastWords() time.Duration {
+	path := c.conn.ConnectionStats()
+	probe := path.SmoothedRTT + 4*path.MeanDeviation + maxAckDelay
+	return min(max(8*probe, leastLastWords), mostLastWords)
+}
+
+func (c *Conn) hangUp() error { return c.conn.CloseWithError(codeNormal, "") }
+
+// ClientName returns the name that the client's certificate has proven, or "".
+func (c *Conn) ClientName() string { return c.name }
+
+// LocalAddr implements net.Conn.
+func (c *Conn) LocalAddr() net.Addr { return c.conn.LocalAddr() }
+
+// RemoteAddr implements net.Conn. It returns the client's present address, which may change.
+func (c *Conn) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error { return c.stream.SetDeadline(t) }
+
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.stream.SetReadDeadline(t) }
+
+// SetWriteDeadline implements net.Conn. It also applies to a Write in progress.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.stream.SetWriteDeadline(t) }

@@ -1,0 +1,158 @@
+package quic
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/foxmq/foxmq/internal/util/socket"
+)
+
+// Listener is a net.Listener of QUIC connections.
+type Listener struct {
+	config   Config
+	socket   net.PacketConn
+	accepted chan *Conn
+	quit     context.Context // ends with Close
+	stop     context.CancelFunc
+	begun    chan struct{} // closed when inner is set
+	inner    acceptor      // set before begun is closed
+
+	mu      sync.Mutex
+	running bool // Run was called, and will close the socket; guarded by mu
+
+	waiting         atomic.Int64 // connections without a stream
+	acceptors       atomic.Int64 // goroutines waiting for a connection, besides Run's
+	refused         atomic.Uint64
+	refusedStreams  atomic.Uint64
+	connectionGroup sync.WaitGroup // goroutines of present and expected connections
+}
+
+// Stats has a Listener's counters.
+type Stats struct {
+	Waiting        int    `json:"waiting"`         // connections without a stream
+	Refused        uint64 `json:"refused"`         // connection attempts refused for lack of room
+	RefusedStreams uint64 `json:"refused_streams"` // additional streams refused
+}
+
+// Listen opens a UDP socket at addr, host:port. Clients are served once Run is called.
+func Listen(addr string, config Config) (*Listener, error) {
+	config, err := config.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	socket, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return nil, err
+	}
+	l := &Listener{config: config, socket: socket, accepted: make(chan *Conn), begun: make(chan struct{})}
+	l.quit, l.stop = context.WithCancel(context.Background())
+	return l, nil
+}
+
+// Run accepts connections until Close is called or ctx ends, which is not an error, or the socket fails. After Close it
+// waits for all connections to end; when ctx ends, it ends them after a short grace period. It is called once and
+// closes the listener.
+func (l *Listener) Run(ctx context.Context) error {
+	if !l.begin() {
+		return nil
+	}
+	socket.SilenceBufferWarning()
+	defer l.socket.Close()
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	transport := l.transport()
+	inner, err := transport.Listen(serverTLS(l.config.TLS), l.config.quic())
+	if err == nil {
+		socket.CheckBuffers(l.socket, l.config.Log)
+		err = l.accept(inner)
+	}
+	asked := l.quit.Err() != nil
+	_ = l.Close()
+	l.awaitConnections(ctx)
+	_ = transport.Close()
+	l.connectionGroup.Wait()
+	if asked {
+		return nil
+	}
+	return fmt.Errorf("listen for QUIC on %s: %w", l.Addr(), err)
+}
+
+// begin reports whether Run may start, because the listener is not closed.
+func (l *Listener) begin() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running = l.quit.Err() == nil
+	return l.running
+}
+
+// transport returns the QUIC transport of the socket.
+func (l *Listener) transport() *quic.Transport {
+	return &quic.Transport{
+		Conn:                l.socket,
+		StatelessResetKey:   (*quic.StatelessResetKey)(l.config.ResetKey),
+		ConnContext:         l.admit,
+		VerifySourceAddress: func(net.Addr) bool { return l.waiting.Load() >= int64(l.config.ValidateFrom) },
+	}
+}
+
+// awaitConnections waits until all connections have ended, but no longer than mostLastWords after ctx ends.
+func (l *Listener) awaitConnections(ctx context.Context) {
+	ended := make(chan struct{})
+	go func() {
+		l.connectionGroup.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return
+	case <-ctx.Done():
+	}
+	timeout := time.NewTimer(mostLastWords)
+	defer timeout.Stop()
+	select {
+	case <-ended:
+	case <-timeout.C:
+	}
+}
+
+// Accept implements net.Listener. It returns a *Conn whose stream is open.
+func (l *Listener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.accepted:
+		giveBack(conn.conn)
+		return conn, nil
+	case <-l.quit.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. It ends Accept and refuses new connections; accepted ones stay open.
+func (l *Listener) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.quit.Err() != nil {
+		return net.ErrClosed
+	}
+	l.stop()
+	if l.running {
+		return nil
+	}
+	return l.socket.Close()
+}
+
+// Addr implements net.Listener.
+func (l *Listener) Addr() net.Addr { return l.socket.LocalAddr() }
+
+// Stats returns what the listener has counted.
+func (l *Listener) Stats() Stats {
+	return Stats{
+		Waiting:        int(l.waiting.Load()),
+		Refused:        l.refused.Load(),
+		RefusedStreams: l.refusedStreams.Load(),
+	}
+}

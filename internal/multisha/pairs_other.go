@@ -1,5 +1,0 @@
-//go:build !amd64 || purego
-
-package multisha
-
-func (b *Batch) sum(sums []Hash) { b.sumEach(sums) }

@@ -1,0 +1,215 @@
+// Package applier runs the rounds that consensus has decided through the replicated machine, and passes the results to the broker.
+//
+// The node's loop puts rounds into the Backlog. The Applier takes them from there, applies each transaction and appends it to the
+// history. After a batch of transactions it tells the pool which of its own are done, and calls the Consumer.
+//
+// # Concurrency
+//
+// The goroutine that calls Run owns the machine. Others reach it through Calls, and read how far it has come from Progress. Before
+// and after Run, the Applier belongs to the goroutine that starts and stops the node.
+package applier
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/txpool"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace/graph"
+)
+
+// Bounds on one call of Consumer.Applied.
+const (
+	batchResults = 256
+	batchBytes   = 1 << 20 // of transactions, and up to one transaction more
+)
+
+// spacing is the consensus time between two transactions of one event, in ns.
+const spacing = 1000
+
+// keptEffects is the largest capacity of a result's Effects that is kept for reuse.
+const keptEffects = 64
+
+// Consumer receives the results of applied transactions; *broker.Broker is one.
+type Consumer interface {
+	// Applied is called with consecutive results of the stream, on one goroutine, and must not block. The slice
+	// and its Effects are valid until it returns, and so are messages unless they are kept (replica.Message.Keep).
+	Applied(results []replica.Result)
+}
+
+// History records the ordered stream.
+type History interface {
+	// Append is called after each transaction, also during a replay. It must not block.
+	Append(m *replica.Machine, r *replica.Result)
+}
+
+// Node is what the node does about the state as it changes. No message passes through it.
+type Node interface {
+	// Ended reports whether the graph has ended. Later rounds are dropped.
+	Ended() bool
+	// Watch is called with each batch before the Consumer is.
+	Watch(m *replica.Machine, results []replica.Result)
+	// Vote is called after each round that has a snapshot, also during a replay.
+	Vote(a *Applier, s *Stage)
+}
+
+// Config configures an Applier. All fields must be set; the Consumer only for Run.
+type Config struct {
+	List    *membership.List       // the members whose events are applied
+	Self    int                    // this node's number; -1: it is no member
+	Signed  func(*event.Word) bool // see replica.Machine.Trust
+	Durable bool                   // there are checkpoints, which need the Changes
+
+	Backlog  *Backlog
+	Calls    Calls
+	Progress *Progress
+
+	Node     Node
+	History  History
+	Pool     *txpool.Pool
+	Graph    *graph.Recorder
+	Consumer Consumer
+}
+
+// Applier applies the rounds of one list of members.
+type Applier struct {
+	cfg     Config
+	machine *replica.Machine
+	round   uint64            // the last one that was applied
+	time    int64             // consensus time of the last transaction up to there; an event without any counts as one
+	changes map[string][]byte // see Changes
+	changed int               // see ChangedBytes
+
+	results []replica.Result              // the batch so far, with the Effects' memory kept beyond its length
+	loans   [batchResults]replica.Publish // space for its messages
+	bytes   int                           // of the transactions in the batch
+	done    int                           // weight of the events that were applied since the last batch
+	effects []byte                        // of the event so far, in canonical form
+}
+
+// New returns an Applier that begins with the machine, before the first round.
+func New(cfg Config, m *replica.Machine) *Applier {
+	a := &Applier{cfg: cfg, results: make([]replica.Result, 0, batchResults), changes: map[string][]byte{}}
+	a.Adopt(m, 0, 0)
+	return a
+}
+
+// Run applies rounds and serves calls until ctx is done. Its only error is level.ErrUnsupported.
+func (a *Applier) Run(ctx context.Context) error {
+	for !a.Beyond() {
+		select {
+		case <-ctx.Done():
+			return nil
+		case c := <-a.cfg.Calls:
+			c.serve(a)
+		case <-a.cfg.Backlog.ready:
+			a.rounds(ctx)
+		}
+	}
+	return level.ErrUnsupported
+}
+
+// rounds applies the rounds in the backlog, until ctx is done.
+func (a *Applier) rounds(ctx context.Context) {
+	for _, s := range a.cfg.Backlog.take() {
+		if a.cfg.Node.Ended() {
+			a.done += s.weight()
+			continue
+		}
+		for i := range s.Events {
+			if ctx.Err() != nil {
+				a.flush()
+				return
+			}
+			a.event(&s.Events[i], a.flush)
+			a.done += weight(&s.Events[i])
+		}
+		a.pass(&s)
+	}
+	a.flush()
+	if a.cfg.Backlog.Bytes() == 0 {
+		a.cfg.Pool.Idle()
+	}
+}
+
+// event applies an event's transactions, and adds it to the hash of the stream. It calls full whenever the batch is.
+func (a *Applier) event(o *consensus.Ordered, full func()) {
+	if o.Event.Transactions() == 0 {
+		return
+	}
+	creator := a.cfg.List.Members[o.Event.Creator].Number
+	a.cfg.Graph.Applying(o.Event, a.machine.Index()+1)
+	a.machine.Enter(o.Event.ID())
+	a.effects = a.effects[:0]
+	o.Event.EachTransaction(func(i int, tx []byte) {
+		if a.Beyond() {
+			return
+		}
+		a.results = a.results[:len(a.results)+1]
+		r := &a.results[len(a.results)-1]
+		a.machine.Apply(o.Time+int64(i)*spacing, creator, tx, r)
+		a.cfg.History.Append(a.machine, r)
+		a.effects = r.AppendDigest(a.effects)
+		if a.bytes += len(tx); len(a.results) == batchResults || a.bytes >= batchBytes {
+			full()
+		}
+	})
+	chain := &a.cfg.Progress.Chain
+	chain.Store(chain.Load().Next(o, a.machine.Index(), a.effects))
+}
+
+// flush gives the batch to the Consumer, and then serves calls that wait.
+func (a *Applier) flush() {
+	if len(a.results) > 0 {
+		a.cfg.Pool.Complete(a.results, a.cfg.Self)
+		a.cfg.Node.Watch(a.machine, a.results)
+		a.cfg.Graph.Applied(a.results)
+		a.cfg.Consumer.Applied(a.results)
+		a.cfg.Progress.Show(a.machine)
+		a.release()
+	}
+	a.cfg.Backlog.Done(a.done) // when the pool knows: what it has in events is in the backlog, or elsewhere
+	a.done = 0
+	a.cfg.Calls.serveSome(a)
+}
+
+// release empties the batch and drops its references to messages and tokens.
+func (a *Applier) release() {
+	for i := range a.results {
+		effects := a.results[i].Effects
+		clear(effects)
+		if cap(effects) > keptEffects {
+			effects = nil
+		}
+		a.results[i] = replica.Result{Effects: effects}
+	}
+	clear(a.loans[:len(a.results)])
+	a.machine.Lend(a.loans[:])
+	a.results, a.bytes = a.results[:0], 0
+}
+
+// pass records that a round has been applied.
+func (a *Applier) pass(s *Stage) {
+	a.round = s.Number
+	if last := len(s.Events) - 1; last >= 0 {
+		a.time = s.Events[last].Time + spacing*int64(max(0, s.Events[last].Event.Transactions()-1))
+	}
+	if s.Snapshot != nil && !a.Beyond() {
+		a.cfg.Node.Vote(a, s)
+	}
+}
+
+// Replay applies a round of the log, before Run. The results are dropped, since nobody is connected yet.
+func (a *Applier) Replay(s *Stage) {
+	for i := range s.Events {
+		a.event(&s.Events[i], a.release)
+	}
+	a.release()
+	a.pass(s)
+}
+
+// Beyond reports whether the machine is at a higher level than this program supports. Then nothing more is applied or voted on.
+func (a *Applier) Beyond() bool { return a.machine.Level() > level.Highest }

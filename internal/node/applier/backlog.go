@@ -1,0 +1,117 @@
+package applier
+
+import (
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+)
+
+// Bounds on the backlog in bytes of payload and EventOverhead for each event.
+const (
+	SoftBacklog   = 8 << 20  // from here on no own payload goes into events
+	HardBacklog   = 64 << 20 // from here on nothing is taken from the peers' mailboxes
+	EventOverhead = 512
+)
+
+// Stage is a decided round on its way to the machine.
+type Stage struct {
+	consensus.Round
+	Snapshot *driver.Snapshot // after the round; nil except where members vote
+	Segment  uint64           // of the log that begins after the snapshot; 0: none
+}
+
+// Stages combines the rounds and snapshots of Ready. The segment, unless it is 0, begins after the last snapshot.
+func Stages(r *driver.Ready, segment uint64) []Stage {
+	list := make([]Stage, len(r.Ordered))
+	snapshots := r.Snapshots
+	for i := range r.Ordered {
+		list[i].Round = r.Ordered[i]
+		if len(snapshots) == 0 || snapshots[0].Round != list[i].Number {
+			continue
+		}
+		snapshot := snapshots[0] // the slice is the driver's
+		list[i].Snapshot = &snapshot
+		if snapshots = snapshots[1:]; len(snapshots) == 0 {
+			list[i].Segment = segment
+		}
+	}
+	return list
+}
+
+// Backlog holds the decided rounds that are not applied yet. The loop never blocks on it: the larger it is, the less input
+// the loop accepts.
+//
+// Concurrency: put by the loop, taken by the applier; Bytes from anywhere.
+type Backlog struct {
+	ready chan struct{} // capacity 1: there are rounds to take
+	wake  func()        // called without mu held when Bytes has fallen below a bound
+
+	mu     sync.Mutex
+	stages []Stage // guarded by mu
+	bytes  int     // of the rounds put and not done; guarded by mu
+}
+
+// NewBacklog returns an empty backlog. It calls wake when it has fallen below one of its bounds.
+func NewBacklog(wake func()) *Backlog {
+	return &Backlog{ready: make(chan struct{}, 1), wake: wake}
+}
+
+// Put adds rounds to the end.
+func (b *Backlog) Put(stages []Stage) {
+	if len(stages) == 0 {
+		return
+	}
+	size := 0
+	for i := range stages {
+		size += stages[i].weight()
+	}
+	b.mu.Lock()
+	b.stages = append(b.stages, stages...)
+	b.bytes += size
+	b.mu.Unlock()
+	select {
+	case b.ready <- struct{}{}:
+	default:
+	}
+}
+
+// take removes and returns all rounds.
+func (b *Backlog) take() []Stage {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	stages := b.stages
+	b.stages = nil
+	return stages
+}
+
+// Done records that events of that weight have been applied.
+func (b *Backlog) Done(weight int) {
+	b.mu.Lock()
+	before := b.bytes
+	b.bytes -= weight
+	after := b.bytes
+	b.mu.Unlock()
+	for _, bound := range [...]int{SoftBacklog, HardBacklog} {
+		if before >= bound && after < bound {
+			b.wake()
+		}
+	}
+}
+
+// Bytes returns the weight of the rounds that are decided and not applied yet.
+func (b *Backlog) Bytes() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes
+}
+
+// weight is the size at which an event counts in the backlog.
+func weight(o *consensus.Ordered) int { return len(o.Event.Payload) + EventOverhead }
+
+func (s *Stage) weight() (sum int) {
+	for i := range s.Events {
+		sum += weight(&s.Events[i])
+	}
+	return sum
+}

@@ -1,0 +1,59 @@
+package applier
+
+import (
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Adopt replaces the machine by one that has applied a round, whose last transaction had that consensus time.
+func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
+	a.machine, a.round, a.time = m, round, time
+	m.Trust(a.cfg.Signed)
+	m.Lend(a.loans[:])
+	m.Seat(a.cfg.List)
+}
+
+// Machine returns the replicated state.
+func (a *Applier) Machine() *replica.Machine { return a.machine }
+
+// Round returns the last round that was applied, and the consensus time of the last transaction up to there.
+func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
+
+// changeOverhead is the memory that one of the Changes takes beside its key and value, in bytes.
+const changeOverhead = 96
+
+// Collect brings the machine's hash and the Changes up to date.
+func (a *Applier) Collect() {
+	a.machine.Flush(func(key, value []byte) {
+		if a.cfg.Durable {
+			old, known := a.changes[string(key)]
+			if a.changed += len(value) - len(old); !known {
+				a.changed += len(key) + changeOverhead
+			}
+			a.changes[string(key)] = value
+		}
+	})
+}
+
+// Position returns what members vote on after the round of a consensus snapshot. The machine must be freshly loaded or collected.
+func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
+	return &checkpoint.Position{
+		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
+		Base: base.Anchor(), Tree: a.machine.TreeHead(),
+	}
+}
+
+// Changes returns the records of the machine that have changed between the last TakeChanges and the last Collect. A nil value
+// means that the record is gone. The caller may add to them.
+func (a *Applier) Changes() map[string][]byte { return a.changes }
+
+// ChangedBytes returns how much memory the Changes take.
+func (a *Applier) ChangedBytes() int { return a.changed }
+
+// TakeChanges returns the Changes for a checkpoint, and forgets them.
+func (a *Applier) TakeChanges() map[string][]byte {
+	taken := a.changes
+	a.changes, a.changed = map[string][]byte{}, 0
+	return taken
+}

@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+// Install puts the backup into an empty store, for a member of the cluster that it is of. The member then knows that it may
+// have signed events since. After an error the store must be deleted; otherwise it has the backup when it is opened again.
+func (f *File) Install(s *store.Store) error {
+	if err := note(s, f.links, len(f.List.Members)); err != nil {
+		return err
+	}
+	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.certified)
+}
+
+// note stores the epoch for one of so many members, and that it may have signed events in it that others know.
+func note(s *store.Store, links []epoch.Link, members int) error {
+	notes := epoch.Notes{Links: links, Forgotten: members > 1}
+	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))
+}
+
+// InstallAnew is Install for a member of another cluster, of so many members. That cluster continues from the same state, in
+// which all connections have ended, and signs what follows itself.
+func (f *File) InstallAnew(s *store.Store, members int) error {
+	machine, err := checkpoint.Records(f.each).Machine(len(f.Founding.Members))
+	if err != nil {
+		return err
+	}
+	if machine.Hash() != f.position.State {
+		return checkpoint.ErrUncertified
+	}
+	return Resettle(s, machine, *f.position, f.base.Time, members)
+}
+
+// Resettle puts a machine, which is at that position and consensus time, into an empty store as InstallAnew does.
+func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
+	machine.Resettle(members)
+	machine.Flush(func(_, _ []byte) {})
+	type record struct{ key, value []byte }
+	var records []record
+	machine.EachRecord(func(key, value []byte) { records = append(records, record{key, value}) })
+	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
+	base := driver.Beginning(p.Round, time)
+	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
+	if err := note(s, nil, members); err != nil { // the same backup may have been put there before
+		return err
+	}
+	return install(s, &p, &base, nil, func(add func(key, value []byte) error) error {
+		for _, r := range records {
+			if err := add(r.key, r.value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// install has the store begin with a position.
+func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proof []byte, records checkpoint.Records) (err error) {
+	digest := p.Digest()
+	i, err := s.NewImport(digest[:])
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, i.Close()) }()
+	if err := records(i.Add); err != nil {
+		return err
+	}
+	if p.Level > level.First {
+		if err := s.SetLevel(p.Level); err != nil {
+			return err
+		}
+	}
+	m := p.Meta(nil)
+	return i.Install(base.Append(nil), m.Append(nil), proof, nil)
+}

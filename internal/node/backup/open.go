@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/verify"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+// File reads a backup. Open has verified everything before the records: the members of the named cluster have certified it. The
+// caller then calls one of Skip, Check, Install and InstallAnew, once, and after the last two InstallHistory.
+//
+// Concurrency: one goroutine at a time, except for Progress.
+type File struct {
+	Founding *addressbook.Book // of the cluster
+	List     *membership.List  // its members at the time
+	Index    uint64            // of the last transaction in the backup
+	Time     time.Time         // when the cluster ordered that
+	Records  uint64            // how many there are
+	// HasHistory is false if the file has the format of earlier releases, which holds neither history nor backlog.
+	HasHistory bool
+	// History describes the history once the backup is read: that in the file, or that which InstallHistory has made.
+	History *history.Contents
+
+	links    []epoch.Link
+	position *checkpoint.Position
+	base     *driver.Snapshot
+	votes    []event.Vote
+	in       *bufio.Reader
+	progress *checkpoint.Progress
+	outline  history.Outline
+}
+
+// maxBook bounds an encoded address book, and maxNotes the notes about epochs, in bytes.
+const maxBook, maxNotes = 1 << 20, 64 << 20
+
+// Open reads a backup up to its records.
+func Open(from io.Reader) (*File, error) {
+	var head [len(magic) + 4]byte
+	if _, err := io.ReadFull(from, head[:]); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, err
+	}
+	if string(head[:len(magic)]) != magic {
+		return nil, errors.New("not a foxmq backup")
+	}
+	v := binary.BigEndian.Uint32(head[len(magic):])
+	if v != versionState && v != versionHistory {
+		return nil, fmt.Errorf("backup of %w %d: use a newer foxmq", store.ErrVersion, v)
+	}
+	f := &File{HasHistory: v == versionHistory, in: bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10)}
+	if err := f.open(); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *File) open() error {
+	book, err := codec.ReadBlock(f.in, maxBook)
+	if err != nil {
+		return err
+	}
+	if f.Founding, err = addressbook.Decode(book); err != nil {
+		return err
+	}
+	encoded, err := codec.ReadBlock(f.in, maxNotes)
+	if err != nil {
+		return err
+	}
+	notes, err := epoch.DecodeNotes(encoded)
+	if err != nil {
+		return err
+	}
+	keys, domain := f.Founding.Keys(), f.Founding.Domain()
+	if _, err := (&epoch.Notes{}).Follow(notes.Links, keys, domain); err != nil {
+		return err
+	}
+	f.List = notes.List(keys)
+	keys, domain = f.List.Keys(), notes.Domain(domain)
+	o, err := checkpoint.ReadOffer(f.in, domain)
+	if err != nil {
+		return err
+	}
+	voters := checkpoint.Voters{Keys: keys, Domain: domain, Events: verify.NewVerifier(keys)}
+	if f.position, f.base, err = voters.Check(o); err != nil {
+		return err
+	}
+	f.Index, f.Time, f.Records = f.position.Chain.Index, time.Unix(0, f.base.Time), o.Records
+	f.links, f.votes = notes.Links, o.Votes
+	f.progress = &checkpoint.Progress{Total: max(1, o.Records)}
+	return nil
+}
+
+// Progress says how far the backup has been read.
+func (f *File) Progress() string {
+	if f.HasHistory && f.progress.Done.Load() == f.Records {
+		return "the history"
+	}
+	return fmt.Sprintf("%d %%", f.progress.Percent())
+}
+
+// Skip reads the rest and reports whether the backup is as it was written.
+func (f *File) Skip() error { return f.discard(f.each) }
+
+// Check is Skip that also reports whether the records are those that the members have certified.
+func (f *File) Check() error { return f.discard(f.certified) }
+
+func (f *File) discard(records checkpoint.Records) error {
+	if err := records(func(_, _ []byte) error { return nil }); err != nil {
+		return err
+	}
+	return f.InstallHistory("", "")
+}
+
+// each calls use with each record, until that fails.
+func (f *File) each(use func(key, value []byte) error) error {
+	err := checkpoint.ReadRecords(f.in, f.progress, func(key, value []byte) error {
+		f.outline.Add(key, value)
+		return use(key, value)
+	})
+	if read := f.progress.Done.Load(); err == nil && read != f.Records {
+		return fmt.Errorf("%w: %d records, want %d", codec.ErrMalformed, read, f.Records)
+	}
+	return err
+}
+
+// InstallHistory reads the rest of the backup. It makes a history in dir from the backup's and from the one in old, as far as
+// that is provably part of the same stream. Without directories it only verifies.
+func (f *File) InstallHistory(old, dir string) error {
+	m, err := f.outline.Machine(len(f.Founding.Members))
+	if err != nil {
+		return err
+	}
+	r := history.NewRestore(m, old, dir)
+	if f.HasHistory {
+		if err := r.Read(f.in); err != nil {
+			return err
+		}
+	}
+	if _, err := f.in.ReadByte(); !errors.Is(err, io.EOF) {
+		return errors.Join(codec.ErrMalformed, err)
+	}
+	f.History, err = r.Finish()
+	return err
+}
+
+// certified is each that fails at the end if the records are not the certified ones.
+func (f *File) certified(use func(key, value []byte) error) error {
+	hash, err := checkpoint.Records(func(add func(key, value []byte) error) error {
+		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })
+	}).Hash()
+	if err == nil && hash != f.position.State {
+		err = checkpoint.ErrUncertified
+	}
+	return err
+}

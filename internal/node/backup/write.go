@@ -1,0 +1,87 @@
+// Package backup writes and reads backups of a cluster. A backup is a certified checkpoint with everything that is needed to
+// verify it, and history that leads to that checkpoint; docs/disk.md describes the format.
+package backup
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+const magic = "FoxMQbak"
+
+// Versions of the format. A backup without history has the first one, so that earlier releases can restore it.
+const (
+	versionState   = 1
+	versionHistory = 2
+)
+
+// Source is what a backup is made of, beside the checkpoint.
+type Source struct {
+	Founding *addressbook.Book // of the cluster
+	History  *history.Export   // nil: none
+}
+
+// Write writes a backup of a checkpoint of the epoch that the links lead to. After an error the backup has no end, and Open or
+// whatever reads it refuses it.
+func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
+	version := uint32(versionHistory)
+	if s.History == nil || s.History.Empty() {
+		version = versionState
+	}
+	to = &pacedWriter{to: to}
+	if _, err := to.Write(binary.BigEndian.AppendUint32([]byte(magic), version)); err != nil {
+		return err
+	}
+	chunks := codec.NewChunkWriter(to)
+	head := codec.AppendBlock(nil, s.Founding.Encode())
+	head = codec.AppendBlock(head, (&epoch.Notes{Links: links}).Append(nil))
+	_, _ = chunks.Write(o.Append(head)) // later calls return the error
+	w := codec.NewWriter(chunks)
+	var outline history.Outline
+	err := records(func(key, value []byte) error {
+		outline.Add(key, value)
+		return w.Record(key, value)
+	})
+	if err != nil {
+		return err
+	}
+	if err = w.End(); err != nil || version == versionState {
+		return errors.Join(err, chunks.Close())
+	}
+	m, err := outline.Machine(len(s.Founding.Members))
+	if err == nil {
+		err = s.History.Write(ctx, w, m)
+	}
+	if err != nil {
+		return err
+	}
+	return chunks.Close()
+}
+
+// rate is how many bytes are written in a second at most, so that a backup hardly slows the node down.
+const rate = 48 << 20
+
+// pacedWriter writes at rate.
+type pacedWriter struct {
+	to   io.Writer
+	next time.Time // when the next write may begin
+}
+
+func (p *pacedWriter) Write(b []byte) (int, error) {
+	now := time.Now()
+	time.Sleep(p.next.Sub(now))
+	if p.next.Before(now) {
+		p.next = now
+	}
+	p.next = p.next.Add(time.Duration(len(b)) * time.Second / rate)
+	return p.to.Write(b)
+}

@@ -1,0 +1,89 @@
+package checkpoint
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"iter"
+	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/lthash"
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+// Records calls its argument with each record of a machine, until that fails.
+type Records func(f func(key, value []byte) error) error
+
+// ErrUncertified means that records are not those that the members certified.
+var ErrUncertified = errors.New("records do not match the signed checkpoint")
+
+// Progress counts what has been read.
+type Progress struct {
+	Total uint64 // at least 1
+	Done  atomic.Uint64
+}
+
+// Percent returns the part that has been read.
+func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total)) }
+
+// maxRecord bounds a key or a value, and maxRecords all records together, in bytes. The limits of the machine are far lower.
+const (
+	maxRecord        = 64 << 20
+	maxRecords int64 = 16 << 30
+)
+
+// ReadRecords calls f with records up to an empty block. It fails if there are more than the progress says.
+func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte) error) error {
+	for bytes := int64(0); bytes < maxRecords; progress.Done.Add(1) {
+		key, err := codec.ReadBlock(in, maxRecord)
+		if err != nil || len(key) == 0 {
+			return err
+		}
+		if progress.Done.Load() >= progress.Total {
+			return fmt.Errorf("%w: more than %d records", codec.ErrMalformed, progress.Total)
+		}
+		value, err := codec.ReadBlock(in, maxRecord)
+		if err != nil {
+			return err
+		}
+		if err := f(key, value); err != nil {
+			return err
+		}
+		bytes += int64(len(key) + len(value))
+	}
+	return fmt.Errorf("%w: more than %d bytes", codec.ErrMalformed, maxRecords)
+}
+
+// Hash returns the hash of a machine with these records.
+func (each Records) Hash() ([sha256.Size]byte, error) {
+	var sum lthash.Hash
+	err := each(func(key, value []byte) error {
+		seed := replica.Seed(key, value)
+		sum.Add(&seed)
+		return nil
+	})
+	return sum.Sum(), err
+}
+
+// Machine makes the machine of a cluster of so many members that has these records.
+func (each Records) Machine(members int) (*replica.Machine, error) {
+	var failed error
+	records := iter.Seq2[[]byte, []byte](func(yield func(key, value []byte) bool) {
+		failed = each(func(key, value []byte) error {
+			if !yield(key, value) {
+				return errStop
+			}
+			return nil
+		})
+	})
+	m, err := replica.Load(members, replica.DefaultLimits, records)
+	if failed != nil && !errors.Is(failed, errStop) {
+		return nil, failed
+	}
+	return m, err
+}
+
+// errStop ends a walk through records.
+var errStop = errors.New("enough")

@@ -1,0 +1,270 @@
+package liveness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+)
+
+// The monitor looks looksPerTimeout times in a timeout, and at least once in longestPause.
+const (
+	looksPerTimeout = 10
+	longestPause    = time.Second
+)
+
+// levelWithReports is the machine level from which on all members' programs send reports.
+const levelWithReports = 7
+
+// Node is this node. None of its methods may block.
+type Node interface {
+	// Applied returns how far the stream is applied, and whether the node gets its own commands ordered.
+	Applied() (index uint64, takesPart bool)
+	// Waits returns for how long none of the commands that were submitted here has been applied. A probe does not count.
+	Waits() time.Duration
+	// Probe submits a command without an effect, unless others wait.
+	Probe()
+	// Reaches reports whether a member is connected.
+	Reaches(member int) bool
+	Quorum() bool
+	Level() uint64
+	// Judge takes the verdict after each look.
+	Judge(*Verdict)
+}
+
+// Config connects a Monitor to its node.
+type Config struct {
+	NodeTimeout   time.Duration // 0: nobody is ever unresponsive
+	QuorumTimeout time.Duration // 0: a node without a quorum keeps its clients
+
+	Node    Node
+	Members *rpc.Members
+	Dismiss func(embedded bool) // closes the clients, those of an embedding program too if that is true; it must not block
+	Log     *zap.Logger
+}
+
+// report is what a member says about itself. Asking and answering both send one.
+type report struct {
+	Index uint64 `json:"index"`           // up to which it has done its part
+	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
+}
+
+// peer is what is known about another member.
+type peer struct {
+	report
+	told   report // the last one of this node that it has got
+	heard  bool   // it has asked since the last look, so both sides are up to date
+	asking bool
+	older  bool // its program sends no reports
+}
+
+// exchanged records that both sides have each other's report. A member that starts again has no index until it takes part; its last
+// one stands meanwhile, or it would seem to have been behind for ever.
+func (p *peer) exchanged(own, theirs report) {
+	theirs.Index = cmp.Or(theirs.Index, p.Index)
+	p.report, p.told, p.older = theirs, own, false
+}
+
+// Monitor watches this node and its peers.
+type Monitor struct {
+	cfg      Config
+	question *rpc.Question[report, report]
+
+	// These belong to Run.
+	timeline timeline
+	verdict  *Verdict
+	noQuorum time.Duration // for how long there has been none
+
+	mu    sync.Mutex
+	index uint64        // of this node's last report; guarded by mu
+	peers map[int]*peer // by number; guarded by mu
+}
+
+// New returns a Monitor that answers its peers, and does nothing else before Run.
+func New(cfg Config) *Monitor {
+	m := &Monitor{cfg: cfg, timeline: timeline{timeout: cfg.NodeTimeout}, verdict: &Verdict{}, peers: map[int]*peer{}}
+	m.question = rpc.DefineUrgent(cfg.Members, "progress", func(ctx context.Context, theirs *report) (report, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		p, own := m.peer(rpc.Asker(ctx)), m.report()
+		p.exchanged(own, *theirs)
+		p.heard = true
+		return own, nil
+	})
+	return m
+}
+
+// Run watches until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ticker := time.NewTicker(m.pause())
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		members := m.cfg.Members.Numbers()
+		own, due := m.due(members)
+		for _, member := range due {
+			asking.Go(func() { m.exchange(ctx, member, own) })
+		}
+		next := &Verdict{NoQuorum: m.lacksQuorum()}
+		if m.cfg.NodeTimeout > 0 && slices.Contains(members, m.cfg.Members.Self()) {
+			m.judge(next, own, members, time.Now())
+		}
+		m.announce(next)
+	}
+}
+
+// pause returns the time between two looks.
+func (m *Monitor) pause() time.Duration {
+	pause := longestPause
+	for _, timeout := range []time.Duration{m.cfg.NodeTimeout, m.cfg.QuorumTimeout} {
+		if timeout > 0 {
+			pause = min(pause, timeout/looksPerTimeout)
+		}
+	}
+	return pause
+}
+
+// report returns this node's. One that applies the stream but cannot answer with commands of its own has not done its part, so
+// its index stands still. The caller holds mu.
+func (m *Monitor) report() report {
+	if index, takesPart := m.cfg.Node.Applied(); takesPart {
+		m.index = index
+	}
+	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
+}
+
+// peer returns what is known about a member. A newcomer starts one index behind this node: it is in doubt, and has the whole timeout
+// for its first report. The caller holds mu.
+func (m *Monitor) peer(member int) *peer {
+	if m.peers[member] == nil {
+		m.peers[member] = &peer{report: report{Index: max(m.index, 1) - 1}}
+	}
+	return m.peers[member]
+}
+
+// due returns this node's report, and the peers with which to exchange it. When all agree there is none, so that an idle cluster
+// stays silent.
+func (m *Monitor) due(members []int) (own report, due []int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.peers, func(member int, _ *peer) bool { return !slices.Contains(members, member) })
+	own = m.report()
+	for _, member := range members {
+		if member == m.cfg.Members.Self() {
+			continue
+		}
+		p := m.peer(member)
+		if !p.asking && !p.heard && (p.told != own || !p.older && p.report != own) {
+			p.asking, due = true, append(due, member)
+		}
+		p.heard = false
+	}
+	return own, due
+}
+
+// exchange gives a peer this node's report, and takes the peer's. Without an answer the last report stands.
+func (m *Monitor) exchange(ctx context.Context, member int, own report) {
+	theirs, err := m.question.One(ctx, member, &own)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.peer(member)
+	p.asking = false
+	switch {
+	case err == nil:
+		p.exchanged(own, theirs)
+	case errors.Is(err, rpc.ErrOlder):
+		p.told, p.older = own, true
+	}
+}
+
+// reports returns those of the peers, by number. Older programs send none and are not judged; at a level that they do not
+// support, a peer that claims to be one is lying.
+func (m *Monitor) reports(members []int) map[int]report {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	reports := map[int]report{}
+	for _, member := range members {
+		if p := m.peers[member]; p != nil && (!p.older || m.cfg.Node.Level() >= levelWithReports) {
+			reports[member] = p.report
+		}
+	}
+	return reports
+}
+
+// judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it probes while a peer is in doubt.
+func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
+	reports := m.reports(members)
+	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
+	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind, ownRecovery)
+	doubt := false
+	for _, member := range slices.Sorted(maps.Keys(reports)) {
+		r := reports[member]
+		if m.timeline.unresponsive(r.Index, slices.Contains(m.verdict.Unresponsive, member), peerRecovery) {
+			v.Unresponsive = append(v.Unresponsive, member)
+		} else if _, elapsed := m.timeline.lag(r.Index, now); r.Waits || elapsed > m.cfg.NodeTimeout/4 {
+			doubt = doubt || m.cfg.Node.Reaches(member)
+		}
+	}
+	if doubt && !v.Behind {
+		m.cfg.Node.Probe()
+	}
+}
+
+// reached returns the highest index that a supermajority has reported, or all members but one if a supermajority is everybody.
+// Faulty members alone can neither raise it nor hold it back. While older programs send no reports, it takes a supermajority of the
+// rest, and still more than may be faulty.
+func reached(own report, reports map[int]report, all event.Members) uint64 {
+	indexes := []uint64{own.Index}
+	for _, r := range reports {
+		indexes = append(indexes, r.Index)
+	}
+	needed := max(event.Members(len(indexes)).Certifying(), all.Faulty()+1)
+	if needed > len(indexes) {
+		return 0
+	}
+	slices.Sort(indexes)
+	return indexes[len(indexes)-needed]
+}
+
+// lacksQuorum reports whether the node has had no quorum for the quorum timeout. Peers that are connected and order nothing
+// make no quorum.
+func (m *Monitor) lacksQuorum() bool {
+	if m.cfg.Node.Quorum() {
+		m.noQuorum = 0
+	} else {
+		m.noQuorum += m.pause()
+	}
+	return m.cfg.QuorumTimeout > 0 && (m.noQuorum > m.cfg.QuorumTimeout || m.cfg.Node.Waits() > m.cfg.QuorumTimeout)
+}
+
+// announce puts a verdict in force.
+func (m *Monitor) announce(next *Verdict) {
+	last := m.verdict
+	m.verdict = next
+	m.cfg.Node.Judge(next)
+	if next.Behind && !last.Behind || next.NoQuorum && !last.NoQuorum {
+		m.cfg.Dismiss(!next.Serves(true))
+	}
+	// The log comes last, since it may be on a disk that hangs.
+	switch reason := next.Withdrawn(); {
+	case reason == last.Withdrawn():
+	case reason == "":
+		m.cfg.Log.Info("this node admits clients again")
+	default:
+		m.cfg.Log.Warn("this node closes its clients and admits none", zap.String("reason", reason))
+	}
+}

@@ -1,0 +1,87 @@
+package recovery
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// lonely is a node that reaches no peer.
+type lonely struct {
+	notes epoch.Notes
+	ended error
+}
+
+func (*lonely) Picture() *driver.Status { return &driver.Status{} }
+
+func (*lonely) Beginning(context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
+	return 0, state, false
+}
+
+func (*lonely) Level() uint64 { return 1 }
+
+func (l *lonely) Note(notes *epoch.Notes) error { l.notes = *notes; return nil }
+
+func (*lonely) AskStand(context.Context, int, []byte, int64) (answer []byte, old bool, err error) {
+	return nil, false, errors.New("not connected")
+}
+
+func (*lonely) Learn(int, []epoch.Link) {}
+
+func (*lonely) Wake() {}
+
+func (l *lonely) Fail(err error) { l.ended = err }
+
+// TestAMemberLeavesWhenItsSealWasHeard: one that went alone, and never came back, would have taken the only link with it.
+func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
+	keys, public := make([]*ecdsa.PrivateKey, 4), make([]*ecdsa.PublicKey, 4)
+	for i := range keys {
+		var err error
+		if keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+			t.Fatal(err)
+		}
+		public[i] = &keys[i].PublicKey
+	}
+	node := &lonely{}
+	a := New(Config{
+		Node: node, Founders: public, List: membership.Founding(public), Key: keys[0], Notes: epoch.Notes{Forgotten: true}, Durable: true,
+		Now: func() int64 { return time.Now().UnixNano() }, Logger: zap.NewNop(),
+	})
+	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
+	for now := int64(1); now < 3e9; now += 1e9 { // all tell how they stand until this one has sealed, and then that they have, too
+		for i := 1; i < len(keys); i++ {
+			s := event.Stand{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.stand.Next}
+			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
+				t.Fatal(err)
+			}
+			a.rules.Hear(&s, now)
+		}
+		a.stand = a.rules.Stand(me, now)
+		if err := a.stand.Sign(keys[0], a.cfg.Domain); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if a.rules.Link(&a.stand) == nil {
+		t.Fatalf("there is no link: %+v", a.stand)
+	}
+	a.heard[1] = a.stand.Next
+	if a.conclude(); node.ended != nil {
+		t.Error("it has left though only one member has heard it, which may be a liar")
+	}
+	a.heard[2] = a.stand.Next
+	if a.conclude(); !errors.Is(node.ended, ErrEpoch) || len(node.notes.Links) != 1 {
+		t.Errorf("it has not left: %+v", node.notes)
+	}
+}

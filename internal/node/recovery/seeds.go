@@ -1,0 +1,94 @@
+package recovery
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Members that were restored with --new-cluster begin with another cluster's state. No events lead to it, so they cannot catch up
+// with each other if their backups differ, and a member without data can only fetch a state that enough others vote for. Nothing
+// tells which backup the operator meant. So the members wait, and say what is wrong.
+
+const sameBackup = "restore the same backup on all nodes"
+
+// unreported is the state of a member that is still starting, or does not wait.
+var unreported [sha256.Size]byte
+
+// Resettled reports whether the node has another cluster's state, and has ordered nothing since.
+func (a *Assembly) Resettled() bool {
+	p := a.cfg.Node.Picture()
+	return a.cfg.Seeded > 0 && a.members > 1 && p != nil && p.Pending == a.cfg.Seeded+1
+}
+
+// seeds sorts members by the state that they begin with.
+type seeds struct {
+	same    []int // have this node's backup; if it has no data, that of the first member with one
+	other   []int // have other data
+	empty   []int // have no data
+	unknown int   // how many have not reported
+}
+
+// seeds returns the zero value unless this node is resettled, or knows of no event though a peer has a state. The caller holds mu.
+func (a *Assembly) seeds(p *driver.Status) (s seeds) {
+	var chosen *event.Stand
+	if a.Resettled() {
+		chosen = &a.stand
+	} else if !a.hasNothing(p) {
+		return s
+	}
+	for member := range a.cfg.List.Members {
+		switch stand, known := a.rules.Known(member, a.cfg.Now()); {
+		case !known || slices.Contains(p.Absent, member) || stand.Round == 0 && stand.State == unreported:
+			s.unknown++
+		case stand.Round == 0:
+			s.empty = append(s.empty, member)
+		case chosen != nil && differ(stand, chosen):
+			s.other = append(s.other, member)
+		default:
+			chosen, s.same = cmp.Or(chosen, stand), append(s.same, member)
+		}
+	}
+	if len(s.same) == 0 {
+		return seeds{}
+	}
+	return s
+}
+
+// differ reports whether two members are known to have different states.
+func differ(a, b *event.Stand) bool {
+	return a.Round != b.Round || a.State != b.State && a.State != unreported && b.State != unreported
+}
+
+// mismatch returns why the members cannot begin with what they were restored from, and the remedy; or nothing. The caller holds mu.
+func (a *Assembly) mismatch(p *driver.Status) string {
+	s := a.seeds(p)
+	switch {
+	case slices.ContainsFunc(s.other, func(member int) bool { return !a.rules.GivenUp(member) }):
+		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup, a.name(s.same), a.name(s.other))
+		if len(s.same) >= a.members.Quorum() {
+			why += fmt.Sprintf(", or run foxmq found on %s to go on from theirs", a.name(s.same))
+		} else if len(s.other) >= a.members.Quorum() {
+			why += ", or start this node with an empty data directory"
+		}
+		return why
+	case len(s.empty) > 0 && len(s.same)+s.unknown < a.members.Certifying():
+		return fmt.Sprintf("too few nodes were restored from the backup: no data on %s; "+sameBackup, a.name(s.empty))
+	}
+	return ""
+}
+
+// refuse returns why the operator's command at this node cannot start a cluster whose members were restored, or nil.
+func (a *Assembly) refuse(s *seeds) error {
+	switch {
+	case len(s.same) > 0 && len(s.same) < a.members.Quorum() && len(s.other)+len(s.empty) > 0:
+		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup, a.members.Quorum(), a.name(s.same))
+	case slices.Contains(s.empty, a.cfg.Self):
+		return fmt.Errorf("this node has no data, and fetches the backup that is on %s: run the command there", a.name(s.same))
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package txpool
+
+import (
+	"runtime"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// Split makes long publishes that are submitted from now on travel in pieces, between which other clients have their turns. The
+// machine must be at replica.LevelWithPieces or above.
+func (p *Pool) Split() { p.splits.Store(true) }
+
+// encodeLarge encodes a publish of at most size bytes. It copies the payload, which comes last, in steps: a copy cannot be
+// preempted, and one of several MiB into new memory would hold up the garbage collector, and with it every goroutine.
+func encodeLarge(p replica.Publish, size int) []byte {
+	payload := p.Message.Payload
+	p.Message.Payload = nil
+	command := p.Append(make([]byte, 0, size))
+	for step := range slices.Chunk(payload, replica.PieceSize) {
+		if command = append(command, step...); len(step) == replica.PieceSize {
+			runtime.Gosched()
+		}
+	}
+	return command
+}
+
+// splitting is the transaction whose pieces are being put into events. It stays at the front of its client's queue until the
+// last piece, so that the client's later transactions follow it.
+type splitting struct {
+	next transaction // the next piece; its split is false if there is none
+	from fair.Key
+}
+
+// front returns the next transaction to fly. One must be waiting. The caller holds mu.
+//
+// The machine collects one command of a member at a time. So a client with another long one uses its turns for the pieces that it
+// has to wait for.
+func (p *Pool) front() *transaction {
+	t, _ := p.waiting.Front()
+	if t.split && p.splitting.next.split {
+		return &p.splitting.next
+	}
+	return t
+}
+
+// popPiece removes the piece t, which front has returned, and returns it as it flies. Only the last piece keeps the token and the
+// cost. The caller holds mu.
+func (p *Pool) popPiece(t transaction) transaction {
+	s, piece := &p.splitting, t.asPiece()
+	if from := p.waiting.Serve(int64(len(piece.Data))); piece.Number == 0 {
+		*s = splitting{next: t, from: from}
+	}
+	if piece.Last() {
+		p.waiting.Remove(s.from, func(w *transaction) bool { return &w.command[0] == &t.command[0] })
+		*s = splitting{}
+		return t
+	}
+	s.next.piece++
+	return transaction{command: t.command, split: true, piece: t.piece}
+}
+
+func (t *transaction) asPiece() replica.Piece { return replica.PieceOf(t.command, int(t.piece)) }
+
+// size returns how many bytes follow the transaction's header at most.
+func (t *transaction) size() int {
+	if t.split {
+		return replica.MaxPieceHead + len(t.asPiece().Data)
+	}
+	return len(t.command)
+}
+
+// appendTo appends the transaction to an event's payload.
+func (t *transaction) appendTo(payload, header []byte) []byte {
+	if t.split {
+		piece := t.asPiece()
+		return event.AppendTransaction(payload, piece.AppendHead(header), piece.Data)
+	}
+	return event.AppendTransaction(payload, header, t.command)
+}

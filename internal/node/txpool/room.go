@@ -1,0 +1,86 @@
+package txpool
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// largeCost is from what cost in bytes on a transaction is large.
+const largeCost = 64 << 10
+
+// room bounds the transactions that are not applied yet, in bytes, and serves waiting clients in turn. Large transactions may
+// take three quarters of it: otherwise a small one could wait for a large one of every other client.
+//
+// Concurrency: safe for use by many goroutines.
+type room struct {
+	size  int64 // of all
+	most  int64 // of large; a transaction that is larger takes all of it
+	all   *fair.Semaphore
+	large *fair.Semaphore // taken by large transactions before all
+}
+
+func newRoom(bytes int) *room {
+	size := int64(bytes)
+	most := size - size/4
+	return &room{size: size, most: most, all: fair.NewSemaphore(size, credit), large: fair.NewSemaphore(most, credit)}
+}
+
+// take waits for room until ctx is done.
+func (r *room) take(ctx context.Context, from fair.Key, cost int64) error {
+	if cost < largeCost {
+		return r.all.Acquire(ctx, from, cost)
+	}
+	large := min(cost, r.most)
+	if err := r.large.Acquire(ctx, from, large); err != nil {
+		return err
+	}
+	err := r.all.Acquire(ctx, from, cost)
+	if err != nil {
+		r.large.Release(large)
+	}
+	return err
+}
+
+// tryTake reports whether there is room.
+func (r *room) tryTake(from fair.Key, cost int64) bool {
+	if cost < largeCost {
+		return r.all.TryAcquire(from, cost)
+	}
+	large := min(cost, r.most)
+	if !r.large.TryAcquire(from, large) {
+		return false
+	}
+	ok := r.all.TryAcquire(from, cost)
+	if !ok {
+		r.large.Release(large)
+	}
+	return ok
+}
+
+// share is what some transactions have taken of a room.
+type share struct{ all, large int64 }
+
+// add counts a transaction of that cost.
+func (s *share) add(r *room, cost int64) {
+	if s.all += cost; cost >= largeCost {
+		s.large += min(cost, r.most)
+	}
+}
+
+// give gives back what a transaction of that cost has taken.
+func (r *room) give(cost int64) {
+	var s share
+	s.add(r, cost)
+	r.giveAll(s)
+}
+
+// giveAll gives back a share.
+func (r *room) giveAll(s share) {
+	if s.all > 0 {
+		r.all.Release(s.all)
+	}
+	if s.large > 0 {
+		r.large.Release(s.large)
+	}
+}

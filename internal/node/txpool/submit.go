@@ -1,0 +1,122 @@
+package txpool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// Errors of Submit and TrySubmit.
+var (
+	// ErrFull: there is no room.
+	ErrFull = errors.New("limit on unordered commands reached")
+	// ErrStopped: the node has stopped.
+	ErrStopped = errors.New("node stopped")
+	// ErrTooLarge: the command is larger than any transaction may be.
+	ErrTooLarge = errors.New("command too large")
+)
+
+// submit adds a command; it takes its room by acquire.
+func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
+	if p.stopped.Load() {
+		return ErrStopped
+	}
+	if size := publishSize(cmd); size >= largeCost {
+		return p.submitLarge(from, cmd, token, size, acquire)
+	}
+	since := time.Since(p.epoch)
+	b := buffers.Get().(*buffer)
+	defer buffers.Put(b)
+	b.scratch = cmd.Append(b.scratch[:0])
+	cost := len(b.scratch) + transactionOverhead
+	if len(b.scratch) > replica.MaxCommand || int64(cost) > p.room.size {
+		return tooLarge(len(b.scratch))
+	}
+	if err := acquire(int64(cost)); err != nil {
+		return err
+	}
+	_, connect := cmd.(*replica.Connect)
+	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, cost: int32(cost), since: since})
+	return nil
+}
+
+// submitLarge encodes a publish of at most size bytes when there is room for it, so that of those that wait there is no
+// second copy.
+func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
+	since := time.Since(p.epoch)
+	cost := size + transactionOverhead
+	if int64(cost) > p.room.size {
+		return tooLarge(size)
+	}
+	if err := acquire(int64(cost)); err != nil {
+		return err
+	}
+	command := encodeLarge(*cmd.(*replica.Publish), size)
+	if len(command) > replica.MaxCommand {
+		p.room.give(int64(cost))
+		return tooLarge(len(command))
+	}
+	split := len(command) > replica.PieceSize && p.splits.Load()
+	p.add(from, &transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
+	return nil
+}
+
+func tooLarge(size int) error { return fmt.Errorf("submit %d bytes: %w", size, ErrTooLarge) }
+
+// publishHead is more than what a publish takes in bytes beside its topic, properties and payload.
+const publishHead = 64
+
+// publishSize returns how many bytes a publish takes at most, 0 for other commands.
+func publishSize(cmd replica.Command) int {
+	p, ok := cmd.(*replica.Publish)
+	if !ok {
+		return 0
+	}
+	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
+}
+
+// Submit submits a command of a client; the node's own have a zero Key. It waits until there is room or ctx is done, but not for
+// the order: the command comes back as an Own result with the token. Clients take turns. Commands that one goroutine submits for
+// a client take effect in that order.
+func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
+	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
+}
+
+// TrySubmit is Submit that returns ErrFull where Submit would wait.
+func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
+	return p.submit(from, cmd, token, func(cost int64) error {
+		if !p.room.tryTake(from, cost) {
+			return ErrFull
+		}
+		return nil
+	})
+}
+
+// Stop makes later submissions fail.
+func (p *Pool) Stop() { p.stopped.Store(true) }
+
+// add puts a transaction behind the client's others, and wakes the node's loop, whose driver takes it with Fill.
+func (p *Pool) add(from fair.Key, t *transaction) {
+	if f, ok := t.token.Owner.(Follower); ok {
+		f.Pooled()
+	}
+	if p.put(from, t) {
+		p.wake()
+	}
+}
+
+// put reports whether the transaction is news.
+func (p *Pool) put(from fair.Key, t *transaction) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.bytes += int(t.cost)
+	held := p.bulk.shut() && !p.waits()
+	p.waiting.Push(from, *t, int64(t.cost))
+	idle := !p.news || held && p.waits() // it may pass a large one
+	p.news = true
+	return idle
+}

@@ -1,3 +1,0 @@
-package ports
-
-func fileLimit() (files int, bounded bool) { return 0, false }

@@ -1,0 +1,184 @@
+package leaf
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
+
+// The first byte of an item holds its kind in the three lowest bits, the QoS in the next two, and these flags.
+const (
+	kindMask   = 7
+	qosShift   = 3
+	flagRetain = 1 << 5
+	flagExpiry = 1 << 6
+	flagsEnd   = 1 << 7
+)
+
+// The byte behind a message's envelope says in which form its content follows.
+const (
+	formWhole = iota
+	formErased
+)
+
+// Append appends the entry's encoding.
+func (e *Entry) Append(dst []byte) []byte {
+	dst = e.appendStamp(dst, uint64(len(e.Items)))
+	for i := range e.Items {
+		it := &e.Items[i]
+		switch dst = it.appendEnvelope(dst); {
+		case it.Kind != Message:
+		case it.Erased:
+			dst = append(append(dst, formErased), it.Content[:]...)
+		default:
+			dst = append(append(dst, formWhole), it.Salt[:]...)
+			dst = appendBlock(appendBlock(dst, it.Properties), it.Payload)
+		}
+	}
+	return dst
+}
+
+// appendStamp appends what precedes the items.
+func (e *Entry) appendStamp(dst []byte, count uint64) []byte {
+	dst = append(binary.BigEndian.AppendUint64(dst, uint64(e.Time)), e.Event[:]...)
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Gaps)), count)
+}
+
+// appendEnvelope appends the part of an item that cannot be erased.
+func (it *Item) appendEnvelope(dst []byte) []byte {
+	flags := byte(it.Kind) | it.QoS<<qosShift
+	if it.Retain {
+		flags |= flagRetain
+	}
+	if it.HasExpiry {
+		flags |= flagExpiry
+	}
+	dst = binary.AppendUvarint(append(dst, flags), uint64(it.Node))
+	dst = appendBlock(appendBlock(dst, it.ClientID), it.User)
+	if it.Kind != Message {
+		return dst
+	}
+	dst = appendBlock(binary.AppendUvarint(dst, uint64(it.Number)), it.Topic)
+	if it.HasExpiry {
+		dst = binary.AppendUvarint(dst, uint64(it.Expiry))
+	}
+	return dst
+}
+
+func appendBlock[T string | []byte](dst []byte, b T) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+// HeadSize is the length of an encoded Head in bytes.
+const HeadSize = 8 + 8 + len(merkle.Hash{})
+
+// Append appends the head's encoding.
+func (h Head) Append(dst []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, h.First), h.Last), h.Root[:]...)
+}
+
+// DecodeHead reads a head.
+func DecodeHead(b [HeadSize]byte) Head {
+	return Head{First: binary.BigEndian.Uint64(b[:]), Last: binary.BigEndian.Uint64(b[8:]), Root: merkle.Hash(b[16:])}
+}
+
+// ErrMalformed is the error of Decode.
+var ErrMalformed = errors.New("malformed entry of the stream")
+
+// Decode reads an entry from the start of b and returns the remaining bytes. It accepts only what Append writes. It reuses the
+// memory of e.Items; properties and payloads refer to b.
+func (e *Entry) Decode(b []byte) ([]byte, error) { return e.decode(b, math.MaxUint32) }
+
+// DecodeMessage is Decode for an entry whose only item must be a message that is not erased.
+func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
+	rest, err := e.decode(b, 1)
+	if err != nil || len(e.Items) == 0 || e.Items[0].Kind != Message || e.Items[0].Erased {
+		return nil, ErrMalformed
+	}
+	return rest, nil
+}
+
+func (e *Entry) decode(b []byte, maxItems uint64) ([]byte, error) {
+	d := decoder{rest: b}
+	e.Items = e.Items[:0]
+	for count := d.stamp(e, maxItems); count > 0 && d.err == nil; count-- {
+		e.Items = slices.Grow(e.Items, 1)[:len(e.Items)+1]
+		d.item(&e.Items[len(e.Items)-1])
+	}
+	return d.rest, d.err
+}
+
+// decoder reads fields from rest. After an error it returns zero values.
+type decoder struct {
+	rest []byte
+	err  error
+}
+
+func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
+
+// stamp reads what precedes the items, and returns their count.
+func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
+	var time [8]byte
+	d.fill(time[:])
+	d.fill(e.Event[:])
+	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.number(math.MaxUint64))
+	return d.number(maxItems)
+}
+
+// item overwrites an item.
+func (d *decoder) item(it *Item) {
+	flags, topic := byte(d.number(flagsEnd-1)), it.Topic
+	*it = Item{Node: int(d.number(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
+	if it.Kind = Kind(flags); it.Kind > Message && it.Kind <= Dismissed {
+		return
+	}
+	it.Kind, it.QoS, it.Retain, it.HasExpiry = Kind(flags&kindMask), flags>>qosShift&3, flags&flagRetain != 0, flags&flagExpiry != 0
+	if it.Kind != Message || it.QoS == 3 {
+		d.fail()
+	}
+	it.Number, it.Topic = uint32(d.number(math.MaxUint32)), d.text(topic)
+	if it.HasExpiry {
+		it.Expiry = uint32(d.number(math.MaxUint32))
+	}
+	if it.Erased = d.number(formErased) == formErased; it.Erased {
+		d.fill(it.Content[:])
+		return
+	}
+	d.fill(it.Salt[:])
+	it.Properties, it.Payload = d.block(), d.block()
+}
+
+// number reads a uvarint in its shortest form.
+func (d *decoder) number(most uint64) uint64 {
+	v, size := binary.Uvarint(d.rest)
+	if size <= 0 || size > 1 && d.rest[size-1] == 0 || v > most {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return v
+}
+
+func (d *decoder) bytes(n int) (b []byte) {
+	if n > len(d.rest) {
+		d.fail()
+	} else if n > 0 {
+		b, d.rest = d.rest[:n:n], d.rest[n:]
+	}
+	return b
+}
+
+func (d *decoder) fill(b []byte) { copy(b, d.bytes(len(b))) }
+
+func (d *decoder) block() []byte { return d.bytes(int(d.number(math.MaxInt32))) }
+
+// text reads a string. It does not allocate if that equals the previous one, which is common.
+func (d *decoder) text(previous string) string {
+	if b := d.block(); string(b) != previous {
+		return string(b)
+	}
+	return previous
+}

@@ -1,0 +1,71 @@
+// Package leaf defines what is kept of each index of the ordered stream, how it is encoded, and how it is hashed into a leaf of
+// the stream's Merkle tree. Members sign these hashes, so a change needs a new machine level. docs/receipts.md has the format.
+package leaf
+
+import "github.com/foxmq/foxmq/internal/util/merkle"
+
+// Level is the machine level from which on the stream has a tree.
+const Level = 6
+
+// Entry is what happened at one index. The index itself is the entry's position in the tree.
+type Entry struct {
+	Time  int64   // consensus time, ns since 1970
+	Gaps  int64   // the part of Time that does not count for expiry
+	Event [8]byte // start of the ID of the event that carried the transaction
+	Items []Item  // in the order in which they happened
+}
+
+// Kind is the kind of an Item.
+type Kind uint8
+
+// Kinds of items. All but Message are client events, named after the machine's effects.
+const (
+	Message Kind = iota + 1
+	Connected
+	Superseded
+	Ended
+	Dismissed
+)
+
+// Salt is hashed with a message, so that a short payload cannot be guessed from its hash.
+type Salt = [16]byte
+
+// Item is a published message or a client event.
+type Item struct {
+	Kind     Kind
+	Node     int // the member that had the client's connection
+	ClientID string
+	User     string // empty if the client was anonymous, or connected below Level
+
+	// The other fields belong to messages.
+	Number    uint32 // among the messages of the index, from 0
+	Topic     string
+	QoS       byte
+	Retain    bool
+	HasExpiry bool
+	Expiry    uint32 // seconds
+
+	Salt       Salt
+	Properties []byte // in MQTT 5 wire form, without a length
+	Payload    []byte
+
+	Erased  bool
+	Content merkle.Hash // stands for Salt, Properties and Payload if Erased
+}
+
+// Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays the same.
+func (it *Item) Erase() { new(Hasher).Erase(it) }
+
+// Head identifies the tree over the indexes from First to Last. The zero value means that there is no tree.
+type Head struct {
+	First, Last uint64
+	Root        merkle.Hash
+}
+
+// HeadOf returns the head of a tree whose last leaf is that of the index.
+func HeadOf(tree *merkle.Edge, index uint64) Head {
+	if tree.Size == 0 {
+		return Head{}
+	}
+	return Head{First: index - tree.Size + 1, Last: index, Root: tree.Root()}
+}

@@ -1,0 +1,134 @@
+package leaf
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
+
+// Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready for use.
+//
+// Concurrency: for one goroutine.
+type Hasher struct {
+	buffer  []byte
+	decoded [1]Item
+}
+
+// Leaf returns the entry's leaf.
+func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
+
+// leafData returns the bytes that Leaf hashes, in the buffer. A single item is among them, which saves a hash for nearly every
+// message. Several form a tree of their own, so that the proof for one stays short and does not show the others.
+func (h *Hasher) leafData(e *Entry) []byte {
+	if len(e.Items) > 1 {
+		var items merkle.Edge
+		for i := range e.Items {
+			items.Add(h.Item(&e.Items[i]), nil)
+		}
+		return h.leafDataOver(e, items.Size, items.Root())
+	}
+	h.begin(e, uint64(len(e.Items)))
+	if len(e.Items) == 1 {
+		h.add(&e.Items[0])
+	}
+	return h.buffer
+}
+
+// LeafOfEncoded is Leaf for an encoded entry that is not trusted yet. It holds one item at a time, since an item may take fifty
+// times as much memory as its encoding.
+func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
+	d, e, it := decoder{rest: b}, Entry{}, &h.decoded[0]
+	count := d.stamp(&e, math.MaxUint32)
+	if count == 1 {
+		d.item(it)
+		e.Items = h.decoded[:]
+	}
+	if count <= 1 {
+		return h.Leaf(&e), d.err
+	}
+	var items merkle.Edge
+	for items.Size < count && d.err == nil {
+		d.item(it)
+		items.Add(h.Item(it), nil)
+	}
+	return h.LeafOver(&e, count, items.Root()), d.err
+}
+
+// LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
+func (h *Hasher) LeafOver(e *Entry, count uint64, root merkle.Hash) merkle.Hash {
+	return sha256.Sum256(h.leafDataOver(e, count, root))
+}
+
+func (h *Hasher) leafDataOver(e *Entry, count uint64, root merkle.Hash) []byte {
+	h.begin(e, count)
+	h.buffer = append(h.buffer, root[:]...)
+	return h.buffer
+}
+
+// Item returns an item's leaf in the tree of its entry's items.
+func (h *Hasher) Item(it *Item) merkle.Hash {
+	h.buffer = append(h.buffer[:0], merkle.LeafPrefix)
+	h.add(it)
+	return sha256.Sum256(h.buffer)
+}
+
+func (h *Hasher) begin(e *Entry, count uint64) {
+	h.buffer = e.appendStamp(append(h.buffer[:0], merkle.LeafPrefix), count)
+}
+
+func (h *Hasher) add(it *Item) {
+	h.buffer = it.appendEnvelope(h.buffer)
+	if it.Kind == Message {
+		content := h.content(it)
+		h.buffer = append(h.buffer, content[:]...)
+	}
+}
+
+// Erase is Item.Erase without an allocation.
+func (h *Hasher) Erase(it *Item) {
+	if it.Kind == Message {
+		it.Content = h.content(it)
+		it.Erased, it.Salt, it.Properties, it.Payload = true, Salt{}, nil, nil
+	}
+}
+
+// copied is the size up to which it is faster to copy a message and hash it in one call.
+const copied = 1024
+
+// short reports whether the item is a message whose content is there, and is copied to be hashed.
+func (it *Item) short() bool {
+	return it.Kind == Message && !it.Erased && len(it.Properties)+len(it.Payload) <= copied
+}
+
+// appendContentHead appends what is hashed before a message's properties and payload.
+func (it *Item) appendContentHead(dst []byte) []byte {
+	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
+}
+
+// content returns the hash of the part of a message that can be erased. It keeps what is in the buffer.
+func (h *Hasher) content(it *Item) (sum merkle.Hash) {
+	if it.Erased {
+		return it.Content
+	}
+	kept := len(h.buffer)
+	b := it.appendContentHead(h.buffer)
+	if it.short() {
+		b = append(append(b, it.Properties...), it.Payload...)
+		sum = sha256.Sum256(b[kept:])
+	} else {
+		s := sha256.New()
+		s.Write(b[kept:])
+		s.Write(it.Properties)
+		s.Write(it.Payload)
+		s.Sum(sum[:0])
+	}
+	h.buffer = b[:kept]
+	return sum
+}
+
+// Digest returns what members vote on: the head, together with the digest of the rest of their state.
+func (h Head) Digest(state merkle.Hash) merkle.Hash {
+	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
+}

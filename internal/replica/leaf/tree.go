@@ -1,0 +1,48 @@
+package leaf
+
+import (
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
+
+// batchEntries is how many entries are hashed together. Their bytes should stay in the processor's first cache.
+const batchEntries = 64
+
+// Tree grows the stream's tree. It hashes entries in batches, which is twice as fast as Hasher.Leaf and merkle.Edge.Add. The zero value
+// is the empty tree.
+//
+// Concurrency: for one goroutine.
+type Tree struct {
+	edge     merkle.Edge  // without the batch
+	leaves   merkle.Batch // a message for each entry of the batch
+	contents merkle.Batch // of its short messages
+	holes    []int        // where the hash of each of those belongs in leaves
+	sums     []merkle.Hash
+	hasher   Hasher
+}
+
+// Add adds an entry's leaf. It keeps no reference to the entry.
+func (t *Tree) Add(e *Entry) {
+	if len(e.Items) == 1 && e.Items[0].short() {
+		it := &e.Items[0]
+		t.contents.Buffer = append(append(it.appendContentHead(t.contents.Buffer), it.Properties...), it.Payload...)
+		t.contents.End()
+		b := it.appendEnvelope(e.appendStamp(append(t.leaves.Buffer, merkle.LeafPrefix), 1))
+		t.holes, t.leaves.Buffer = append(t.holes, len(b)), append(b, make([]byte, len(merkle.Hash{}))...)
+	} else {
+		t.leaves.Buffer = append(t.leaves.Buffer, t.hasher.leafData(e)...)
+	}
+	if t.leaves.End(); t.leaves.Len() == batchEntries || len(t.leaves.Buffer) > batchEntries*copied {
+		t.Edge()
+	}
+}
+
+// Edge returns the right edge, with all entries so far. The caller may replace it.
+func (t *Tree) Edge() *merkle.Edge {
+	t.sums = t.contents.Sum(t.sums)
+	for i, at := range t.holes {
+		*(*merkle.Hash)(t.leaves.Buffer[at:]) = t.sums[i]
+	}
+	t.sums, t.holes = t.leaves.Sum(t.sums), t.holes[:0]
+	t.edge.AddAll(t.sums, &t.leaves)
+	return &t.edge
+}

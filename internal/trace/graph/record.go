@@ -1,0 +1,218 @@
+package graph
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+const (
+	keptEvents   = 8192 // some seconds of a busy cluster
+	keptMessages = 3    // of an event
+	keptAround   = 24   // sightings of a round
+)
+
+// Recorder keeps the latest events, without their payloads, while somebody looks.
+//
+// Concurrency: the node's loop calls Seen and Turn, its applier Applying and Applied. The other methods are safe for use by many
+// goroutines, and hold the lock only to copy.
+type Recorder struct {
+	wake func() // makes the loop call Turn
+	on   atomic.Bool
+
+	mu        sync.Mutex
+	self      int     // guarded by mu
+	numbers   numbers // guarded by mu
+	recording         // guarded by mu
+}
+
+// recording is zero while nobody looks.
+type recording struct {
+	until   time.Time
+	begun   chan struct{} // closed by the first Turn
+	pending uint64        // the round that is being decided; 0 before the first Turn
+
+	arrived  map[event.ID]*Vertex // since the last Turn; not all of them will be inserted
+	byID     map[event.ID]*Vertex // of inserted
+	inserted container.FIFO[*Vertex]
+	applied  container.FIFO[*Vertex] // those with transactions, by index
+	open     []*Vertex               // their rounds may still change
+}
+
+// NewRecorder returns the recorder of a member. It calls wake when it needs a call of Turn.
+func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
+
+// Seat begins the graph of another list, whose members have these numbers. Sequence numbers begin anew with it, so the events of
+// the last one are dropped.
+func (r *Recorder) Seat(self int, members []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.self, r.numbers, r.inserted, r.open = self, members, container.FIFO[*Vertex]{}, nil
+	clear(r.byID)
+}
+
+// record calls f with the lock held, if somebody looks.
+func (r *Recorder) record(f func(now time.Time)) {
+	if !r.on.Load() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.on.Load() {
+		f(time.Now())
+	}
+}
+
+// Seen records that events have been received or made.
+func (r *Recorder) Seen(events ...*event.Event) {
+	r.record(func(now time.Time) {
+		for _, e := range events {
+			if id := e.ID(); r.arrived[id] == nil && r.byID[id] == nil {
+				r.arrived[id] = r.newVertex(e, now)
+			}
+		}
+	})
+}
+
+// Turn records the events that the engine has inserted and the rounds that it has decided. The events are in the log, and own ones are
+// sent next.
+func (r *Recorder) Turn(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
+	r.record(func(now time.Time) {
+		if r.pending == 0 {
+			r.begin(engine)
+		} else if len(inserted) > 0 && now.After(r.until) { // the graph of an idle cluster stays
+			r.on.Store(false)
+			r.recording = recording{}
+			return
+		}
+		unchanged := len(r.open)
+		for _, e := range inserted {
+			r.insert(e, now)
+		}
+		clear(r.arrived)
+		for i := range decided {
+			r.decide(&decided[i], now)
+			unchanged = 0
+		}
+		r.findRounds(engine, r.open[unchanged:])
+	})
+}
+
+// begin records what the engine still holds.
+func (r *Recorder) begin(engine *consensus.Engine) {
+	held := engine.Snapshot()
+	for _, e := range held.Events[max(0, len(held.Events)-MaxEvents):] {
+		r.insert(e, time.Time{})
+		r.byID[e.ID()].Ordered = engine.Ordered(e.ID())
+	}
+	r.decide(&consensus.Round{Number: held.Round, Judges: held.Judges}, time.Time{})
+	r.findRounds(engine, r.open)
+	close(r.begun)
+}
+
+func (r *Recorder) insert(e *event.Event, now time.Time) {
+	if r.byID[e.ID()] != nil {
+		return
+	}
+	v := r.arrived[e.ID()]
+	if v == nil { // it has waited for a parent
+		v = r.newVertex(e, now)
+	}
+	if v.Creator == r.self {
+		v.Sent = now
+	}
+	if r.inserted.Len() == keptEvents {
+		delete(r.byID, (*r.inserted.First()).id)
+		r.inserted.Pop()
+	}
+	r.byID[v.id] = v
+	r.inserted.Push(v)
+	r.open = append(r.open, v)
+}
+
+func (r *Recorder) decide(round *consensus.Round, now time.Time) {
+	for _, id := range round.Judges {
+		if v := r.byID[id]; v != nil {
+			v.Round, v.Witness, v.Judge = round.Number, true, true
+		}
+	}
+	var around []Sighting
+	for _, o := range round.Events {
+		v := r.byID[o.Event.ID()]
+		if v == nil {
+			continue
+		}
+		if around == nil && v.Transactions > 0 {
+			around = r.sightings(keptAround, round.Judges, now)
+		}
+		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, time.Unix(0, o.Time).UTC(), around
+	}
+	for _, e := range round.Stale {
+		if v := r.byID[e.ID()]; v != nil {
+			v.Stale = true
+		}
+	}
+}
+
+// findRounds asks the engine for the rounds of some open vertices, and closes those whose rounds are decided.
+func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
+	for _, v := range some {
+		switch round := engine.RoundOf(v.id); {
+		case v.Judge:
+		case round > 0:
+			v.Round, v.Witness = uint64(round), engine.Witness(v.id)
+		case v.Round == 0:
+			r.inheritRound(v)
+		}
+	}
+	r.pending = engine.Pending()
+	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
+}
+
+// inheritRound is for an event that came as its round was decided, or later, so that the engine has no round for it. It gets the
+// highest of its parents, which is one too low if it opened a round without becoming a judge.
+func (r *Recorder) inheritRound(v *Vertex) {
+	for _, claim := range v.parents {
+		if parent := r.byID[claim.ID]; parent != nil {
+			v.Round = max(v.Round, parent.Round)
+		}
+	}
+}
+
+// Applying records that an event's transactions are applied next, from an index on.
+func (r *Recorder) Applying(e *event.Event, index uint64) {
+	if e.Transactions() == 0 {
+		return
+	}
+	r.record(func(now time.Time) {
+		v := r.byID[e.ID()]
+		if v == nil {
+			return
+		}
+		v.Applied, v.FirstIndex, v.LastIndex = now, index, index+uint64(v.Transactions)-1
+		if r.applied.Len() == keptEvents {
+			r.applied.Pop()
+		}
+		r.applied.Push(v)
+	})
+}
+
+// Applied records the first messages of each event among consecutive results.
+func (r *Recorder) Applied(results []replica.Result) {
+	r.record(func(time.Time) {
+		for len(results) > 0 {
+			n := 1
+			if v := r.carrier(results[0].Index); v != nil {
+				n = min(len(results), int(v.LastIndex-results[0].Index)+1)
+				v.addMessages(results[:n])
+			}
+			results = results[n:]
+		}
+	})
+}

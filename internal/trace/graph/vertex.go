@@ -1,0 +1,91 @@
+package graph
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Vertex is the record of an event. The Recorder keeps changing it, so others must use Recorder.Read. It refers to no other vertex and
+// to no payload, and may be kept for long.
+type Vertex struct {
+	Event
+	Sent    time.Time  // of an own event: when it was in the log and about to leave
+	Applied time.Time  // when its first transaction was applied
+	Around  []Sighting // made when it was ordered
+
+	id      event.ID
+	parents []event.Parent
+	numbers numbers
+}
+
+// numbers are those of the members, by the places that events name. Nil: they are the same.
+type numbers []int
+
+func (n numbers) of(place int) int {
+	if place < len(n) { // a liar may claim any parent
+		return n[place]
+	}
+	return place
+}
+
+func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
+	return &Vertex{id: e.ID(), parents: e.Parents, numbers: r.numbers, Event: Event{
+		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen,
+		Transactions: e.Transactions(), BirthRound: e.BirthRound,
+	}}
+}
+
+// nameParents completes a copy. Most vertices are never looked at.
+func (v *Vertex) nameParents() {
+	v.Parents = make([]Ref, len(v.parents))
+	for i, p := range v.parents {
+		v.Parents[i] = Ref{v.numbers.of(p.Creator), p.Seq}
+	}
+}
+
+func (v *Vertex) addMessages(results []replica.Result) {
+	for i := range results {
+		for _, e := range results[i].Effects {
+			if len(v.Messages) == keptMessages {
+				return
+			}
+			if e.Kind == replica.Deliver {
+				v.Messages = append(v.Messages, Message{results[i].Index, Clip(e.Message.Topic), Clip(e.ClientID)})
+			}
+		}
+	}
+}
+
+// Sighting tells when an own event left, or another one arrived. No event arrives before it has left, so the sightings of two nodes
+// bound the difference of their clocks.
+type Sighting struct {
+	Ref
+	Before time.Duration // how long before the list was made
+}
+
+// sightings returns those of the latest events, and of the judges, which every node lists for this round.
+func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
+	list := make([]Sighting, 0, latest+len(judges))
+	add := func(v *Vertex) {
+		if v != nil && !v.Sighted().IsZero() {
+			list = append(list, Sighting{v.Ref, now.Sub(v.Sighted())})
+		}
+	}
+	for i := max(0, r.inserted.Len()-latest); i < r.inserted.Len(); i++ {
+		add(*r.inserted.At(i))
+	}
+	for _, id := range judges {
+		add(r.byID[id])
+	}
+	return list
+}
+
+// Sighted returns when the event left or arrived; zero if that was before the first look.
+func (v *Vertex) Sighted() time.Time {
+	if v.Sent.IsZero() {
+		return v.Seen
+	}
+	return v.Sent
+}

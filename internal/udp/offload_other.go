@@ -1,8 +1,0 @@
-//go:build !linux
-
-package udp
-
-import "net"
-
-// Offload returns the socket: only Linux has generic receive offload.
-func Offload(conn net.PacketConn) net.PacketConn { return conn }

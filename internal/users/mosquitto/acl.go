@@ -1,0 +1,180 @@
+package mosquitto
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// acl is the content of an ACL file. It is immutable.
+type acl struct {
+	anonymous rights
+	users     map[string]*rights
+	patterns  rights // of all clients, with %c and %u
+}
+
+// rights are the topic or pattern lines that belong together. What is denied comes first, wherever it stands in the file.
+type rights struct{ denied, allowed []users.Rule }
+
+func (r *rights) add(rule users.Rule) {
+	if rule.Allow {
+		r.allowed = append(r.allowed, rule)
+	} else {
+		r.denied = append(r.denied, rule)
+	}
+}
+
+// parseACL parses an ACL file. As in Mosquitto, words are separated by spaces only, and # begins a comment only at the start of a
+// line.
+func parseACL(path string, data []byte) (*acl, error) {
+	a := &acl{users: map[string]*rights{}}
+	current := &a.anonymous
+	for i, line := range strings.Split(string(data), "\n") {
+		line = strings.TrimRight(line, "\t\n\v\f\r ")
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		word, rest := cutWord(line)
+		var err error
+		switch word {
+		case "":
+		case "user":
+			if rest = strings.TrimSpace(rest); rest == "" {
+				err = errors.New("user without a name")
+				break
+			}
+			if a.users[rest] == nil {
+				a.users[rest] = &rights{}
+			}
+			current = a.users[rest]
+		case "topic", "pattern":
+			to := current
+			if word == "pattern" {
+				to = &a.patterns
+			}
+			var rule users.Rule
+			if rule, err = parseRule(rest); err == nil {
+				to.add(rule)
+			}
+		default:
+			err = fmt.Errorf("%q is none of user, topic and pattern", word)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
+		}
+	}
+	return a, nil
+}
+
+// cutWord returns the first word of a text and what follows.
+func cutWord(s string) (word, rest string) {
+	word, rest, _ = strings.Cut(strings.TrimLeft(s, " "), " ")
+	return word, rest
+}
+
+// parseRule parses what follows topic or pattern. A single word is a topic that may be read and written.
+func parseRule(s string) (users.Rule, error) {
+	access, filter := cutWord(s)
+	if filter = strings.TrimSpace(filter); filter == "" {
+		access, filter = "readwrite", access
+	}
+	r := users.Rule{Allow: access != "deny", Publish: access != "read", Subscribe: access != "write", Filter: filter}
+	switch {
+	case access != "read" && access != "write" && access != "readwrite" && access != "deny":
+		return r, fmt.Errorf("%q is none of read, write, readwrite and deny", access)
+	case !topic.ValidFilter(filter):
+		return r, fmt.Errorf("%q is not a topic filter", filter)
+	}
+	return r, nil
+}
+
+// rules returns a client's rules, of which the first that matches decides; what none matches is denied. An anonymous client's user
+// is "". As in Mosquitto, the patterns come after the user's topics, so a pattern cannot deny what a topic allows.
+func (a *acl) rules(v Version, user, client string) []users.Rule {
+	own := &a.anonymous
+	if user != "" {
+		if own = a.users[user]; own == nil {
+			own = &rights{}
+		}
+	}
+	list := []users.Rule{}
+	add := func(rules []users.Rule, fill func(string) string) {
+		for _, r := range rules {
+			filled := r
+			filled.Filter = fill(r.Filter)
+			if r.Allow && strings.HasPrefix(filled.Filter, "$") && !strings.HasPrefix(r.Filter, "$") {
+				continue // a name must not lead into the system's topics
+			}
+			if literal(&filled) {
+				list = append(list, filled)
+			} else if !r.Allow && !topic.ValidFilter(filled.Filter) { // a name has made it too long, or too deep
+				list = append(list, denyAll)
+			}
+		}
+	}
+	asIs := func(filter string) string { return filter }
+	add(own.denied, asIs)
+	add(own.allowed, asIs)
+	if strings.ContainsAny(user+client, "+#") && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
+		return append(list, denyAll) // such names could widen a pattern
+	}
+	names := strings.NewReplacer("%c", client, "%u", user)
+	for _, rules := range [][]users.Rule{a.patterns.denied, a.patterns.allowed} {
+		for _, r := range rules {
+			if r.Allow && v == Version21 && !fillsWholeLevels(r.Filter, user, client) {
+				continue
+			}
+			if user != "" || !strings.Contains(r.Filter, "%u") {
+				add([]users.Rule{r}, names.Replace)
+			}
+		}
+	}
+	return list
+}
+
+// denyAll ends a list of rules that cannot be applied further, whatever the source's default is.
+var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
+
+// fillsWholeLevels reports whether each placeholder of a pattern is a whole level, and its name is one level.
+func fillsWholeLevels(pattern, user, client string) bool {
+	for level := range strings.SplitSeq(pattern, "/") {
+		name, whole := map[string]string{"%u": user, "%c": client}[level]
+		if whole && (name == "" || strings.Contains(name, "/")) || !whole && hasPlaceholder(level) {
+			return false
+		}
+	}
+	return true
+}
+
+func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings.Contains(s, "%c") }
+
+// partial returns the first pattern that allows and has a placeholder within a level, or "".
+func (a *acl) partial() string {
+	for _, r := range a.patterns.allowed {
+		if !fillsWholeLevels(r.Filter, "user", "client") {
+			return r.Filter
+		}
+	}
+	return ""
+}
+
+// literal prepares a rule whose filter has no placeholders, and reports whether it can have an effect. %u and %c, which a filter or a
+// name may have, would be placeholders in users.Rule: then a rule that allows is left out, and one that denies is widened.
+func literal(r *users.Rule) bool {
+	if hasPlaceholder(r.Filter) {
+		if r.Allow {
+			return false
+		}
+		levels := strings.Split(r.Filter, "/")
+		for i, level := range levels {
+			if hasPlaceholder(level) {
+				levels[i] = "+"
+			}
+		}
+		r.Filter = strings.Join(levels, "/")
+	}
+	return topic.ValidFilter(r.Filter) && !strings.HasPrefix(r.Filter, "$share/")
+}

@@ -1,0 +1,99 @@
+package replicated
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// Errors of changes, beside ErrUnknown.
+var (
+	ErrInvalid = errors.New("invalid user")
+	ErrExists  = errors.New("the cluster has a user of that name already")
+	ErrChanged = errors.New("others are changing the user at the same time")
+	ErrFull    = errors.New("the cluster has no space for more users")
+)
+
+// Add adds a user. Like all changes, it returns when that is ordered and in force on this node.
+func (s *Store) Add(ctx context.Context, name string, u *User) error {
+	err := s.put(ctx, name, u, 0)
+	if errors.Is(err, ErrChanged) {
+		return ErrExists
+	}
+	return err
+}
+
+// changeTries is how often Change begins again because somebody else was faster.
+const changeTries = 10
+
+// Change changes a user, or the rules of users.Everyone, who need not exist. It may call change several times, and gives up if
+// that fails. Change must replace slices and not write into them.
+func (s *Store) Change(ctx context.Context, name string, change func(*User) error) error {
+	for range changeTries {
+		var u User
+		index := uint64(0)
+		if known := s.find(name); known != nil {
+			a := s.account(known)
+			if a == nil {
+				return fmt.Errorf("%w: this program does not understand what there is about the user; a newer one may", ErrInvalid)
+			}
+			u, index = a.User, a.index
+		} else if name != users.Everyone {
+			return ErrUnknown
+		}
+		if err := change(&u); err != nil {
+			return err
+		}
+		if err := s.put(ctx, name, &u, index); !errors.Is(err, ErrChanged) && !errors.Is(err, ErrUnknown) {
+			return err
+		}
+	}
+	return ErrChanged
+}
+
+// Remove removes a user.
+func (s *Store) Remove(ctx context.Context, name string) error {
+	return s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), If: replica.Always})
+}
+
+// put stores a user if the last change of the name has the index.
+func (s *Store) put(ctx context.Context, name string, u *User, index uint64) error {
+	if err := users.CheckName(name); err != nil && name != users.Everyone {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if _, err := newAccount(u); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	value, err := json.Marshal(u)
+	if err != nil {
+		return err
+	}
+	return s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), Value: value, If: index})
+}
+
+func (s *Store) submit(ctx context.Context, cmd *replica.Put) error {
+	switch {
+	case len(cmd.Key) > replica.MaxEntryKey:
+		return fmt.Errorf("%w: a user of the cluster has a name of at most %d bytes", ErrInvalid, replica.MaxEntryKey-len(Space))
+	case len(cmd.Value) > replica.MaxEntryValue:
+		return fmt.Errorf("%w: the user has too many rules: %d bytes, and at most %d fit", ErrInvalid, len(cmd.Value), replica.MaxEntryValue)
+	}
+	outcome, err := s.config.Put(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	switch outcome {
+	case replica.Applied:
+		return nil
+	case replica.Stale:
+		return ErrChanged
+	case replica.Full:
+		return ErrFull
+	default: // also for a name that nobody can have
+		return ErrUnknown
+	}
+}

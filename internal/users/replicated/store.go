@@ -1,0 +1,173 @@
+package replicated
+
+import (
+	"context"
+	"net/netip"
+	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+)
+
+// Space begins the keys of the users' entries.
+const Space = "user/"
+
+// Config configures a Store.
+type Config struct {
+	Passwords Passwords
+	// Put submits a change, and returns its outcome when Changed has been called for it.
+	Put  func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
+	Open func() bool // whether what no rule matches is allowed
+	Log  *zap.Logger
+}
+
+// Passwords checks passwords; see users.Store, which is one.
+type Passwords interface {
+	Check(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) (leave func(), err error)
+}
+
+// Store has the users of the cluster as of the last transaction that this node has applied.
+type Store struct {
+	config   Config
+	none     *rules               // of users for whom there are no rules
+	everyone atomic.Pointer[user] // has the rules of those without their own; nil: there are none
+	logins   atomic.Int64         // that are open
+	renewals chan renewal
+
+	mu     sync.RWMutex
+	byName map[string]*user // by normalized name; guarded by mu
+	all    []*user          // the same; guarded by mu
+}
+
+// user is a user who exists, or has existed.
+type user struct {
+	name   string
+	place  int                    // in Store.all; guarded by Store.mu
+	logins atomic.Int64           // that are open
+	record atomic.Pointer[record] // nil: the user was removed
+}
+
+// record is a version of a user. Most are never read, since a cluster may have very many users.
+type record struct {
+	entry   *replica.Entry
+	once    sync.Once
+	account *account // nil: the entry is not understood
+}
+
+// New returns a Store without users.
+func New(config Config) *Store {
+	s := &Store{
+		config: config, renewals: make(chan renewal, maxRenewals),
+		byName: map[string]*user{},
+	}
+	s.none, _ = newRules(nil) // nothing can be wrong with no rules
+	return s
+}
+
+// Changed takes an entry whose key begins with Space, at the start and whenever it changes. It reports whether that changes
+// anything for an open login.
+func (s *Store) Changed(e *replica.Entry) bool {
+	name := strings.TrimPrefix(e.Key, Space)
+	u, before := s.set(name, e)
+	if name == users.Everyone {
+		return s.logins.Load() > 0
+	}
+	return u.logins.Load() > 0 && !onlyRenewed(s.read(u, before), s.account(u))
+}
+
+// onlyRenewed reports whether a user has nothing but another hash of the same password.
+func onlyRenewed(before, now *account) bool {
+	if before == nil || now == nil {
+		return false
+	}
+	old := before.User
+	old.Hash = now.Hash
+	return reflect.DeepEqual(old, now.User)
+}
+
+// set puts an entry in force, and returns the user and what there was before.
+func (s *Store) set(name string, e *replica.Entry) (u *user, before *record) {
+	var r *record
+	if len(e.Value) > 0 {
+		r = &record{entry: e}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u = s.byName[name]; u == nil {
+		u = &user{name: name, place: len(s.all)}
+		s.byName[name] = u
+		s.all = append(s.all, u)
+	}
+	before = u.record.Swap(r)
+	if r == nil {
+		s.remove(u)
+	}
+	if name == users.Everyone {
+		s.everyone.Store(s.byName[name])
+	}
+	return u, before
+}
+
+// remove removes a user. The caller holds mu.
+func (s *Store) remove(u *user) {
+	last := s.all[len(s.all)-1]
+	s.all[u.place], last.place = last, u.place
+	s.all[len(s.all)-1] = nil
+	s.all = s.all[:len(s.all)-1]
+	delete(s.byName, u.name)
+}
+
+// find returns a user, or nil.
+func (s *Store) find(name string) *user {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.byName[users.Normal(name)]
+}
+
+// Knows reports whether there is a user of that name. A nil Store has none.
+func (s *Store) Knows(name string) bool { return s != nil && s.find(name) != nil }
+
+// Len returns the number of users.
+func (s *Store) Len() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.everyone.Load() != nil {
+		return len(s.all) - 1
+	}
+	return len(s.all)
+}
+
+// Limits returns a user's limits, which are none for an unknown one.
+func (s *Store) Limits(name string) users.Limits {
+	if u := s.find(name); u != nil {
+		if a := s.account(u); a != nil {
+			return a.Limits
+		}
+	}
+	return users.Limits{}
+}
+
+// account returns what there is about a user; nil if the user was removed or the entry is not understood, which is logged
+// once.
+func (s *Store) account(u *user) *account { return s.read(u, u.record.Load()) }
+
+// read is account for a version of the user.
+func (s *Store) read(u *user, r *record) *account {
+	if r == nil {
+		return nil
+	}
+	r.once.Do(func() {
+		var err error
+		if r.account, err = readAccount(r.entry); err != nil {
+			s.config.Log.Error("user of the cluster is not understood and may do nothing; an older program may be the cause",
+				zap.String("user", u.name), zap.Error(err))
+		}
+	})
+	return r.account
+}

@@ -1,0 +1,70 @@
+package sources
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+)
+
+// ofCluster is the type of the source that has the users of the cluster.
+const ofCluster = "cluster"
+
+// clusterTable are the keys of the source of type cluster. Nothing is cached: a change must hold at once.
+type clusterTable struct {
+	Type    string `toml:"type"`
+	Name    string `toml:"name"`
+	Default string `toml:"default"`
+}
+
+// clusterSource decides by the users that the cluster keeps.
+type clusterSource struct{}
+
+func newCluster(t *table) (Source, error) {
+	_, err := decode[clusterTable](t)
+	return clusterSource{}, err
+}
+
+// Ask implements Source. A certificate replaces the password.
+func (clusterSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
+	if l.Cluster == nil {
+		return nil, ErrUnknown
+	}
+	var login *replicated.Login
+	var err error
+	if l.Certified {
+		login, err = l.Cluster.Certified(l.User)
+	} else {
+		login, err = l.Cluster.Authenticate(ctx, l.Address, l.User, l.Password)
+	}
+	switch {
+	case errors.Is(err, replicated.ErrUnknown):
+		return nil, ErrUnknown
+	case errors.Is(err, users.ErrWrong):
+		return nil, ErrWrong
+	case err != nil:
+		return nil, err
+	}
+	return &Grant{Login: login}, nil
+}
+
+// Rights implements Directory.
+func (clusterSource) Rights(_ context.Context, l *Login) (*Grant, error) {
+	superuser, rules, known := l.Cluster.Rights(l.User)
+	if !known {
+		return nil, ErrUnknown
+	}
+	return &Grant{Superuser: superuser, Rules: rules}, nil
+}
+
+// asksCluster reports whether the cluster is one of the sources.
+func (s *Sources) asksCluster() bool {
+	return slices.ContainsFunc(s.all(), func(m *member) bool { return m.kind == ofCluster })
+}
+
+// ClusterOpen reports whether users that the cluster keeps may do what no rule matches.
+func (s *Sources) ClusterOpen() bool {
+	return slices.ContainsFunc(s.all(), func(m *member) bool { return m.kind == ofCluster && m.allow })
+}

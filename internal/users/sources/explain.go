@@ -1,0 +1,75 @@
+package sources
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// Directory is a source that can tell what its users may do without their passwords.
+type Directory interface {
+	// Rights returns what Ask would grant to the user of the login, or ErrUnknown.
+	Rights(ctx context.Context, l *Login) (*Grant, error)
+}
+
+// Explain answers a question about a user by the first source that knows the user, and names its rule. The error is ErrUnknown if none
+// does. The cluster is asked when Authenticate would ask it.
+func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *users.Question) (may bool, why string, err error) {
+	l := &Login{User: q.User, ClientID: q.Client, Cluster: cluster}
+	members := s.all()
+	if !s.asksCluster() {
+		first := &member{name: ofCluster, source: clusterSource{}, timeout: defaultTimeout, requests: fair.NewSemaphore(1, 1)}
+		members = slices.Concat([]*member{first}, members)
+	}
+	for _, m := range members {
+		if m.ignores(l) {
+			continue
+		}
+		source, ok := m.source.(Directory)
+		if !ok {
+			return false, "", fmt.Errorf("source %q tells what a user may do only when the user logs in", m.name)
+		}
+		g, err := m.request(ctx, l, source.Rights)
+		switch {
+		case errors.Is(err, ErrUnknown):
+			continue
+		case errors.Is(err, ErrWrong):
+			return false, fmt.Sprintf("source %q refuses the login", m.name), nil
+		case err == nil:
+			may, why, err = m.explain(g, q)
+		}
+		if err != nil {
+			return false, "", fmt.Errorf("source %q: %w", m.name, err)
+		}
+		return may, why, nil
+	}
+	return false, "", ErrUnknown
+}
+
+// explain answers a question by a grant.
+func (m *member) explain(g *Grant, q *users.Question) (may bool, why string, err error) {
+	if g, err = m.complete(g); err != nil {
+		return false, "", err
+	}
+	rules, err := users.NewRules(g.Rules, !g.Closed)
+	if err != nil {
+		return false, "", err
+	}
+	may, why = rules.Explain(q, func(place int) string {
+		switch {
+		case g.Superuser:
+			return fmt.Sprintf("superuser of source %q", m.name)
+		case place == 0:
+			return fmt.Sprintf("no rule matches in source %q", m.name)
+		}
+		rule, _ := json.Marshal(g.Rules[place-1]) // never fails
+		return fmt.Sprintf("rule %d in source %q: %s", place, m.name, rule)
+	})
+	return may, why, nil
+}

@@ -1,0 +1,127 @@
+package sources
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// Load reads the sources in a file, which need not exist. It asks none of them. An error names the file and the line.
+func Load(file string, log *zap.Logger) (*Sources, error) {
+	s := &Sources{log: logging.Limit(log), watcher: files.NewWatcher()}
+	s.members.Store(&[]*member{})
+	s.file = files.NewContent(file, log, s.read)
+	if _, err := s.file.Read(); err != nil {
+		return nil, err
+	}
+	if s.settings == nil {
+		s.settings = map[string]any{}
+	}
+	return s, nil
+}
+
+// Run reads the file again when it changes, and the files by which sources decide, and all of them on Reload, until ctx ends, which is not
+// an error. It calls changed when something else is in force.
+func (s *Sources) Run(ctx context.Context, changed func()) error {
+	if s == nil {
+		return nil
+	}
+	s.watcher.Run(ctx, func(force bool) {
+		again := s.file.Refresh(force)
+		for _, m := range s.all() {
+			if l, ok := m.source.(fileBased); ok {
+				again = l.refresh(force) || again
+			}
+		}
+		if again {
+			s.changes.Add(1)
+			changed()
+		}
+		s.replaced = slices.DeleteFunc(s.replaced, (*member).closeIdle)
+	})
+	return nil
+}
+
+// Reload makes Run read the files now.
+func (s *Sources) Reload() {
+	if s != nil {
+		s.watcher.Reload()
+	}
+}
+
+// read puts the sources of a file in force. Those that have not changed go on with their caches, counters and connections.
+func (s *Sources) read(data []byte) error {
+	tables, settings, err := split(s.file.Path(), data)
+	if err != nil {
+		return err
+	}
+	next, err := s.open(tables)
+	if err != nil {
+		return err
+	}
+	before := s.all()
+	for i, m := range next {
+		if at := slices.IndexFunc(before, func(old *member) bool { return old.origin == m.origin }); at >= 0 {
+			m.close()
+			next[i] = before[at]
+		}
+	}
+	for _, old := range before {
+		if !slices.Contains(next, old) {
+			s.replaced = append(s.replaced, old)
+		}
+	}
+	s.members.Store(&next)
+	s.compare(settings)
+	return nil
+}
+
+// open makes the sources that tables describe.
+func (s *Sources) open(tables []*table) (all []*member, err error) {
+	defer func() {
+		if err != nil {
+			closeAll(all)
+		}
+	}()
+	for _, t := range tables {
+		t.log = s.log
+		m, err := t.member()
+		if err != nil {
+			return all, err
+		}
+		taken := slices.ContainsFunc(all, func(other *member) bool { return other.name == m.name })
+		if all = append(all, m); taken {
+			return all, t.fail("name", "another source is called %q; give each a name of its own", m.name)
+		}
+	}
+	return all, nil
+}
+
+// compare logs, once, which other settings in the file are no longer those that the node was started with.
+func (s *Sources) compare(settings map[string]any) {
+	if s.settings == nil {
+		s.settings = settings
+		return
+	}
+	both := maps.Clone(s.settings)
+	maps.Copy(both, settings)
+	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(key string) bool {
+		return reflect.DeepEqual(s.settings[key], settings[key])
+	})
+	if len(changed) > 0 && !slices.Equal(changed, s.told) {
+		s.log.Warn("settings have changed; restart the node to put them in force", zap.String("file", s.file.Path()), zap.Strings("settings", changed))
+	}
+	s.told = changed
+}
+
+func closeAll(members []*member) {
+	for _, m := range members {
+		m.close()
+	}
+}

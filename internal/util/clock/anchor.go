@@ -1,0 +1,84 @@
+package clock
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// anchor relates the cluster's time to the machine's uptime, which stays valid until the machine restarts.
+type anchor struct {
+	boot   string
+	uptime int64
+	time   int64
+}
+
+// at returns the cluster's time at a later moment; ok is false if the machine has restarted since.
+func (a anchor) at(now Moment) (time int64, ok bool) {
+	if a.boot == "" || a.boot != now.Boot || now.Uptime < a.uptime {
+		return 0, false
+	}
+	return a.time + now.Uptime - a.uptime, true
+}
+
+// encode returns the file's content: one line that ends with a checksum.
+func (a anchor) encode() string {
+	line := fmt.Sprintf("%s %d %d", a.boot, a.uptime, a.time)
+	return fmt.Sprintf("%s %08x\n", line, crc32.ChecksumIEEE([]byte(line)))
+}
+
+func (c *Config) path() string { return filepath.Join(c.Dir, "CLOCK") }
+
+var errAnchor = errors.New("malformed clock file")
+
+func decodeAnchor(content string) (a anchor, err error) {
+	if _, err := fmt.Sscan(content, &a.boot, &a.uptime, &a.time); err != nil {
+		return anchor{}, fmt.Errorf("%w: %w", errAnchor, err)
+	}
+	if strings.TrimSpace(content)+"\n" != a.encode() {
+		return anchor{}, errAnchor
+	}
+	return a, nil
+}
+
+// due returns what the time should be according to the file. An invalid file is ignored.
+func (c *Config) due(now Moment) (time int64, ok bool) {
+	if c.Dir == "" {
+		return 0, false
+	}
+	content, err := os.ReadFile(c.path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, false
+	}
+	var a anchor
+	if err == nil {
+		a, err = decodeAnchor(string(content))
+	}
+	if err != nil {
+		c.Logger.Debug("clock file ignored", zap.String("file", c.path()), zap.Error(err))
+		return 0, false
+	}
+	return a.at(now)
+}
+
+// write writes the file, unless none is configured or the machine does not report its uptime.
+func (c *Clock) write() {
+	c.mu.Lock()
+	a := c.then
+	c.mu.Unlock()
+	if c.cfg.Dir == "" || a.boot == "" {
+		return
+	}
+	err := files.Write(files.File{Path: c.cfg.path(), Data: []byte(a.encode()), Mode: 0o600})
+	if err != nil {
+		c.cfg.Logger.Warn("cannot write clock file", zap.Error(err))
+	}
+}

@@ -1,0 +1,134 @@
+// Package files writes files atomically: a reader, or a crash, finds either the old content or the new.
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// File is a file to be written.
+type File struct {
+	Path string
+	Data []byte
+	Mode fs.FileMode
+}
+
+// Write writes one file, and replaces the one that exists.
+func Write(f File) error { return WriteAll([]File{f}, true) }
+
+// WriteStream replaces the file at path with what write writes. If write fails, the old file stays.
+func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) (err error) {
+	p, err := prepare(path, mode, write)
+	if err == nil {
+		err = p.commit(false)
+		err = errors.Join(err, p.finish(err == nil))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// WriteAll writes all files or none. Existing files are replaced, or without replace cause an error that wraps
+// fs.ErrExist. The data is synced when WriteAll returns.
+func WriteAll(files []File, replace bool) (err error) {
+	var written []*pending
+	defer func() {
+		for _, p := range written {
+			err = errors.Join(err, p.finish(err == nil))
+		}
+	}()
+	for _, f := range files {
+		if !replace && exists(f.Path) {
+			return fmt.Errorf("write %s: %w", f.Path, fs.ErrExist)
+		}
+		p, err := prepare(f.Path, f.Mode, func(to io.Writer) error { _, err := to.Write(f.Data); return err })
+		if err != nil {
+			return fmt.Errorf("write %s: %w", f.Path, err)
+		}
+		written = append(written, p)
+	}
+	for i, p := range written {
+		if err := p.commit(i < len(written)-1); err != nil {
+			return fmt.Errorf("write %s: %w", p.path, err)
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// pending is a file being written, in its own directory so that renaming is atomic.
+type pending struct {
+	path      string
+	temp      string // new content; "" once it is in place
+	old       string // old content, if there was any
+	committed bool
+}
+
+// prepare writes the new content beside the file.
+func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pending, error) {
+	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return nil, err
+	}
+	give(temp, path)
+	if err = write(temp); err == nil {
+		err = errors.Join(temp.Chmod(mode), temp.Sync())
+	}
+	if err = errors.Join(err, temp.Close()); err != nil {
+		return nil, errors.Join(err, os.Remove(temp.Name()))
+	}
+	return &pending{path: path, temp: temp.Name()}, nil
+}
+
+// commit puts the new content in place. With keepOld it keeps a link to the old one for a rollback.
+func (p *pending) commit(keepOld bool) error {
+	if keepOld && exists(p.path) {
+		old := p.temp + ".old"
+		if err := os.Link(p.path, old); err != nil {
+			return err
+		}
+		p.old = old
+	}
+	if err := os.Rename(p.temp, p.path); err != nil {
+		return err
+	}
+	p.committed = true
+	return nil
+}
+
+// finish removes temporary files, after restoring the old content unless ok.
+func (p *pending) finish(ok bool) error {
+	var err error
+	switch {
+	case ok:
+		SyncDir(filepath.Dir(p.path))
+	case p.committed && p.old != "":
+		err = os.Rename(p.old, p.path)
+		p.old = ""
+	case p.committed:
+		err = os.Remove(p.path)
+	default:
+		err = os.Remove(p.temp)
+	}
+	if p.old != "" {
+		err = errors.Join(err, os.Remove(p.old))
+	}
+	return err
+}
+
+// SyncDir makes a rename durable, on systems that can sync a directory.
+func SyncDir(dir string) {
+	if d, err := os.Open(dir); err == nil {
+		_ = d.Sync()
+		_ = d.Close()
+	}
+}

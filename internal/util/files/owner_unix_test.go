@@ -1,0 +1,40 @@
+//go:build unix
+
+package files
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+func TestFilesOfRootBelongToTheDirectorysOwner(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+	dir := t.TempDir()
+	old := filepath.Join(dir, "old")
+	if err := os.WriteFile(old, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(old, 3, 4); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(dir, 1, 2); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string][2]uint32{"new": {1, 2}, "old": {3, 4}} {
+		path := filepath.Join(dir, name)
+		if err := Write(File{path, []byte("secret"), 0o600}); err != nil {
+			t.Fatal(err)
+		}
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := info.Sys().(*syscall.Stat_t); s.Uid != want[0] || s.Gid != want[1] || info.Mode().Perm() != 0o600 {
+			t.Errorf("%s belongs to %d:%d with mode %v", name, s.Uid, s.Gid, info.Mode())
+		}
+	}
+}
