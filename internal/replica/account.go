@@ -133,9 +133,9 @@ func appendHolder(dst []byte, a *account) []byte {
 // holder reads what appendHolder may have written.
 func (l *loader) holder() (h Holder) {
 	d := &l.decoder
-	if rest, named := bytes.CutPrefix(d.rest, holderMark); named && l.machine.level >= LevelWithShares {
-		d.rest = rest
-		h = Holder{HolderKind(d.byte()), string(d.block(max(maxHolderName, topic.MaxQueueName)))}
+	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= LevelWithShares {
+		d.Rest = rest
+		h = Holder{HolderKind(d.Byte()), string(d.Block(max(maxHolderName, topic.MaxQueueName)))}
 		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "holder")
 	}
 	return h

@@ -53,7 +53,7 @@ func appendOffset(dst []byte, source string, o Offset) []byte {
 
 func (d *decoder) bridgeCommand(kind byte) Command {
 	if d.level < levelWithBridges {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
 	actions, conditions := bridgeActions, byte(OwnOnly+1)<<1
 	if d.level < LevelWithRefresh {
@@ -64,47 +64,47 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 		return d.setBridges()
 	case kindSteerBridge:
 		return &SteerBridge{
-			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(actions))), Term: d.uvarint(), Index: d.uvarint(),
-			Cause: d.lossCause(), Note: string(d.block(MaxBridgeNote)),
+			Name: d.bridgeName(), Action: BridgeAction(d.flags(byte(actions))), Term: d.Uvarint(), Index: d.Uvarint(),
+			Cause: d.lossCause(), Note: string(d.Block(MaxBridgeNote)),
 		}
 	}
-	c := &Import{Name: d.bridgeName(), Term: d.uvarint()}
+	c := &Import{Name: d.bridgeName(), Term: d.Uvarint()}
 	c.Source, c.Offset = d.offset()
 	flags := d.flags(conditions)
 	if c.IfAbsent, c.Refresh = flags&1 != 0, Refresh(flags>>1); c.Refresh != 0 {
-		c.Since = d.uvarint()
+		c.Since = d.Uvarint()
 	}
 	if d.message(&c.Message); topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
-		d.fail("reserved topic") // nobody could clear a retained message there
+		d.Fail("reserved topic") // nobody could clear a retained message there
 	}
 	return c
 }
 
 func (d *decoder) setBridges() *SetBridges {
 	c := &SetBridges{}
-	for i := range d.atMost(MaxBridges) {
+	for i := range d.count(MaxBridges) {
 		if c.Specs = append(c.Specs, d.bridgeSpec()); i > 0 && c.Specs[i].Name <= c.Specs[i-1].Name {
-			d.fail("bridges out of order")
+			d.Fail("bridges out of order")
 		}
 	}
 	return c
 }
 
 func (d *decoder) bridgeSpec() BridgeSpec {
-	s := BridgeSpec{Name: d.bridgeName(), Config: string(d.block(MaxBridgeConfig)), Sends: d.flags(2) != 0}
-	for range d.atMost(MaxBridgeFilters) {
-		filter := string(d.block(MaxBridgeFilter))
+	s := BridgeSpec{Name: d.bridgeName(), Config: string(d.Block(MaxBridgeConfig)), Sends: d.flags(2) != 0}
+	for range d.count(MaxBridgeFilters) {
+		filter := string(d.Block(MaxBridgeFilter))
 		if s.Filters = append(s.Filters, filter); !s.Sends || !topic.ValidFilter(filter) {
-			d.fail("filter of a bridge")
+			d.Fail("filter of a bridge")
 		}
 	}
 	return s
 }
 
 func (d *decoder) bridgeName() string {
-	name := string(d.block(MaxBridgeName))
+	name := string(d.Block(MaxBridgeName))
 	if !ValidBridgeName(name) {
-		d.fail("name of a bridge")
+		d.Fail("name of a bridge")
 	}
 	return name
 }
@@ -112,17 +112,7 @@ func (d *decoder) bridgeName() string {
 func (d *decoder) lossCause() LossCause { return LossCause(d.flags(byte(lossCauses))) }
 
 func (d *decoder) offset() (source string, o Offset) {
-	return string(d.block(MaxBridgeSource)), Offset{d.uvarint(), d.uvarint()}
-}
-
-// atMost reads the length of a list.
-func (d *decoder) atMost(limit uint64) int {
-	n := d.uvarint()
-	if n > limit {
-		d.fail("list too long")
-		return 0
-	}
-	return int(n)
+	return string(d.Block(MaxBridgeSource)), Offset{d.Uvarint(), d.Uvarint()}
 }
 
 func (b *bridge) appendKey(dst []byte) []byte { return append(append(dst, recordBridge), b.Name...) }
@@ -148,15 +138,15 @@ func (l *loader) bridge() record {
 	}
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
-	b.Note = string(d.block(MaxBridgeNote))
-	b.Paused, b.Term, b.Owner, b.Place, b.Lost = d.flags(2) != 0, d.uvarint(), l.node(), d.uvarint(), d.uvarint()
+	b.Note = string(d.Block(MaxBridgeNote))
+	b.Paused, b.Term, b.Owner, b.Place, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
 	l.check(b.Place <= m.index+1 && b.Sends == (b.Place != 0), "place of a bridge")
-	for range d.atMost(maxLosses) {
+	for range d.count(maxLosses) {
 		b.Losses = append(b.Losses, Loss{l.past(), l.past(), d.lossCause()})
 	}
 	l.check((b.Lost == 0) == (b.Losses == nil), "losses of a bridge")
-	for range d.atMost(MaxBridgeSources) {
+	for range d.count(MaxBridgeSources) {
 		source, offset := d.offset()
 		l.check(source != "", "source of a bridge")
 		b.offsets[source] = offset

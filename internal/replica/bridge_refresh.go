@@ -118,13 +118,13 @@ func (b *bridge) appendRefresh(dst []byte) []byte {
 
 func (l *loader) refresh(b *bridge) {
 	d := &l.decoder
-	if len(d.rest) == 0 || d.level < LevelWithRefresh {
+	if len(d.Rest) == 0 || d.level < LevelWithRefresh {
 		return
 	}
-	b.inStep, b.InStepAt = d.flags(2) != 0, d.uvarint()
+	b.inStep, b.InStepAt = d.flags(2) != 0, d.Uvarint()
 	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "last contact of a bridge")
-	for range d.atMost(MaxBridgeReplaced) {
-		name := d.uvarint()
-		b.replaced[name] = replaced{d.uvarint(), l.past()}
+	for range d.count(MaxBridgeReplaced) {
+		name := d.Uvarint()
+		b.replaced[name] = replaced{d.Uvarint(), l.past()}
 	}
 }

@@ -79,10 +79,10 @@ func (c *cursor) appendValue(dst []byte) []byte {
 func (l *loader) cursor() record {
 	d := &l.decoder
 	s := l.epoch()
-	c := &cursor{index: l.past(), next: d.uvarint(), end: d.uvarint()}
+	c := &cursor{index: l.past(), next: d.Uvarint(), end: d.Uvarint()}
 	id, sub := d.uint32(), d.subscription()
 	c.options = subscription{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
-	c.after = string(d.block(math.MaxUint16))
+	c.after = string(d.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier")
 	if !l.check(l.machine.level >= levelWithCursors, "cursor below its level") {
 		return nil

@@ -1,14 +1,13 @@
 package replica
 
 import (
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // ErrMalformed is wrapped by all errors of DecodeCommand and Load.
@@ -18,47 +17,44 @@ var ErrMalformed = errors.New("malformed")
 // encoding must be canonical, and everything that may be sent to a client must be well-formed MQTT. The command keeps
 // no references into b, so that a queued message does not keep the whole event in memory.
 func DecodeCommand(b []byte) (Command, error) {
-	d := decoder{rest: b, level: level.Highest}
+	d := newDecoder(b, level.Highest, nil)
 	cmd := d.command()
-	if d.err != nil {
-		return nil, d.err
+	if d.Err != nil {
+		return nil, d.Err
 	}
 	return cmd, nil
 }
 
-// decoder reads fields from rest. It keeps the first error; later reads return zero values.
+// decoder adds the fields of commands and records to a codec.Decoder.
 type decoder struct {
-	rest   []byte
-	err    error
+	codec.Decoder
 	level  uint64    // of the machine
 	topics *interner // nil: topics are not interned
 	owned  bool      // a message may refer into the input
 }
 
-func (d *decoder) fail(what string) {
-	if d.err == nil {
-		d.err = fmt.Errorf("%w: %s", ErrMalformed, what)
-	}
+func newDecoder(b []byte, level uint64, topics *interner) decoder {
+	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
 func (d *decoder) header() Header {
-	h := Header{Incarnation: d.uvarint(), Number: d.uvarint()}
+	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
 	if h.Incarnation == 0 {
-		d.fail("incarnation 0")
+		d.Fail("incarnation 0")
 	}
-	if d.err != nil {
+	if d.Err != nil {
 		return Header{}
 	}
 	return h
 }
 
 func (d *decoder) command() Command {
-	if len(d.rest) > MaxCommand {
-		d.fail("too long")
+	if len(d.Rest) > MaxCommand {
+		d.Fail("too long")
 	}
-	cmd := d.fields(d.byte())
-	if len(d.rest) > 0 {
-		d.fail("bytes behind the command")
+	cmd := d.fields(d.Byte())
+	if len(d.Rest) > 0 {
+		d.Fail("bytes behind the command")
 	}
 	return cmd
 }
@@ -119,7 +115,7 @@ func (d *decoder) fields(kind byte) Command {
 	case kindConfirm:
 		return d.confirm()
 	}
-	d.fail("unknown kind")
+	d.Fail("unknown kind")
 	return nil
 }
 
@@ -127,7 +123,7 @@ func (d *decoder) publishOnce() *Publish {
 	p := &Publish{Connection: d.connection(), PacketID: d.packetID()}
 	d.message(&p.Message)
 	if p.Message.QoS != 2 {
-		d.fail("packet identifier below QoS 2")
+		d.Fail("packet identifier below QoS 2")
 	}
 	return p
 }
@@ -138,11 +134,11 @@ func (d *decoder) connect() *Connect {
 	c.Clean = flags&connectClean != 0
 	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
 	if (c.Bound || c.Operator) && d.level < LevelWithShares {
-		d.fail("unknown flags")
+		d.Fail("unknown flags")
 	}
-	id := d.block(math.MaxUint16)
+	id := d.Block(math.MaxUint16)
 	if !validClientID(id) {
-		d.fail("client id")
+		d.Fail("client id")
 	}
 	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
@@ -162,10 +158,10 @@ func (d *decoder) end() *End {
 		e.Expiry = d.uint32()
 	}
 	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
-		e.Unsent = d.uvarint()
+		e.Unsent = d.Uvarint()
 	}
 	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < LevelWithQueues || !e.HasUnsent) {
-		d.fail("unknown flags")
+		d.Fail("unknown flags")
 	}
 	return e
 }
@@ -173,9 +169,9 @@ func (d *decoder) end() *End {
 func (d *decoder) subscribe() *Subscribe {
 	s := &Subscribe{Connection: d.connection(), ID: d.uint32()}
 	if s.ID > maxSubscriptionID {
-		d.fail("subscription identifier")
+		d.Fail("subscription identifier")
 	}
-	for more := true; more; more = d.err == nil && len(d.rest) > 0 {
+	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		s.Subscriptions = append(s.Subscriptions, d.subscription())
 	}
 	return s
@@ -196,14 +192,14 @@ func (d *decoder) subscription() Subscription {
 		Order:             options&optionOrder != 0,
 	}
 	if s.Order && d.level < levelWithPlace || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
-		d.fail("subscription options")
+		d.Fail("subscription options")
 	}
 	return s
 }
 
 func (d *decoder) unsubscribe() *Unsubscribe {
 	u := &Unsubscribe{Connection: d.connection()}
-	for more := true; more; more = d.err == nil && len(d.rest) > 0 {
+	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		filter, _ := d.filter()
 		u.Filters = append(u.Filters, filter)
 	}
@@ -212,10 +208,10 @@ func (d *decoder) unsubscribe() *Unsubscribe {
 
 // filter reads a topic filter and reports whether it is that of a shared subscription.
 func (d *decoder) filter() (filter string, shared bool) {
-	filter = string(d.block(math.MaxUint16))
+	filter = string(d.Block(math.MaxUint16))
 	group, _, ok := topic.Parse(filter)
 	if !ok {
-		d.fail("filter")
+		d.Fail("filter")
 	}
 	return filter, group != ""
 }
@@ -223,26 +219,26 @@ func (d *decoder) filter() (filter string, shared bool) {
 func (d *decoder) ack() *Ack {
 	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
 	if len(a.Received)+len(a.Done) == 0 {
-		d.fail("nothing acknowledged")
+		d.Fail("nothing acknowledged")
 	}
 	return a
 }
 
 // ascending reads a list written by appendAscending. An empty list is nil.
 func (d *decoder) ascending() []uint64 {
-	count := d.uvarint()
-	if count > MaxAcks || count > uint64(len(d.rest)) {
-		d.fail("too many numbers")
+	count := d.Uvarint()
+	if count > MaxAcks || count > uint64(len(d.Rest)) {
+		d.Fail("too many numbers")
 	}
-	if d.err != nil || count == 0 {
+	if d.Err != nil || count == 0 {
 		return nil
 	}
 	list := make([]uint64, count)
 	least := uint64(0)
 	for i := range list {
-		step := d.uvarint()
+		step := d.Uvarint()
 		if step >= math.MaxUint64-least { // the next number must not overflow
-			d.fail("number too large")
+			d.Fail("number too large")
 		}
 		list[i] = least + step
 		least = list[i] + 1
@@ -251,34 +247,34 @@ func (d *decoder) ascending() []uint64 {
 }
 
 func (d *decoder) banTarget() BanTarget {
-	read := BanTarget{Kind: BanKind(d.byte()), Value: string(d.block(MaxBanValue))}
+	read := BanTarget{Kind: BanKind(d.Byte()), Value: string(d.Block(MaxBanValue))}
 	if t, err := NewBanTarget(read.Kind, read.Value); err != nil || t != read {
-		d.fail("target of a ban")
+		d.Fail("target of a ban")
 	}
 	return read
 }
 
 func (d *decoder) banReason() string {
-	reason := string(d.block(MaxBanReason))
+	reason := string(d.Block(MaxBanReason))
 	if CheckBanReason(reason) != nil {
-		d.fail("reason of a ban")
+		d.Fail("reason of a ban")
 	}
 	return reason
 }
 
 func (d *decoder) suspect() *Suspect {
-	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.uvarint()}
+	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
 	if s.Incarnation == 0 {
-		d.fail("incarnation 0")
+		d.Fail("incarnation 0")
 	}
 	return s
 }
 
 // connection reads the number of a connection, which must not be 0.
 func (d *decoder) connection() uint64 {
-	n := d.uvarint()
+	n := d.Uvarint()
 	if n == 0 {
-		d.fail("connection 0")
+		d.Fail("connection 0")
 	}
 	return n
 }
@@ -287,14 +283,14 @@ func (d *decoder) connection() uint64 {
 func (d *decoder) message(m *Message) {
 	flags := d.flags(flagsEnd)
 	if flags&3 == 3 {
-		d.fail("QoS 3")
+		d.Fail("QoS 3")
 	}
 	m.QoS = flags & 3
 	m.Retain = flags&flagRetain != 0
 	m.HasExpiry = flags&flagExpiry != 0
 	m.Topic = d.topic()
 	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < LevelWithQueues || !topic.IsDirect(m.Topic)) {
-		d.fail("unknown flags")
+		d.Fail("unknown flags")
 	}
 	if m.HasExpiry {
 		m.Expiry = d.uint32()
@@ -303,17 +299,17 @@ func (d *decoder) message(m *Message) {
 	if flags&flagProperties != 0 {
 		properties = d.properties()
 	}
-	if d.err != nil {
+	if d.Err != nil {
 		return
 	}
-	if m.Properties, m.Payload, d.rest = properties, d.rest, nil; !d.owned {
+	if m.Properties, m.Payload, d.Rest = properties, d.Rest, nil; !d.owned {
 		m.Detach()
 	}
 }
 
 func (d *decoder) topic() string {
-	name := d.block(math.MaxUint16)
-	if d.err != nil {
+	name := d.Block(math.MaxUint16)
+	if d.Err != nil {
 		return ""
 	}
 	if s, ok := d.topics.lookup(name); ok {
@@ -321,7 +317,7 @@ func (d *decoder) topic() string {
 	}
 	s := string(name)
 	if !topic.ValidName(s) {
-		d.fail("topic")
+		d.Fail("topic")
 		return ""
 	}
 	d.topics.keep(s)
@@ -329,80 +325,35 @@ func (d *decoder) topic() string {
 }
 
 func (d *decoder) properties() []byte {
-	b := d.block(MaxCommand)
+	b := d.Block(MaxCommand)
 	if len(b) == 0 {
-		d.fail("empty properties")
+		d.Fail("empty properties")
 	} else if !mqtt.CheckForward(b) {
-		d.fail("properties")
+		d.Fail("properties")
 	}
-	return b
-}
-
-func (d *decoder) byte() byte {
-	if d.err != nil || len(d.rest) == 0 {
-		d.fail("truncated")
-		return 0
-	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
 	return b
 }
 
 // flags reads a byte that must be less than end.
 func (d *decoder) flags(end byte) byte {
-	b := d.byte()
+	b := d.Byte()
 	if b >= end {
-		d.fail("unknown flags")
+		d.Fail("unknown flags")
 	}
 	return b
 }
 
-// uvarint reads an unsigned varint. It must be in its shortest form, so that encodings are canonical.
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if d.err != nil || n <= 0 || (n > 1 && d.rest[n-1] == 0) {
-		d.fail("bad varint")
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
+func (d *decoder) uint32() uint32 { return uint32(d.AtMost(math.MaxUint32)) }
+func (d *decoder) uint16() uint16 { return uint16(d.AtMost(math.MaxUint16)) }
 
-func (d *decoder) uint32() uint32 {
-	v := d.uvarint()
-	if v > math.MaxUint32 {
-		d.fail("number too large")
-		return 0
-	}
-	return uint32(v)
-}
-
-func (d *decoder) uint16() uint16 {
-	v := d.uvarint()
-	if v > math.MaxUint16 {
-		d.fail("number too large")
-		return 0
-	}
-	return uint16(v)
-}
+// count reads the length of a list.
+func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 
 // packetID reads a packet identifier, which must not be 0.
 func (d *decoder) packetID() uint16 {
 	id := d.uint16()
 	if id == 0 {
-		d.fail("packet identifier 0")
+		d.Fail("packet identifier 0")
 	}
 	return id
-}
-
-// block reads a length, at most limit, and that many bytes, without copying them.
-func (d *decoder) block(limit uint64) []byte {
-	n := d.uvarint()
-	if d.err != nil || n > limit || n > uint64(len(d.rest)) {
-		d.fail("truncated")
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
 }

@@ -19,11 +19,11 @@ func (c *Disconnect) Append(dst []byte) []byte {
 
 func (d *decoder) disconnect() *Disconnect {
 	if d.level < levelWithDisconnect {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	id := d.block(math.MaxUint16)
+	id := d.Block(math.MaxUint16)
 	if !validClientID(id) {
-		d.fail("client id")
+		d.Fail("client id")
 	}
 	return &Disconnect{ClientID: string(id)}
 }

@@ -47,31 +47,31 @@ func (p *Put) Append(dst []byte) []byte {
 
 func (d *decoder) put() *Put {
 	if d.level < levelWithEntries {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	p := &Put{Key: d.entryKey(), If: d.uvarint() - 1}
+	p := &Put{Key: d.entryKey(), If: d.Uvarint() - 1}
 	p.Value = d.entryValue()
 	return p
 }
 
 func (d *decoder) entryKey() string {
-	key := string(d.block(MaxEntryKey))
-	if d.err == nil && !validEntryKey(key) {
-		d.fail("key of an entry")
+	key := string(d.Block(MaxEntryKey))
+	if d.Err == nil && !validEntryKey(key) {
+		d.Fail("key of an entry")
 	}
 	return key
 }
 
 // entryValue reads the rest of the input.
 func (d *decoder) entryValue() []byte {
-	if len(d.rest) > MaxEntryValue {
-		d.fail("value too long")
+	if len(d.Rest) > MaxEntryValue {
+		d.Fail("value too long")
 	}
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
-	value := bytes.Clone(d.rest)
-	d.rest = nil
+	value := bytes.Clone(d.Rest)
+	d.Rest = nil
 	return value
 }
 

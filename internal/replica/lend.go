@@ -29,11 +29,11 @@ func (m *Message) Detach() {
 
 // decode reads a command, into lent space if possible.
 func (m *Machine) decode(d *decoder) Command {
-	if len(m.loans) == 0 || len(d.rest) == 0 || len(d.rest) > MaxCommand || d.rest[0] != kindPublish {
+	if len(m.loans) == 0 || len(d.Rest) == 0 || len(d.Rest) > MaxCommand || d.Rest[0] != kindPublish {
 		return d.command()
 	}
 	p := &m.loans[0]
-	m.loans, d.rest, d.owned = m.loans[1:], d.rest[1:], true
+	m.loans, d.Rest, d.owned = m.loans[1:], d.Rest[1:], true
 	*p = Publish{Connection: d.connection(), Message: Message{lent: true}}
 	d.message(&p.Message)
 	return p

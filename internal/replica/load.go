@@ -52,16 +52,16 @@ type loader struct {
 
 func (l *loader) load(key, value []byte) error {
 	d := &l.decoder
-	*d = decoder{rest: value, level: l.machine.level, topics: &l.machine.topics}
+	*d = newDecoder(value, l.machine.level, &l.machine.topics)
 	if len(key) == 0 || bytes.Compare(key, l.last) <= 0 {
-		d.fail("key out of order")
-		return d.err
+		d.Fail("key out of order")
+		return d.Err
 	}
 	l.last = append(l.last[:0], key...)
 	r := l.record(key[0])
-	l.check(len(d.rest) == 0, "bytes behind the record")
-	if d.err != nil {
-		return d.err
+	l.check(len(d.Rest) == 0, "bytes behind the record")
+	if d.Err != nil {
+		return d.Err
 	}
 	return l.enter(r, key, value)
 }
@@ -69,9 +69,9 @@ func (l *loader) load(key, value []byte) error {
 // check records a failure if the condition is false. It reports whether there was no failure so far.
 func (l *loader) check(holds bool, what string) bool {
 	if !holds {
-		l.decoder.fail(what)
+		l.decoder.Fail(what)
 	}
-	return l.decoder.err == nil
+	return l.decoder.Err == nil
 }
 
 // enter adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
@@ -81,7 +81,7 @@ func (l *loader) enter(r record, key, value []byte) error {
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
 	l.read = append(append(l.read, key...), value...)
 	if !l.check(bytes.Equal(l.element, l.read), "not the canonical form") {
-		return l.decoder.err
+		return l.decoder.Err
 	}
 	k := r.tracked()
 	k.seed, k.recorded = lthash.SeedOf(l.element), true
@@ -138,18 +138,18 @@ func (l *loader) record(kind byte) record {
 	case recordQuota:
 		return l.quota()
 	}
-	l.decoder.fail("unknown kind")
+	l.decoder.Fail("unknown kind")
 	return nil
 }
 
 // past reads the index of a transaction that was already applied.
 func (l *loader) past() uint64 {
-	index := l.decoder.uvarint()
+	index := l.decoder.Uvarint()
 	l.check(index > 0 && index <= l.machine.index, "index")
 	return index
 }
 
-func (l *loader) time() int64 { return int64(l.decoder.uvarint()) }
+func (l *loader) time() int64 { return int64(l.decoder.Uvarint()) }
 
 func (l *loader) message() *Message {
 	m := &Message{}
@@ -159,27 +159,27 @@ func (l *loader) message() *Message {
 
 func (l *loader) meta() record {
 	m := &l.machine.meta
-	m.index, m.time, m.bodies = l.decoder.uvarint(), l.time(), l.decoder.uvarint()
+	m.index, m.time, m.bodies = l.decoder.Uvarint(), l.time(), l.decoder.Uvarint()
 	l.check(m.index > 0, "index 0")
-	if len(l.decoder.rest) > 0 {
-		m.level, m.gaps = l.decoder.uvarint(), l.time()
+	if len(l.decoder.Rest) > 0 {
+		m.level, m.gaps = l.decoder.Uvarint(), l.time()
 		l.check(m.level > level.First && m.level <= level.Highest, "level")
 	}
-	if len(l.decoder.rest) > 0 {
+	if len(l.decoder.Rest) > 0 {
 		l.members()
 	}
 	return m
 }
 
 func (l *loader) member() record {
-	place := l.decoder.uvarint()
+	place := l.decoder.Uvarint()
 	if !l.check(place < uint64(len(l.machine.nodes)), "unknown member") {
 		return nil
 	}
 	n := l.machine.nodes[place]
-	n.incarnation, n.next = l.decoder.uvarint(), l.decoder.uvarint()
+	n.incarnation, n.next = l.decoder.Uvarint(), l.decoder.Uvarint()
 	l.check(n.incarnation > 0, "incarnation 0")
-	for last := -1; l.decoder.err == nil && len(l.decoder.rest) > 0; {
+	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
 		by := l.node()
 		l.check(by > last && by != n.member, "suspected by whom")
 		n.suspectedBy = append(n.suspectedBy, by)
@@ -190,7 +190,7 @@ func (l *loader) member() record {
 
 // bodyID reads the ID of a body that was already created; 0 means none.
 func (l *loader) bodyID() uint64 {
-	id := l.decoder.uvarint()
+	id := l.decoder.Uvarint()
 	l.check(id <= l.machine.bodies, "body id")
 	return id
 }
@@ -216,7 +216,7 @@ func (l *loader) retained() record {
 	r.Message = l.message()
 	l.check(len(r.Message.Payload) > 0, "empty retained message")
 	old, _ := s.topics.Get(r.Message.Topic)
-	if d.err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
+	if d.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
 		return nil
 	}
 	e := s.put(old, r, s.accounts.of(holder))
@@ -228,7 +228,7 @@ func (l *loader) retained() record {
 
 // client reads a client ID and reuses the string if other records have the same one.
 func (l *loader) client() string {
-	b := l.decoder.block(1<<16 - 1)
+	b := l.decoder.Block(1<<16 - 1)
 	if !l.check(validClientID(b), "client id") {
 		return ""
 	}
@@ -254,8 +254,8 @@ func (l *loader) share(id uint64, e *retainedEntry) *body {
 }
 
 func (l *loader) group() record {
-	turn := l.decoder.uvarint()
-	g := l.machine.groups[string(l.decoder.block(1<<16-1))]
+	turn := l.decoder.Uvarint()
+	g := l.machine.groups[string(l.decoder.Block(1<<16-1))]
 	if !l.check(g != nil, "group without members") {
 		return nil
 	}
@@ -285,7 +285,7 @@ func (l *loader) entry() record {
 	e := &Entry{Index: l.past(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
 	l.check(m.level >= levelWithEntries && len(e.Value) > 0 && m.entries.byKey[e.Key] == nil, "an entry that cannot be")
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
 	stored := m.entries.put(e, &m.limits)

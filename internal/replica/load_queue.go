@@ -5,10 +5,10 @@ import "math"
 func (l *loader) single() record {
 	d := &l.decoder
 	p := l.flags()
-	s, number := l.epoch(), d.uvarint()
-	p.body = l.bodies[d.uvarint()]
+	s, number := l.epoch(), d.Uvarint()
+	p.body = l.bodies[d.Uvarint()]
 	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
 	b := s.blockFor(number, true)
@@ -20,19 +20,19 @@ func (l *loader) single() record {
 
 func (l *loader) block() record {
 	d := &l.decoder
-	s, first := l.epoch(), d.uvarint()
+	s, first := l.epoch(), d.Uvarint()
 	if !l.check(l.machine.level >= levelWithBlocks, "block below its level") {
 		return nil
 	}
 	b := s.blockFor(first, false)
 	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "block out of order")
-	b.list = make([]pending, 0, min(len(d.rest), blockSize))
-	for id := uint64(0); d.err == nil && len(d.rest) > 0; {
-		offset, length, p := uint64(d.byte()), uint64(d.byte()), l.flags()
-		p.via = newVia(l.groupName(), l.ids(d.uvarint()))
+	b.list = make([]pending, 0, min(len(d.Rest), blockSize))
+	for id := uint64(0); d.Err == nil && len(d.Rest) > 0; {
+		offset, length, p := uint64(d.Byte()), uint64(d.Byte()), l.flags()
+		p.via = newVia(l.groupName(), l.ids(d.Uvarint()))
 		l.check(offset+length <= blockSize, "range beyond its block")
 		for i := range length {
-			step := d.uvarint()
+			step := d.Uvarint()
 			id += step>>1 ^ -(step & 1) // as binary.Varint
 			p.body = l.bodies[id]
 			l.wait(b, b.first+offset+i, p)
@@ -75,7 +75,7 @@ func (l *loader) wait(b *block, number uint64, p pending) bool {
 
 // groupName reads the name of a shared subscription, which may no longer exist; empty means none.
 func (l *loader) groupName() string {
-	b := l.decoder.block(math.MaxUint16)
+	b := l.decoder.Block(math.MaxUint16)
 	if g := l.machine.groups[string(b)]; g != nil {
 		return g.name
 	}
@@ -85,7 +85,7 @@ func (l *loader) groupName() string {
 // ids reads so many subscription identifiers, or fewer if the record ends.
 func (l *loader) ids(most uint64) (ids []uint32) {
 	d := &l.decoder
-	for least := uint32(1); d.err == nil && len(d.rest) > 0 && uint64(len(ids)) < most; {
+	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {
 		id := d.uint32()
 		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers")
 		ids = append(ids, id)

@@ -7,15 +7,15 @@ func (l *loader) session() record {
 	flags := d.flags(sessionEnd)
 	s := &session{connected: flags&sessionConnected != 0, lasting: flags&sessionLasting != 0, epoch: l.past()}
 	s.conn.Node = l.node()
-	s.conn.Incarnation, s.conn.Number = d.uvarint(), d.connection()
+	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
 	s.expiry, s.willDelay = d.uint32(), d.uint32()
 	willAt, endAt := l.time(), l.time()
-	s.queue.next, s.queue.offered = d.uvarint(), d.uvarint()
+	s.queue.next, s.queue.offered = d.Uvarint(), d.Uvarint()
 	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
 	s.anonymous = flags&sessionAnonymous != 0
 	l.check(!s.anonymous || s.user == "" && l.machine.level >= LevelWithShares, "unknown flags")
 	if flags&sessionOvertook != 0 {
-		s.overtaken = Conn{Node: l.node(), Incarnation: d.uvarint(), Number: d.connection()}
+		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
 	}
 	if flags&sessionWill != 0 {
 		s.will = l.message()
@@ -23,7 +23,7 @@ func (l *loader) session() record {
 	l.check(s.queue.offered <= s.queue.next, "offered what there is not")
 	l.check(s.lasting || s.expiry == 0 && s.connected, "local session without a connection")
 	l.check(l.sessions[s.epoch] == nil && l.machine.clients[s.client] == nil, "two sessions in one place")
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
 	l.settle(s)
@@ -40,7 +40,7 @@ func (l *loader) session() record {
 
 // node reads a member's index.
 func (l *loader) node() int {
-	place := l.decoder.uvarint()
+	place := l.decoder.Uvarint()
 	if !l.check(place < uint64(len(l.machine.nodes)), "unknown member") {
 		return 0
 	}
@@ -90,20 +90,20 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, noticed bool) {
 
 // epoch reads an epoch and returns its session, or nil if there is none.
 func (l *loader) epoch() *session {
-	s := l.sessions[l.decoder.uvarint()]
+	s := l.sessions[l.decoder.Uvarint()]
 	l.check(s != nil, "no such session")
 	return s
 }
 
 func (l *loader) subscription() record {
 	d, m := &l.decoder, l.machine
-	h := &holding{session: l.epoch(), joined: d.uvarint()}
+	h := &holding{session: l.epoch(), joined: d.Uvarint()}
 	h.id = d.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier")
 	sub := d.subscription()
 	h.filter, h.qos, h.noLocal, h.retainAsPublished, h.order = sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Order
 	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "place among members")
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
 	s := h.session
@@ -121,14 +121,14 @@ func (l *loader) subscription() record {
 
 func (l *loader) page() record {
 	d := &l.decoder
-	p := &page{session: l.epoch(), number: d.byte()}
+	p := &page{session: l.epoch(), number: d.Byte()}
 	for i := range p.ids {
-		if l.check(len(d.rest) >= 8, "truncated") {
-			p.ids[i] = binary.BigEndian.Uint64(d.rest)
-			d.rest = d.rest[8:]
+		if l.check(len(d.Rest) >= 8, "truncated") {
+			p.ids[i] = binary.BigEndian.Uint64(d.Rest)
+			d.Rest = d.Rest[8:]
 		}
 	}
-	if !l.check(!p.empty(), "empty page") || d.err != nil {
+	if !l.check(!p.empty(), "empty page") || d.Err != nil {
 		return nil
 	}
 	l.machine.chargePage(p.session, 1)

@@ -139,16 +139,16 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	if m.switching() {
 		m.enter(res)
 	}
-	d := decoder{rest: tx, level: m.level, topics: &m.topics}
+	d := newDecoder(tx, m.level, &m.topics)
 	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= leaf.Level
 	if res.InTree {
 		res.salt = d.salt()
 	}
 	res.Header = d.header()
-	if d.err == nil && m.inTurn(res) {
+	if d.Err == nil && m.inTurn(res) {
 		cmd := m.decode(&d)
 		res.Outcome = Invalid
-		if d.err == nil {
+		if d.Err == nil {
 			res.Outcome = m.execute(cmd, res)
 		}
 	}

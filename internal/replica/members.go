@@ -41,26 +41,26 @@ func (c *Confirm) Append(dst []byte) []byte {
 
 func (d *decoder) approve() *Approve {
 	if d.level < membership.Level {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	if d.err != nil || len(d.rest) == 0 {
+	if d.Err != nil || len(d.Rest) == 0 {
 		return &Approve{}
 	}
-	until := d.uvarint()
-	list, rest, err := membership.DecodeList(d.rest)
-	if d.rest = rest; err != nil || until > math.MaxInt64 {
-		d.fail("approval")
+	until := d.Uvarint()
+	list, rest, err := membership.DecodeList(d.Rest)
+	if d.Rest = rest; err != nil || until > math.MaxInt64 {
+		d.Fail("approval")
 	}
 	return &Approve{List: list, Until: int64(until)}
 }
 
 func (d *decoder) confirm() *Confirm {
 	if d.level < membership.Level {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	word, rest, err := event.DecodeWord(d.rest)
-	if d.rest = nil; err != nil || len(rest) != len(event.Domain{}) {
-		d.fail("word")
+	word, rest, err := event.DecodeWord(d.Rest)
+	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
+		d.Fail("word")
 		return nil
 	}
 	return &Confirm{List: event.Domain(rest), Word: word}
@@ -141,8 +141,8 @@ func (m *meta) appendMembers(dst []byte) []byte {
 // members reads what appendMembers wrote.
 func (l *loader) members() {
 	d, m := &l.decoder, l.machine
-	switches, width := d.uvarint(), d.uvarint()
-	poll, rest, err := membership.DecodePoll(d.rest)
+	switches, width := d.Uvarint(), d.Uvarint()
+	poll, rest, err := membership.DecodePoll(d.Rest)
 	if !l.check(err == nil && m.level >= membership.Level && width <= event.MaxMembers, "members") {
 		return
 	}
@@ -150,5 +150,5 @@ func (l *loader) members() {
 	for _, member := range poll.Leaving {
 		l.check(member < m.width, "unknown member")
 	}
-	m.switches, m.poll, d.rest = switches, poll, rest
+	m.switches, m.poll, d.Rest = switches, poll, rest
 }

@@ -42,15 +42,15 @@ func (p *Piece) AppendHead(dst []byte) []byte {
 
 func (d *decoder) piece() *Piece {
 	if d.level < LevelWithPieces {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	total, number := d.uvarint(), d.uint16()
+	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
-	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.rest)) != min(total-offset, PieceSize) {
-		d.fail("piece")
+	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.Rest)) != min(total-offset, PieceSize) {
+		d.Fail("piece")
 	}
-	p := &Piece{Total: int(total), Number: int(number), Data: d.rest}
-	d.rest = nil
+	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
+	d.Rest = nil
 	return p
 }
 
@@ -69,10 +69,11 @@ func (m *Machine) piece(p *Piece, res *Result) Outcome {
 	if !p.Last() {
 		return Applied
 	}
-	d := decoder{rest: n.partial.command, level: m.level, topics: &m.topics, owned: true}
+	d := newDecoder(n.partial.command, m.level, &m.topics)
+	d.owned = true
 	m.dropPieces(n)
 	publish, ok := d.command().(*Publish)
-	if !ok || d.err != nil {
+	if !ok || d.Err != nil {
 		return Invalid
 	}
 	return m.execute(publish, res)

@@ -63,20 +63,20 @@ func appendNumber(dst []byte, number uint32) []byte {
 // number reads what appendNumber may have written.
 func (l *loader) number() uint32 {
 	d := &l.decoder
-	if len(d.rest) < 2 || d.rest[0] != 0 || d.rest[1] != 0 || l.machine.level < levelWithHistory {
+	if len(d.Rest) < 2 || d.Rest[0] != 0 || d.Rest[1] != 0 || l.machine.level < levelWithHistory {
 		return 0
 	}
-	d.rest = d.rest[2:]
+	d.Rest = d.Rest[2:]
 	return d.uint32()
 }
 
 // placed reads the place that appendPlaced may have written before the numbers.
 func (l *loader) placed() (p Place) {
 	number := l.number()
-	if rest := l.decoder.rest; len(rest) == 0 || rest[0] != 0 {
+	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
 		return Place{}
 	}
-	l.decoder.uvarint()
+	l.decoder.Uvarint()
 	p = Place{l.past(), l.time(), number}
 	l.check(l.machine.level >= levelWithPlace, "place below its level")
 	return p
@@ -84,10 +84,10 @@ func (l *loader) placed() (p Place) {
 
 // gaps reads the Gaps field of a retained message.
 func (l *loader) gaps() int64 {
-	if rest := l.decoder.rest; len(rest) == 0 || rest[0] != 0 {
+	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
 		return 0
 	}
-	l.decoder.uvarint()
+	l.decoder.Uvarint()
 	gaps := l.time()
 	l.check(gaps > 0 && l.machine.level >= levelWithPlace, "gaps of a retained message")
 	return gaps

@@ -57,13 +57,13 @@ func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte
 
 func (d *decoder) setQuota() *SetQuota {
 	if d.level < LevelWithShares {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	c := &SetQuota{User: string(d.block(maxHolderName)), Limits: AllAmounts(SameQuota)}
-	for least := uint64(0); d.err == nil && len(d.rest) > 0; {
-		p, limit := d.uvarint(), d.uvarint()
+	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}
+	for least := uint64(0); d.Err == nil && len(d.Rest) > 0; {
+		p, limit := d.Uvarint(), d.Uvarint()
 		if p < least || p >= uint64(Pools) || limit > NoQuota {
-			d.fail("quota")
+			d.Fail("quota")
 			break
 		}
 		c.Limits[p], least = int64(limit), p+1
@@ -100,7 +100,7 @@ func (q *quota) appendValue(dst []byte) []byte { return appendQuota(dst, q.user,
 
 func (l *loader) quota() record {
 	c, m := l.decoder.setQuota(), l.machine
-	if l.decoder.err != nil || !l.check(c.apply(m) == Applied, "too many quotas") {
+	if l.decoder.Err != nil || !l.check(c.apply(m) == Applied, "too many quotas") {
 		return nil
 	}
 	a := m.accounts[Holder{UserHolder, c.User}]

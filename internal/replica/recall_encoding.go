@@ -12,9 +12,9 @@ func (s Start) append(dst []byte) []byte {
 
 func (d *decoder) start() Start {
 	if d.level < levelWithHistory {
-		d.fail("history below its level")
+		d.Fail("history below its level")
 	}
-	return Start{d.uvarint(), d.uint32(), int64(d.uvarint())}
+	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
 
 // appendHead appends what precedes the identifier of a Subscribe.
@@ -28,7 +28,7 @@ func (s *Subscribe) appendHead(dst []byte) []byte {
 func (d *decoder) subscribeFrom() *Subscribe {
 	from, s := d.start(), d.subscribe()
 	if s.From = &from; slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
-		d.fail("shared subscription to the history")
+		d.Fail("shared subscription to the history")
 	}
 	return s
 }
@@ -40,7 +40,7 @@ func (r *Recall) Append(dst []byte) []byte {
 }
 
 func (d *decoder) recall() *Recall {
-	r := &Recall{Connection: d.connection(), Version: d.uvarint(), To: d.start(), Near: d.flags(2) != 0}
+	r := &Recall{Connection: d.connection(), Version: d.Uvarint(), To: d.start(), Near: d.flags(2) != 0}
 	r.Messages = d.past(r.To, MaxRecall)
 	return r
 }
@@ -57,17 +57,17 @@ func appendPast(dst []byte, messages []Past) []byte {
 
 // past reads the rest of the input as messages in ascending order before a place.
 func (d *decoder) past(end Start, most int) (messages []Past) {
-	for last := (Start{Number: math.MaxUint32}); d.err == nil && len(d.rest) > 0; {
-		p := Past{Place: Place{Index: d.uvarint(), Number: d.uint32(), Gaps: int64(d.uvarint())}, Time: int64(d.uvarint()), Message: &Message{}}
-		p.ClientID = string(d.block(math.MaxUint16))
-		message := d.block(MaxCommand)
-		rest := d.rest
-		d.rest = message
+	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
+		p := Past{Place: Place{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}
+		p.ClientID = string(d.Block(math.MaxUint16))
+		message := d.Block(MaxCommand)
+		rest := d.Rest
+		d.Rest = message
 		d.message(p.Message)
 		if !p.Start().after(last) || !end.after(p.Start()) || len(messages) == most {
-			d.fail("messages of the history")
+			d.Fail("messages of the history")
 		}
-		d.rest, last, messages = rest, p.Start(), append(messages, p)
+		d.Rest, last, messages = rest, p.Start(), append(messages, p)
 	}
 	return messages
 }
@@ -91,12 +91,12 @@ func (b *bookmark) appendValue(dst []byte) []byte {
 func (l *loader) bookmark() record {
 	d, m := &l.decoder, l.machine
 	b := &bookmark{session: l.epoch(), version: l.past()}
-	parks, live, count := d.uvarint(), d.uvarint(), d.uvarint()
+	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
 	if !l.check(m.Recalls() && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
 		return nil
 	}
 	for i := range count {
-		h := b.session.subscriptions[string(d.block(math.MaxUint16))]
+		h := b.session.subscriptions[string(d.Block(math.MaxUint16))]
 		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "bookmark without its subscription") {
 			return nil
 		}

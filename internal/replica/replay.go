@@ -32,9 +32,9 @@ func (r *Replay) Append(dst []byte) []byte {
 
 func (d *decoder) replay() *Replay {
 	if d.level < levelWithCursors {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
-	return &Replay{Connection: d.connection(), Index: d.uvarint()}
+	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
 }
 
 // batch is what a transaction may still spend on retained messages.

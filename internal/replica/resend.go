@@ -32,12 +32,12 @@ func (c *Resend) leaves() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
 	if d.level < LevelWithResend {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
 	const longestID = 256
-	c := &Resend{Name: d.bridgeName(), ID: string(d.block(longestID))}
+	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
 	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.leaves() || c.Message.Retain) {
-		d.fail("reserved topic")
+		d.Fail("reserved topic")
 	}
 	return c
 }

@@ -26,14 +26,14 @@ func (r *Rise) Append(dst []byte) []byte {
 }
 
 func (d *decoder) rise() *Rise {
-	r := &Rise{Level: d.uvarint()}
-	for d.err == nil && len(d.rest) > 0 {
-		word, rest, err := event.DecodeWord(d.rest)
+	r := &Rise{Level: d.Uvarint()}
+	for d.Err == nil && len(d.Rest) > 0 {
+		word, rest, err := event.DecodeWord(d.Rest)
 		if err != nil || len(r.Words) == event.MaxMembers {
-			d.fail("word")
+			d.Fail("word")
 			break
 		}
-		r.Words, d.rest = append(r.Words, word), rest
+		r.Words, d.Rest = append(r.Words, word), rest
 	}
 	return r
 }

@@ -28,8 +28,8 @@ func (t *tree) appendValue(dst []byte) []byte { return t.Edge().Append(dst) }
 func (l *loader) tree() record {
 	m := l.machine
 	edge := m.tree.Edge()
-	rest, err := edge.Decode(l.decoder.rest)
-	l.decoder.rest = rest
+	rest, err := edge.Decode(l.decoder.Rest)
+	l.decoder.Rest = rest
 	l.check(err == nil && m.level >= leaf.Level && edge.Size > 0 && edge.Size <= m.index, "tree")
 	return &m.tree
 }
@@ -103,8 +103,8 @@ func AppendSalt(dst []byte, high, low uint64) []byte {
 
 // salt reads what AppendSalt may have written.
 func (d *decoder) salt() (s leaf.Salt) {
-	if len(d.rest) > len(s) && d.rest[0] == saltMark {
-		s, d.rest = leaf.Salt(d.rest[1:]), d.rest[1+len(s):]
+	if len(d.Rest) > len(s) && d.Rest[0] == saltMark {
+		s, d.Rest = leaf.Salt(d.Rest[1:]), d.Rest[1+len(s):]
 	}
 	return s
 }

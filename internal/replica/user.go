@@ -22,9 +22,9 @@ func (d *decoder) user(present bool) string {
 	if !present {
 		return ""
 	}
-	name := d.block(MaxUser)
+	name := d.Block(MaxUser)
 	if len(name) == 0 || d.level < leaf.Level {
-		d.fail("user")
+		d.Fail("user")
 	}
 	return string(name)
 }

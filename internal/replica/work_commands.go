@@ -103,7 +103,7 @@ func (s QueueSettings) append(dst []byte) []byte {
 
 func (d *decoder) workCommand(kind byte) Command {
 	if d.level < LevelWithQueues {
-		d.fail("unknown kind")
+		d.Fail("unknown kind")
 	}
 	switch kind {
 	case kindSetQueue:
@@ -114,8 +114,8 @@ func (d *decoder) workCommand(kind byte) Command {
 		return &RemoveQueue{Name: d.laneName()}
 	}
 	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
-	if terms.Window == 0 || d.byte() != kindSubscribe {
-		d.fail("terms of a queue")
+	if terms.Window == 0 || d.Byte() != kindSubscribe {
+		d.Fail("terms of a queue")
 	}
 	s := d.subscribe()
 	s.Queues = terms
@@ -123,33 +123,33 @@ func (d *decoder) workCommand(kind byte) Command {
 }
 
 func (d *decoder) setQueue() *SetQueue {
-	c := &SetQueue{Name: d.laneName(), Filter: string(d.block(math.MaxUint16)), Settings: d.queueSettings()}
+	c := &SetQueue{Name: d.laneName(), Filter: string(d.Block(math.MaxUint16)), Settings: d.queueSettings()}
 	if !topic.ValidQueueName(c.Name) || c.Filter != "" && !topic.ValidQueueFilter(c.Filter) {
-		d.fail("name or filter of a queue")
+		d.Fail("name or filter of a queue")
 	}
 	return c
 }
 
 func (d *decoder) laneName() string {
-	return string(d.block(uint64(topic.MaxQueueName + len(topic.DeadSuffix))))
+	return string(d.Block(uint64(topic.MaxQueueName + len(topic.DeadSuffix))))
 }
 
 func (d *decoder) queueSettings() QueueSettings {
 	s := QueueSettings{d.uint32(), d.uint32(), d.uint32(), d.uint32(), d.uint32()}
 	if !s.Valid() {
-		d.fail("settings of a queue")
+		d.Fail("settings of a queue")
 	}
 	return s
 }
 
 // refusals reads Ack.Refused, which is left out if it is empty.
 func (d *decoder) refusals() []uint64 {
-	if len(d.rest) == 0 || d.level < LevelWithQueues {
+	if len(d.Rest) == 0 || d.level < LevelWithQueues {
 		return nil
 	}
 	list := d.ascending()
 	if len(list) == 0 {
-		d.fail("bytes behind the command")
+		d.Fail("bytes behind the command")
 	}
 	return list
 }

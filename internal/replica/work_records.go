@@ -30,7 +30,7 @@ func (l *loader) workQueue() record {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
-	q.serial, q.dropped = d.uvarint(), d.uvarint()
+	q.serial, q.dropped = d.Uvarint(), d.Uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, d.policy())
 	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue that refuses and is not the operator's")
@@ -55,7 +55,7 @@ func (w *worker) appendValue(dst []byte) []byte {
 
 func (l *loader) worker() record {
 	d := &l.decoder
-	w := &worker{lane: l.lane(), session: l.epoch(), turn: d.uvarint(), window: d.uint16()}
+	w := &worker{lane: l.lane(), session: l.epoch(), turn: d.Uvarint(), window: d.uint16()}
 	id, flags := d.uint32(), d.flags(workerEnd)
 	w.subscription = subscription{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
 	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
@@ -81,19 +81,19 @@ func (j *job) appendValue(dst []byte) []byte {
 
 func (l *loader) job() record {
 	d, m := &l.decoder, l.machine
-	in, serial, b := l.lane(), d.uvarint(), l.bodies[d.uvarint()]
+	in, serial, b := l.lane(), d.Uvarint(), l.bodies[d.Uvarint()]
 	if !l.check(b != nil && b.recorded && b.sender == nil, "no such body") || !l.check(serial <= in.queue.serial, "number of a job") ||
 		!l.check(m.roomInAll(b, jobOverhead, 0), "too much in queues") {
 		return nil
 	}
 	l.unused -= one(b.uses == 0)
 	j := m.newJob(in, serial, b)
-	if j.failures = d.uint32(); len(d.rest) == 0 {
+	if j.failures = d.uint32(); len(d.Rest) == 0 {
 		m.shelve(j)
 		return j
 	}
-	s, number := l.epoch(), d.uvarint()
-	if d.err == nil && l.check(s.connected && number < s.queue.next && s.employ().jobs[number] == nil, "holder of a job") {
+	s, number := l.epoch(), d.Uvarint()
+	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.employ().jobs[number] == nil, "holder of a job") {
 		m.entrust(j, s, number)
 	}
 	return j

@@ -51,12 +51,12 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 
 // policy reads the policy that may end a SetQueue or a queue's record.
 func (d *decoder) policy() QueuePolicy {
-	if len(d.rest) == 0 || d.level < LevelWithRefusingQueues {
+	if len(d.Rest) == 0 || d.level < LevelWithRefusingQueues {
 		return 0
 	}
-	p := QueuePolicy(d.byte())
+	p := QueuePolicy(d.Byte())
 	if p != DropNew && p != RefuseNew {
-		d.fail("policy of a queue")
+		d.Fail("policy of a queue")
 	}
 	return p
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // ErrMalformed is the error of all decoders. They read from the start of their input, return the rest, and keep no reference
@@ -32,9 +33,9 @@ func (l *List) Append(dst []byte) []byte {
 
 // DecodeList decodes a list.
 func DecodeList(b []byte) (*List, []byte, error) {
-	d := decoder{rest: b}
+	d := newDecoder(b)
 	l := d.list()
-	return l, d.rest, d.err
+	return l, d.Rest, d.Err
 }
 
 // Append appends the change's encoding.
@@ -50,14 +51,14 @@ func (c *Change) Append(dst []byte) []byte {
 
 // DecodeChange decodes a change. It verifies no signature.
 func DecodeChange(b []byte) (*Change, []byte, error) {
-	d := decoder{rest: b}
-	c := &Change{List: d.list(), Round: d.number(math.MaxUint64), State: d.digest(), Next: d.digest()}
-	d.each(event.MaxMembers, func() {
+	d := newDecoder(b)
+	c := &Change{List: d.list(), Round: d.AtMost(math.MaxUint64), State: d.digest(), Next: d.digest()}
+	d.Each(event.MaxMembers, func() {
 		v := event.Vote{Creator: d.member(), Round: c.Round, Digest: c.Next}
-		copy(v.Signature[:], d.bytes(len(v.Signature)))
+		copy(v.Signature[:], d.Fixed(len(v.Signature)))
 		c.Votes = append(c.Votes, v)
 	})
-	return c, d.rest, d.err
+	return c, d.Rest, d.Err
 }
 
 // Empty reports whether the poll holds nothing.
@@ -85,77 +86,47 @@ func (p *Poll) Append(dst []byte) []byte {
 
 // DecodePoll decodes a poll.
 func DecodePoll(b []byte) (*Poll, []byte, error) {
-	d, p := decoder{rest: b}, &Poll{}
-	if d.number(1) == 1 {
+	d, p := newDecoder(b), &Poll{}
+	if d.AtMost(1) == 1 {
 		p.Decided = d.list()
-		d.each(event.MaxMembers, func() { p.Leaving = append(p.Leaving, d.member()) })
+		d.Each(event.MaxMembers, func() { p.Leaving = append(p.Leaving, d.member()) })
 	} else {
-		d.each(event.MaxMembers, func() {
-			if a := (Approval{Member: d.member(), List: d.list(), Until: d.time()}); d.err == nil {
+		d.Each(event.MaxMembers, func() {
+			if a := (Approval{Member: d.member(), List: d.list(), Until: d.time()}); d.Err == nil {
 				a.digest = a.List.Digest()
 				p.Approvals = append(p.Approvals, a)
 			}
 		})
-		d.each(event.MaxMembers*event.MaxMembers, func() { p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()}) })
+		d.Each(event.MaxMembers*event.MaxMembers, func() { p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()}) })
 	}
-	return p, d.rest, d.err
+	return p, d.Rest, d.Err
 }
 
-// decoder reads fields from rest. After an error it returns zero values.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder adds the fields of lists and polls to a codec.Decoder.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
+func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalformed)} }
 
-// number reads a uvarint in its shortest form.
-func (d *decoder) number(most uint64) uint64 {
-	v, size := binary.Uvarint(d.rest)
-	if size <= 0 || size > 1 && d.rest[size-1] == 0 || v > most {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return v
-}
-
-func (d *decoder) member() int { return int(d.number(event.MaxMembers - 1)) }
-func (d *decoder) time() int64 { return int64(d.number(math.MaxInt64)) }
-
-func (d *decoder) bytes(n int) (b []byte) {
-	if len(d.rest) < n {
-		d.fail()
-		return nil
-	}
-	b, d.rest = d.rest[:n], d.rest[n:]
-	return b
-}
+func (d *decoder) member() int { return int(d.AtMost(event.MaxMembers - 1)) }
+func (d *decoder) time() int64 { return int64(d.AtMost(math.MaxInt64)) }
 
 func (d *decoder) digest() (digest event.Domain) {
-	copy(digest[:], d.bytes(len(digest)))
+	copy(digest[:], d.Fixed(len(digest)))
 	return digest
 }
 
-// each reads a count, and calls read so often.
-func (d *decoder) each(most uint64, read func()) {
-	for n := d.number(most); n > 0 && d.err == nil; n-- {
-		read()
-	}
-}
-
 func (d *decoder) list() *List {
-	l := &List{Number: d.number(math.MaxUint64)}
-	d.each(event.MaxMembers, func() {
+	l := &List{Number: d.AtMost(math.MaxUint64)}
+	d.Each(event.MaxMembers, func() {
 		number := d.member()
-		key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), d.bytes(pointSize))
+		key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), d.Fixed(pointSize))
 		if err != nil {
-			d.fail()
+			d.Fail("key")
 		}
-		l.Members = append(l.Members, Member{number, key, string(d.bytes(int(d.number(maxAddr))))})
+		l.Members = append(l.Members, Member{number, key, string(d.Block(maxAddr))})
 	})
-	if d.err == nil && l.check() != nil {
-		d.fail()
+	if d.Err == nil && l.check() != nil {
+		d.Fail("list")
 	}
 	return l
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // snapshotVersion is the first byte of a snapshot's encoding.
@@ -85,97 +86,34 @@ var ErrVersion = errors.New("unknown version")
 // DecodeSnapshot decodes a snapshot that takes up all of b. It checks each event like event.Decode does, but not the
 // snapshot as a whole; Check does that. The events keep references into b.
 func DecodeSnapshot(b []byte, domain event.Domain) (*Snapshot, error) {
-	d := snapshotDecoder{rest: b, domain: domain}
 	switch {
 	case len(b) == 0:
 		return nil, bad("it is empty")
 	case b[0] != snapshotVersion:
 		return nil, bad("%w %d", ErrVersion, b[0])
 	}
-	d.rest = b[1:]
+	d := codec.NewDecoder(b[1:], ErrSnapshot)
+	readEvent := func() *event.Event {
+		e, rest, err := event.Decode(d.Rest, domain)
+		d.Resume(rest, err)
+		return e
+	}
 	s := &Snapshot{}
-	s.Round = d.uvarint()
-	s.Time = int64(d.uvarint())
-	s.Births = d.numbers(maxBirths)
-	s.Thresholds = d.numbers(margin)
-	for n := d.count(event.MaxMembers); n > 0 && d.err == nil; n-- {
-		s.Judges = append(s.Judges, d.id())
+	s.Round = d.Uvarint()
+	s.Time = int64(d.Uvarint())
+	d.Each(maxBirths, func() { s.Births = append(s.Births, d.Uvarint()) })
+	d.Each(margin, func() { s.Thresholds = append(s.Thresholds, d.Uvarint()) })
+	d.Each(event.MaxMembers, func() { s.Judges = append(s.Judges, event.ID(d.Fixed(len(event.ID{})))) })
+	d.Each(maxEvents, func() {
+		s.Gaps = append(s.Gaps, d.Uvarint())
+		s.Events = append(s.Events, readEvent())
+	})
+	d.Each(event.MaxMembers, func() { s.Last = append(s.Last, readEvent()) })
+	if len(d.Rest) > 0 {
+		d.Fail("bytes behind it")
 	}
-	for n := d.count(maxEvents); n > 0 && d.err == nil; n-- {
-		s.Gaps = append(s.Gaps, d.uvarint())
-		s.Events = append(s.Events, d.event())
-	}
-	for n := d.count(event.MaxMembers); n > 0 && d.err == nil; n-- {
-		s.Last = append(s.Last, d.event())
-	}
-	if len(d.rest) > 0 {
-		d.fail(bad("bytes behind it"))
-	}
-	if d.err != nil {
-		return nil, d.err
+	if d.Err != nil {
+		return nil, d.Err
 	}
 	return s, nil
-}
-
-// snapshotDecoder reads fields from rest. It keeps the first error; later reads return zero values.
-type snapshotDecoder struct {
-	rest   []byte
-	domain event.Domain
-	err    error
-}
-
-func (d *snapshotDecoder) fail(err error) {
-	if d.err == nil {
-		d.err = err
-	}
-}
-
-func (d *snapshotDecoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if d.err != nil || n <= 0 || (n > 1 && d.rest[n-1] == 0) {
-		d.fail(bad("number cut short or not in its shortest form"))
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-// count reads the length of a list, which must not exceed limit.
-func (d *snapshotDecoder) count(limit uint64) int {
-	n := d.uvarint()
-	if n > limit {
-		d.fail(bad("%d where at most %d may be", n, limit))
-		return 0
-	}
-	return int(n)
-}
-
-func (d *snapshotDecoder) numbers(limit uint64) (list []uint64) {
-	for n := d.count(limit); n > 0 && d.err == nil; n-- {
-		list = append(list, d.uvarint())
-	}
-	return list
-}
-
-func (d *snapshotDecoder) id() (id event.ID) {
-	if len(d.rest) < len(id) {
-		d.fail(bad("cut short"))
-		return id
-	}
-	copy(id[:], d.rest)
-	d.rest = d.rest[len(id):]
-	return id
-}
-
-func (d *snapshotDecoder) event() *event.Event {
-	if d.err != nil {
-		return nil
-	}
-	e, rest, err := event.Decode(d.rest, d.domain)
-	if err != nil {
-		d.fail(bad("%w", err))
-		return nil
-	}
-	d.rest = rest
-	return e
 }

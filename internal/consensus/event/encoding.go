@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // usualHead and usualParent are how many bytes of the canonical encoding an event hardly ever exceeds: without its
@@ -83,23 +85,23 @@ func (e *Event) Size() int {
 // Decode reads one event in wire form from the start of b and returns it with the bytes behind it. It checks
 // the shape and computes the ID, but verifies no signature. The event keeps references into b.
 func Decode(b []byte, domain Domain) (*Event, []byte, error) {
-	d := decoder{rest: b}
+	d := newDecoder(b)
 	e := &Event{}
-	if d.byte() != version {
-		d.fail("unknown version")
+	if d.Byte() != version {
+		d.Fail("unknown version")
 	}
 	e.Creator = d.member()
-	e.Seq = d.uvarint()
-	e.BirthRound = d.uvarint()
+	e.Seq = d.Uvarint()
+	e.BirthRound = d.Uvarint()
 	e.Parents = d.parents()
-	e.Time = int64(binary.BigEndian.Uint64(d.bytes(8)))
-	e.Coin = d.byte()
-	copy(e.digest[:], d.bytes(sha256.Size))
-	hashed := b[:len(b)-len(d.rest)]
-	copy(e.Signature[:], d.bytes(len(e.Signature)))
-	e.Payload = d.block(MaxPayload)
-	if d.err != nil {
-		return nil, nil, d.err
+	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
+	e.Coin = d.Byte()
+	copy(e.digest[:], d.Fixed(sha256.Size))
+	hashed := b[:len(b)-len(d.Rest)]
+	copy(e.Signature[:], d.Fixed(len(e.Signature)))
+	e.Payload = d.Block(MaxPayload)
+	if d.Err != nil {
+		return nil, nil, d.Err
 	}
 	if sha256.Sum256(e.Payload) != e.digest {
 		return nil, nil, malformed("payload does not match its hash")
@@ -112,19 +114,19 @@ func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 		return nil, nil, err
 	}
 	e.id = identity(domain, hashed)
-	return e, d.rest, nil
+	return e, d.Rest, nil
 }
 
 // BirthRound returns the birth round of an event in wire form, of which nothing else is looked at.
 func BirthRound(b []byte) (uint64, error) {
-	d := decoder{rest: b}
-	if d.byte() != version {
-		d.fail("unknown version")
+	d := newDecoder(b)
+	if d.Byte() != version {
+		d.Fail("unknown version")
 	}
 	d.member()
-	d.uvarint()
-	round := d.uvarint()
-	return round, d.err
+	d.Uvarint()
+	round := d.Uvarint()
+	return round, d.Err
 }
 
 // check holds everything about an event's shape that can be told without knowing its parents.
@@ -182,101 +184,48 @@ func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 
 // EachTransaction calls f with each transaction of the payload, in order. The slices refer into the payload.
 func (e *Event) EachTransaction(f func(i int, tx []byte)) {
-	d := decoder{rest: e.Payload}
-	for i := 0; len(d.rest) > 0 && d.err == nil; i++ {
-		f(i, d.block(MaxPayload))
+	d := newDecoder(e.Payload)
+	for i := 0; len(d.Rest) > 0 && d.Err == nil; i++ {
+		f(i, d.Block(MaxPayload))
 	}
 }
 
 func countTransactions(payload []byte) (int, error) {
-	d := decoder{rest: payload}
+	d := newDecoder(payload)
 	n := 0
-	for len(d.rest) > 0 && d.err == nil {
-		d.block(MaxPayload)
+	for len(d.Rest) > 0 && d.Err == nil {
+		d.Block(MaxPayload)
 		n++
 	}
-	return n, d.err
+	return n, d.Err
 }
 
-// decoder reads fields from rest; the first error sticks, and reads after it return zero values.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder adds the fields of events and messages to a codec.Decoder.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) fail(what string) {
-	if d.err == nil {
-		d.err = malformed(what)
-	}
-}
-
-// zeros is what bytes returns after an error; nobody writes to it.
-var zeros [64]byte
-
-// bytes returns the next n ≤ 64 bytes, without copying them.
-func (d *decoder) bytes(n int) []byte {
-	if d.err != nil || len(d.rest) < n {
-		d.fail("truncated")
-		return zeros[:n]
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) byte() byte { return d.bytes(1)[0] }
-
-// uvarint reads an unsigned varint in its shortest form, so that an encoding is canonical.
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if d.err != nil || n <= 0 || (n > 1 && d.rest[n-1] == 0) {
-		d.fail("bad varint")
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
+func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalformed)} }
 
 // count reads a number of things, at most limit.
-func (d *decoder) count(limit int) int {
-	v := d.uvarint()
-	if v > uint64(limit) {
-		d.fail("count over its limit")
-		return 0
-	}
-	return int(v)
-}
+func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 
 func (d *decoder) member() int { return d.count(MaxMembers - 1) }
 
-// block reads a length and that many bytes, without copying them.
-func (d *decoder) block(limit int) []byte {
-	n := d.count(limit)
-	if d.err != nil || len(d.rest) < n {
-		d.fail("truncated")
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
 func (d *decoder) id() (id ID) {
-	copy(id[:], d.bytes(len(id)))
+	copy(id[:], d.Fixed(len(id)))
 	return id
 }
 
 func (d *decoder) parents() []Parent {
 	n := d.count(MaxMembers)
-	if d.err != nil || n == 0 || n*(len(ID{})+3) > len(d.rest) {
+	if d.Err != nil || n == 0 || n*(len(ID{})+3) > len(d.Rest) {
 		if n > 0 {
-			d.fail("truncated")
+			d.Fail("truncated")
 		}
 		return nil
 	}
 	parents := make([]Parent, n)
 	for i := range parents {
-		parents[i] = Parent{Creator: d.member(), Seq: d.uvarint(), BirthRound: d.uvarint(), ID: d.id()}
+		parents[i] = Parent{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint(), ID: d.id()}
 	}
 	return parents
 }

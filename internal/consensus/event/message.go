@@ -107,21 +107,21 @@ func (m *Message) appendVotes(dst []byte) []byte {
 
 // DecodeMessage reads a message that fills b. Its events keep references into b.
 func DecodeMessage(b []byte, domain Domain) (*Message, error) {
-	d := decoder{rest: b}
-	flags := d.byte()
+	d := newDecoder(b)
+	flags := d.Byte()
 	if flags&^allFlags != 0 {
-		d.fail("unknown message flags")
+		d.Fail("unknown message flags")
 	}
 	m := &Message{Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0}
-	for n := d.count(MaxMessageIDs); n > 0 && d.err == nil; n-- {
-		m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.uvarint(), ID: d.id()})
+	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
+		m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()})
 	}
-	for n := d.count(MaxMessageIDs); n > 0 && d.err == nil; n-- {
+	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
 		m.Want = append(m.Want, d.id())
 	}
 	n := d.count(MaxMessageEvents)
-	for ; n > 0 && d.err == nil; n-- {
-		e, rest, err := Decode(d.rest, domain)
+	for ; n > 0 && d.Err == nil; n-- {
+		e, rest, err := Decode(d.Rest, domain)
 		if err != nil {
 			return nil, err
 		}
@@ -129,16 +129,16 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 			e.Payload = bytes.Clone(e.Payload)
 		}
 		m.Events = append(m.Events, e)
-		d.rest = rest
+		d.Rest = rest
 	}
 	if flags&flagVotes != 0 {
 		m.Votes = d.votes()
 	}
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("bytes behind the message")
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail("bytes behind the message")
 	}
-	if d.err != nil {
-		return nil, d.err
+	if d.Err != nil {
+		return nil, d.Err
 	}
 	return m, nil
 }

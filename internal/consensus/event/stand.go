@@ -83,21 +83,21 @@ func (s *Stand) Append(dst []byte) []byte { return append(s.appendSigned(dst), s
 // DecodeStand reads a stand in wire form from the start of b and returns it with the bytes behind it. It verifies no
 // signature, and keeps no reference into b.
 func DecodeStand(b []byte) (Stand, []byte, error) {
-	d := decoder{rest: b}
+	d := newDecoder(b)
 	s := Stand{Creator: d.member()}
-	flags := d.byte()
+	flags := d.Byte()
 	if flags&^allStandFlags != 0 {
-		d.fail("unknown flags of a stand")
+		d.Fail("unknown flags of a stand")
 	}
 	s.Forgotten, s.Unsettled = flags&flagForgotten != 0, flags&flagUnsettled != 0
 	s.Waits, s.Anew = flags&flagWaits != 0, flags&flagAnew != 0
-	s.Round = d.uvarint()
-	copy(s.State[:], d.bytes(len(s.State)))
-	copy(s.Random[:], d.bytes(len(s.Random)))
-	copy(s.Next[:], d.bytes(len(s.Next)))
+	s.Round = d.Uvarint()
+	copy(s.State[:], d.Fixed(len(s.State)))
+	copy(s.Random[:], d.Fixed(len(s.Random)))
+	copy(s.Next[:], d.Fixed(len(s.Next)))
 	s.Without = d.ascending()
-	copy(s.Signature[:], d.bytes(len(s.Signature)))
-	return s, d.rest, d.err
+	copy(s.Signature[:], d.Fixed(len(s.Signature)))
+	return s, d.Rest, d.Err
 }
 
 // appendMembers appends a list of members, which ascending reads.
@@ -112,10 +112,10 @@ func appendMembers(dst []byte, members []int) []byte {
 // ascending reads a list of members in ascending order.
 func (d *decoder) ascending() (members []int) {
 	last := -1
-	for n := d.count(MaxMembers); n > 0 && d.err == nil; n-- {
+	for n := d.count(MaxMembers); n > 0 && d.Err == nil; n-- {
 		member := d.member()
 		if member <= last {
-			d.fail("members out of order")
+			d.Fail("members out of order")
 		}
 		members = append(members, member)
 		last = member

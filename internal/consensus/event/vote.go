@@ -50,9 +50,9 @@ func (v *Vote) append(dst []byte) []byte {
 
 func (d *decoder) vote() (v Vote) {
 	v.Creator = d.member()
-	v.Round = d.uvarint()
-	copy(v.Digest[:], d.bytes(len(v.Digest)))
-	copy(v.Signature[:], d.bytes(len(v.Signature)))
+	v.Round = d.Uvarint()
+	copy(v.Digest[:], d.Fixed(len(v.Digest)))
+	copy(v.Signature[:], d.Fixed(len(v.Signature)))
 	return v
 }
 
@@ -60,10 +60,10 @@ func (d *decoder) vote() (v Vote) {
 func (d *decoder) votes() []Vote {
 	n := d.count(MaxMessageVotes)
 	if n == 0 {
-		d.fail("votes announced, but none")
+		d.Fail("votes announced, but none")
 	}
 	var votes []Vote
-	for ; n > 0 && d.err == nil; n-- {
+	for ; n > 0 && d.Err == nil; n-- {
 		votes = append(votes, d.vote())
 	}
 	return votes

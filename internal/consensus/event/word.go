@@ -50,13 +50,13 @@ func (w *Word) Append(dst []byte) []byte { return append(w.appendSigned(dst), w.
 // DecodeWord reads a word in wire form from the start of b and returns it with the bytes behind it. It verifies no
 // signature, and keeps no reference into b.
 func DecodeWord(b []byte) (Word, []byte, error) {
-	d := decoder{rest: b}
-	w := Word{Creator: d.member(), Level: d.uvarint()}
-	w.Time = int64(binary.BigEndian.Uint64(d.bytes(8)))
+	d := newDecoder(b)
+	w := Word{Creator: d.member(), Level: d.Uvarint()}
+	w.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	w.Without = d.ascending()
-	copy(w.Signature[:], d.bytes(len(w.Signature)))
+	copy(w.Signature[:], d.Fixed(len(w.Signature)))
 	if w.Time < 0 {
-		d.fail("time before 1970")
+		d.Fail("time before 1970")
 	}
-	return w, d.rest, d.err
+	return w, d.Rest, d.Err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/codec"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
@@ -61,73 +62,37 @@ func decode(b []byte) (*Receipt, error) {
 	if !ok || len(b) > MaxSize {
 		return nil, errForeign
 	}
-	d := decoder{rest: rest}
-	r := &Receipt{Detached: d.number(1) == 1, Index: d.number(math.MaxUint64)}
-	d.goOn(r.Entry.DecodeMessage(d.rest))
-	r.Item, r.Items, r.ItemPath, r.Path = d.number(math.MaxUint64), d.number(math.MaxUint64), d.path(), d.path()
-	r.Head = leaf.DecodeHead([leaf.HeadSize]byte(d.bytes(leaf.HeadSize)))
-	r.State, r.Domain, r.Round = d.hash(), d.hash(), d.number(math.MaxUint64)
-	d.each(event.MaxMembers, func() {
-		v := event.Vote{Creator: int(d.number(event.MaxMembers - 1)), Round: r.Round, Digest: r.Head.Digest(r.State)}
-		v.Signature = event.Signature(d.bytes(len(v.Signature)))
+	d := newDecoder(rest)
+	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.AtMost(math.MaxUint64)}
+	d.Resume(r.Entry.DecodeMessage(d.Rest))
+	r.Item, r.Items, r.ItemPath, r.Path = d.AtMost(math.MaxUint64), d.AtMost(math.MaxUint64), d.path(), d.path()
+	r.Head = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
+	r.State, r.Domain, r.Round = d.hash(), d.hash(), d.AtMost(math.MaxUint64)
+	d.Each(event.MaxMembers, func() {
+		v := event.Vote{Creator: int(d.AtMost(event.MaxMembers - 1)), Round: r.Round, Digest: r.Head.Digest(r.State)}
+		v.Signature = event.Signature(d.Fixed(len(v.Signature)))
 		r.Votes = append(r.Votes, v)
 	})
-	d.each(math.MaxUint64, func() {
+	d.Each(math.MaxUint64, func() {
 		domain := d.hash()
-		change, rest, err := membership.DecodeChange(d.rest)
-		d.goOn(rest, err)
+		change, rest, err := membership.DecodeChange(d.Rest)
+		d.Resume(rest, err)
 		r.Links = append(r.Links, Link{domain, change})
 	})
-	if d.failed || !bytes.Equal(r.Encode(), b) { // which refuses spare bytes and padded numbers
+	if d.Err != nil || !bytes.Equal(r.Encode(), b) { // which refuses spare bytes and padded numbers
 		return nil, errMalformed
 	}
 	return r, nil
 }
 
-// decoder reads fields from rest. After a failure it returns zero values.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
+// decoder adds the fields of receipts to a codec.Decoder.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) fail() { d.rest, d.failed = nil, true }
+func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, codec.ErrMalformed)} }
 
-// goOn continues behind what another decoder has read.
-func (d *decoder) goOn(rest []byte, err error) {
-	if d.rest = rest; err != nil {
-		d.fail()
-	}
-}
-
-func (d *decoder) number(most uint64) uint64 {
-	v, size := binary.Uvarint(d.rest)
-	if size <= 0 || v > most {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return v
-}
-
-func (d *decoder) bytes(n int) (b []byte) {
-	if len(d.rest) < n {
-		d.fail()
-		return make([]byte, n)
-	}
-	b, d.rest = d.rest[:n], d.rest[n:]
-	return b
-}
-
-func (d *decoder) hash() (h merkle.Hash) { return merkle.Hash(d.bytes(len(h))) }
-
-// each reads a count, and calls read so often.
-func (d *decoder) each(most uint64, read func()) {
-	for n := d.number(most); n > 0 && !d.failed; n-- {
-		read()
-	}
-}
+func (d *decoder) hash() (h merkle.Hash) { return merkle.Hash(d.Fixed(len(h))) }
 
 func (d *decoder) path() (path []merkle.Hash) {
-	d.each(64, func() { path = append(path, d.hash()) })
+	d.Each(64, func() { path = append(path, d.hash()) })
 	return path
 }

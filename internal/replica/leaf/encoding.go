@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/util/codec"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
@@ -102,48 +103,45 @@ func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
 }
 
 func (e *Entry) decode(b []byte, maxItems uint64) ([]byte, error) {
-	d := decoder{rest: b}
+	d := newDecoder(b)
 	e.Items = e.Items[:0]
-	for count := d.stamp(e, maxItems); count > 0 && d.err == nil; count-- {
+	for count := d.stamp(e, maxItems); count > 0 && d.Err == nil; count-- {
 		e.Items = slices.Grow(e.Items, 1)[:len(e.Items)+1]
 		d.item(&e.Items[len(e.Items)-1])
 	}
-	return d.rest, d.err
+	return d.Rest, d.Err
 }
 
-// decoder reads fields from rest. After an error it returns zero values.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder adds the fields of entries to a codec.Decoder.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) fail() { d.rest, d.err = nil, ErrMalformed }
+func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalformed)} }
 
 // stamp reads what precedes the items, and returns their count.
 func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 	var time [8]byte
 	d.fill(time[:])
 	d.fill(e.Event[:])
-	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.number(math.MaxUint64))
-	return d.number(maxItems)
+	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.AtMost(math.MaxUint64))
+	return d.AtMost(maxItems)
 }
 
 // item overwrites an item.
 func (d *decoder) item(it *Item) {
-	flags, topic := byte(d.number(flagsEnd-1)), it.Topic
-	*it = Item{Node: int(d.number(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
+	flags, topic := byte(d.AtMost(flagsEnd-1)), it.Topic
+	*it = Item{Node: int(d.AtMost(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
 	if it.Kind = Kind(flags); it.Kind > Message && it.Kind <= Dismissed {
 		return
 	}
 	it.Kind, it.QoS, it.Retain, it.HasExpiry = Kind(flags&kindMask), flags>>qosShift&3, flags&flagRetain != 0, flags&flagExpiry != 0
 	if it.Kind != Message || it.QoS == 3 {
-		d.fail()
+		d.Fail("flags")
 	}
-	it.Number, it.Topic = uint32(d.number(math.MaxUint32)), d.text(topic)
+	it.Number, it.Topic = uint32(d.AtMost(math.MaxUint32)), d.text(topic)
 	if it.HasExpiry {
-		it.Expiry = uint32(d.number(math.MaxUint32))
+		it.Expiry = uint32(d.AtMost(math.MaxUint32))
 	}
-	if it.Erased = d.number(formErased) == formErased; it.Erased {
+	if it.Erased = d.AtMost(formErased) == formErased; it.Erased {
 		d.fill(it.Content[:])
 		return
 	}
@@ -151,29 +149,15 @@ func (d *decoder) item(it *Item) {
 	it.Properties, it.Payload = d.block(), d.block()
 }
 
-// number reads a uvarint in its shortest form.
-func (d *decoder) number(most uint64) uint64 {
-	v, size := binary.Uvarint(d.rest)
-	if size <= 0 || size > 1 && d.rest[size-1] == 0 || v > most {
-		d.fail()
-		return 0
+func (d *decoder) fill(b []byte) { copy(b, d.Fixed(len(b))) }
+
+// block returns nil for an empty block.
+func (d *decoder) block() []byte {
+	if b := d.Block(math.MaxInt32); len(b) > 0 {
+		return b
 	}
-	d.rest = d.rest[size:]
-	return v
+	return nil
 }
-
-func (d *decoder) bytes(n int) (b []byte) {
-	if n > len(d.rest) {
-		d.fail()
-	} else if n > 0 {
-		b, d.rest = d.rest[:n:n], d.rest[n:]
-	}
-	return b
-}
-
-func (d *decoder) fill(b []byte) { copy(b, d.bytes(len(b))) }
-
-func (d *decoder) block() []byte { return d.bytes(int(d.number(math.MaxInt32))) }
 
 // text reads a string. It does not allocate if that equals the previous one, which is common.
 func (d *decoder) text(previous string) string {

@@ -39,21 +39,21 @@ func (h *Hasher) leafData(e *Entry) []byte {
 // LeafOfEncoded is Leaf for an encoded entry that is not trusted yet. It holds one item at a time, since an item may take fifty
 // times as much memory as its encoding.
 func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
-	d, e, it := decoder{rest: b}, Entry{}, &h.decoded[0]
+	d, e, it := newDecoder(b), Entry{}, &h.decoded[0]
 	count := d.stamp(&e, math.MaxUint32)
 	if count == 1 {
 		d.item(it)
 		e.Items = h.decoded[:]
 	}
 	if count <= 1 {
-		return h.Leaf(&e), d.err
+		return h.Leaf(&e), d.Err
 	}
 	var items merkle.Edge
-	for items.Size < count && d.err == nil {
+	for items.Size < count && d.Err == nil {
 		d.item(it)
 		items.Add(h.Item(it), nil)
 	}
-	return h.LeafOver(&e, count, items.Root()), d.err
+	return h.LeafOver(&e, count, items.Root()), d.Err
 }
 
 // LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
