@@ -1,0 +1,24 @@
+package tlsutil
+
+import (
+	"crypto/x509"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// ReadAuthorities reads the certificates to trust. For the path "" it returns nil, which a TLS client takes for those of the system.
+func ReadAuthorities(path string) (*x509.CertPool, error) {
+	if path == "" {
+		return nil, nil
+	}
+	pem, err := files.ReadPEM(path)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no certificate in PEM form", path)
+	}
+	return pool, nil
+}

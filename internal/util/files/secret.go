@@ -1,0 +1,9 @@
+package files
+
+import "strings"
+
+// ReadSecret reads a password or token, without the line end that editors add.
+func ReadSecret(path string) (string, error) {
+	text, err := ReadText(path)
+	return strings.TrimRight(string(text), "\r\n"), err
+}
