@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
@@ -14,7 +15,7 @@ import (
 // may tells what a client may do once it has logged in, by whoever would decide about its login.
 func (i *instance) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
 	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
-	q.Plain = i.node.Node().Level() < replica.LevelWithQueues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
+	q.Plain = i.node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
 		return a, err
 	}

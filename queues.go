@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -22,13 +23,13 @@ func (q workQueues) List() (list []replica.QueueView, err error) {
 
 // Order implements admin.Queues.
 func (q workQueues) Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
-	level := q.node.Node().Level()
-	if level < replica.LevelWithQueues {
+	current := q.node.Node().Level()
+	if current < level.Queues {
 		return 0, fmt.Errorf("%w: %w", admin.ErrLevel, broker.ErrLevel)
 	}
-	if set, ok := cmd.(*replica.SetQueue); ok && level < replica.LevelWithRefusingQueues {
+	if set, ok := cmd.(*replica.SetQueue); ok && current < level.Shares {
 		if set.AtLimit == replica.RefuseNew {
-			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", admin.ErrLevel, replica.LevelWithRefusingQueues)
+			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", admin.ErrLevel, level.Shares)
 		}
 		set.AtLimit = 0 // all queues drop, and the machine does not know the setting yet
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -24,8 +25,8 @@ func (q quotas) PoolSize(p broker.Pool) int64 { return q.broker.PoolSize(p) }
 
 // Set implements admin.Quotas.
 func (q quotas) Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error) {
-	if q.node.Node().Level() < replica.LevelWithShares {
-		return 0, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", admin.ErrLevel, replica.LevelWithShares)
+	if q.node.Node().Level() < level.Shares {
+		return 0, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", admin.ErrLevel, level.Shares)
 	}
 	outcomes, err := q.broker.Order(ctx, fair.Key{}, cmd)
 	if err != nil {

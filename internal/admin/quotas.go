@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/logging"
@@ -92,7 +93,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	list := AccountList{Pools: Pools(), Accounts: []Account{}}
 	var views []replica.AccountView
 	err := s.cfg.Quotas.View(func(m *replica.Machine) {
-		list.Enforced = m.Level() >= replica.LevelWithShares
+		list.Enforced = m.Level() >= level.Shares
 		if in.User == "" {
 			views, list.Count = m.ViewAccounts(listedAccounts)
 		} else {

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
@@ -42,20 +43,20 @@ func (c *cramped) Do(f func(*replica.Machine)) error { f(c.machine); return nil 
 func (c *cramped) Ready() (bool, string)             { return true, "" }
 
 func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
-	for _, level := range []uint64{replica.LevelWithRefresh - 1, replica.LevelWithRefresh} {
+	for _, at := range []uint64{level.Shares - 1, level.Shares} {
 		limits := replica.DefaultLimits
 		limits.RetainedBytes = 64 << 10
 		c := &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}
 		c.machine.Trust(func(*event.Word) bool { return true })
 		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`}
-		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: level, Words: []event.Word{{Level: level}}},
+		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: at, Words: []event.Word{{Level: at}}},
 			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
 		b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
 		b.view.Store(c.machine.Bridges())
 		b.runners.Store(new([]*runner))
 		in := &inbox{owner: b.newRunner(b.state("b")).newOwner(b.state("b"), time.Now())}
-		if in.Begin() != (level == replica.LevelWithRefresh) {
-			t.Fatalf("level %d: the inbox has the wrong mode", level)
+		if in.Begin() != (at == level.Shares) {
+			t.Fatalf("level %d: the inbox has the wrong mode", at)
 		}
 		take := func(messages ...string) {
 			var batch []connector.Incoming
@@ -67,7 +68,7 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 				batch = append(batch, connector.Incoming{Message: m, Stored: true})
 			}
 			if err := in.Take(t.Context(), batch); err != nil {
-				t.Fatalf("level %d: %v", level, err)
+				t.Fatalf("level %d: %v", at, err)
 			}
 		}
 		take("a", "large", "$large", "b", "$twice", "$twice")
@@ -75,7 +76,7 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		take("$late", "c", "a")
 		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
 		if lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count; fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
-			t.Errorf("level %d: delivered %v and told of %d losses", level, c.delivered, lost)
+			t.Errorf("level %d: delivered %v and told of %d losses", at, c.delivered, lost)
 		}
 	}
 }

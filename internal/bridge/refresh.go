@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -22,7 +23,7 @@ var seed = maphash.MakeSeed()
 
 // refresh is what an inbox needs to compare the other side's retained messages with ours. It is guarded by inbox.ordering.
 type refresh struct {
-	began     uint64          // the index at the last Begin; 0 below replica.LevelWithRefresh
+	began     uint64          // the index at the last Begin; 0 below level.Shares
 	inStepAt  uint64          // of the bridge, at the first Begin
 	place     uint64          // likewise
 	confirmed map[uint64]bool // hashes of our topics for which a Stored message has come; nil after Finish, or if there are too many
@@ -38,7 +39,7 @@ func (in *inbox) Begin() bool {
 		in.place, _ = in.window.progress()
 	}
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if m.Level() >= replica.LevelWithRefresh {
+		if m.Level() >= level.Shares {
 			in.began, in.confirmed = m.Index(), map[uint64]bool{}
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
@@ -35,17 +36,17 @@ type Resent struct {
 // Those that came in are published on the topic to, or else by the present rules.
 func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
 	var found []replica.Retained
-	var level uint64
+	var current uint64
 	if err = b.catchUp(ctx); err == nil {
 		err = b.cfg.Node.Do(func(m *replica.Machine) {
-			level = m.Level()
+			current = m.Level()
 			m.Retained(replica.RefusedTopics(name)+id, "", func(r replica.Retained) bool { found = append(found, r); return true })
 		})
 	}
 	switch {
 	case err != nil:
 		return done, err
-	case level < replica.LevelWithResend:
+	case current < level.Shares:
 		return done, ErrResendLevel
 	case found == nil && (id != "+" || b.state(name).Name == ""):
 		return done, ErrNotAside

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -29,7 +30,7 @@ func (h *handshake) announce(p *mqtt.Connect) error {
 }
 
 func (b *Broker) hasShares() bool {
-	return b.config.Level != nil && b.config.Level() >= replica.LevelWithShares
+	return b.config.Level != nil && b.config.Level() >= level.Shares
 }
 
 // errIDBound refuses a client because of Config.BindClientIDs.

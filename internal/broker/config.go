@@ -65,7 +65,7 @@ type Config struct {
 	// IgnoreNames reports whether all clients connect as anonymous ones, whatever user they name, because there are
 	// no users; nil means no.
 	IgnoreNames func() bool
-	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), from replica.LevelWithShares on.
+	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), from level.Shares on.
 	BindClientIDs bool
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool

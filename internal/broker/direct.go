@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -10,7 +11,7 @@ import (
 
 // hasQueues reports whether $to/ and $queue/ have their meaning yet (docs/queues.md).
 func (b *Broker) hasQueues() bool {
-	return b.config.Level != nil && b.config.Level() >= replica.LevelWithQueues
+	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
 
 // isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message must

@@ -10,12 +10,13 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 func withQueues(c broker.Config) broker.Config {
-	c.Level = func() uint64 { return replica.LevelWithQueues }
+	c.Level = func() uint64 { return level.Queues }
 	return c
 }
 
@@ -67,8 +68,8 @@ func TestAMemberAtQoS0GetsMoreThanItsPrefetch(t *testing.T) {
 }
 
 func TestWhatWasAcceptedBeforeTheRiseStaysOrdinary(t *testing.T) {
-	var level atomic.Uint64
-	play(t, broker.Config{Level: level.Load}, func(k *kit) {
+	var current atomic.Uint64
+	play(t, broker.Config{Level: current.Load}, func(k *kit) {
 		pub, to, other := k.join("pub", mqtt.V5), k.join("to", mqtt.V5), k.join("other", mqtt.V5)
 		dying := k.join("dying", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "$to/to/will"} })
 		names := []string{"$to/100%", "$to/nobody", "$queue/a/t"}
@@ -80,7 +81,7 @@ func TestWhatWasAcceptedBeforeTheRiseStaysOrdinary(t *testing.T) {
 		other.gets("SUBACK #1 00", `PUBLISH $to/100% "old" retain`, `PUBLISH $to/nobody "old" retain`)
 		pub.publish("$to/to", "checked before the rise", 0, 0)
 		other.gets(`PUBLISH $to/to "checked before the rise"`)
-		level.Store(replica.LevelWithQueues)
+		current.Store(level.Queues)
 		dying.hangUp()
 		other.gets(`PUBLISH $to/to/will ""`)
 		to.gets()

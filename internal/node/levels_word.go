@@ -11,7 +11,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
@@ -150,7 +149,7 @@ func (n *Node) rose(to uint64) {
 	if to >= leaf.Level {
 		n.pool.Salt()
 	}
-	if to >= replica.LevelWithPieces {
+	if to >= level.Queues {
 		n.pool.Split()
 	}
 	_ = n.levels.secure(to) // checkpoints call secure again

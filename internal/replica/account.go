@@ -6,18 +6,19 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Accounts say who holds how much of each pool. They follow from the records and are kept at every level, so they are neither stored
-// nor changed by a rise. They have no effect below LevelWithShares.
+// nor changed by a rise. They have no effect below level.Shares.
 
 // HolderKind says what a Holder is. The numbers are stored.
 type HolderKind uint8
 
 // The kinds of holders.
 const (
-	UnknownHolder  HolderKind = iota // of the retained messages and queues from below LevelWithShares
+	UnknownHolder  HolderKind = iota // of the retained messages and queues from below level.Shares
 	UserHolder                       // a user; all anonymous clients are the user without a name
 	OperatorHolder                   // of what operators and programs that embed a node have made; with a name, of that queue alone
 	BridgeHolder                     // of what a bridge has retained
@@ -111,9 +112,9 @@ func (all accounts) tidy(a *account) {
 	}
 }
 
-// owner returns the account that a new retained message or queue is charged to. Below LevelWithShares its record names none.
+// owner returns the account that a new retained message or queue is charged to. Below level.Shares its record names none.
 func (m *Machine) owner(a *account) *account {
-	if m.level < LevelWithShares {
+	if m.level < level.Shares {
 		return m.accounts.of(Holder{})
 	}
 	return a
@@ -133,7 +134,7 @@ func appendHolder(dst []byte, a *account) []byte {
 // holder reads what appendHolder may have written.
 func (l *loader) holder() (h Holder) {
 	d := &l.decoder
-	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= LevelWithShares {
+	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= level.Shares {
 		d.Rest = rest
 		h = Holder{HolderKind(d.Byte()), string(d.Block(max(maxHolderName, topic.MaxQueueName)))}
 		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "holder")

@@ -9,7 +9,7 @@ import (
 // A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.
 
 // heldBy reports whether the account would only replace what it holds by taking the session's place. That is assumed if the session
-// has no user and is from below LevelWithShares, since it may be from a level that did not know users.
+// has no user and is from below level.Shares, since it may be from a level that did not know users.
 func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// levelWithBlocks is the first level that stores deliveries in blocks, and counts deliveryOverhead for each.
-const levelWithBlocks = 6
-
 // blockSize is how many delivery numbers a block covers. Larger blocks would mean fewer records to load, but more to
 // encode for each change.
 const blockSize = 64
@@ -19,7 +16,7 @@ type block struct {
 	session *session
 	first   uint64    // a multiple of blockSize
 	list    []pending // by ascending offset
-	singles singles   // nil, unless it is stored as below levelWithBlocks
+	singles singles   // nil, unless it is stored as below level.Queues
 
 	watched int   // 1 + its index in queue.expiring; 0: it is not there
 	expires int64 // if watched: no delivery expires earlier

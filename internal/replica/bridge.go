@@ -5,10 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
-
-const levelWithBridges = 6
 
 // Limits on bridges.
 const (
@@ -143,7 +142,7 @@ func (m *Machine) Serves(member int) bool {
 }
 
 // KeepsBridges reports whether the machine's level supports bridges.
-func (m *Machine) KeepsBridges() bool { return m.level >= levelWithBridges }
+func (m *Machine) KeepsBridges() bool { return m.level >= level.Queues }
 
 // Bridges returns the bridges. It returns the same pointer until one of them changes.
 func (m *Machine) Bridges() *Bridges {

@@ -41,7 +41,7 @@ const (
 	// Remember is an Advance that also sets the bridge's note.
 	Remember
 	// InStep is an Advance that says that the bridge has the other side's retained messages and gets their changes. It needs
-	// LevelWithRefresh.
+	// level.Shares.
 	InStep
 	// OutOfStep is an Advance that ends this, as a Claim does.
 	OutOfStep

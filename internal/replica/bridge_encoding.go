@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
@@ -52,11 +53,11 @@ func appendOffset(dst []byte, source string, o Offset) []byte {
 }
 
 func (d *decoder) bridgeCommand(kind byte) Command {
-	if d.level < levelWithBridges {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	actions, conditions := bridgeActions, byte(OwnOnly+1)<<1
-	if d.level < LevelWithRefresh {
+	if d.level < level.Shares {
 		actions, conditions = InStep, 2
 	}
 	switch kind {

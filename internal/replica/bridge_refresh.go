@@ -8,13 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // After an outage a bridge fetches the other broker's retained messages again. MQTT does not say when those were published, so the
 // machine compares each with the value that it last knew of the other side, and dates our own by the outage.
-
-// LevelWithRefresh is the first level at which a bridge can bring retained messages up to date.
-const LevelWithRefresh = 7
 
 // MaxBridgeReplaced bounds the topics for which a bridge remembers the other side's value apart from ours. The oldest is forgotten.
 const MaxBridgeReplaced = 4096
@@ -45,7 +44,7 @@ func shortHash(b []byte) uint64 {
 
 // noteReplaced is called when a client replaces or deletes a retained message, which may be nil.
 func (m *Machine) noteReplaced(old *retainedEntry, client string) {
-	if old == nil || old.ClientID == client || m.level < LevelWithRefresh {
+	if old == nil || old.ClientID == client || m.level < level.Shares {
 		return
 	}
 	if name, ok := strings.CutPrefix(old.ClientID, BridgeClient("")); ok && m.bridges.byName[name] != nil {
@@ -118,7 +117,7 @@ func (b *bridge) appendRefresh(dst []byte) []byte {
 
 func (l *loader) refresh(b *bridge) {
 	d := &l.decoder
-	if len(d.Rest) == 0 || d.level < LevelWithRefresh {
+	if len(d.Rest) == 0 || d.level < level.Shares {
 		return
 	}
 	b.inStep, b.InStepAt = d.flags(2) != 0, d.Uvarint()

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -28,7 +29,7 @@ func (b *bridged) value(bridge int, name, payload string, r replica.Refresh) *re
 }
 
 func TestRefreshWaitsForItsLevel(t *testing.T) {
-	b := refreshed(t, replica.LevelWithRefresh-1)
+	b := refreshed(t, level.Shares-1)
 	b.expect(replica.Invalid, 0, b.value(0, "a", "x", replica.OneWay))
 	b.expect(replica.Invalid, 0, b.steer(replica.InStep, 0))
 	b.expect(replica.Applied, 0, b.value(0, "a", "x", 0))
@@ -36,7 +37,7 @@ func TestRefreshWaitsForItsLevel(t *testing.T) {
 }
 
 func TestRefreshWithoutRoom(t *testing.T) {
-	b := refreshed(t, replica.LevelWithRefresh)
+	b := refreshed(t, level.Shares)
 	for n := 0; b.apply(0, b.value(0, fmt.Sprint(n), "x", replica.OneWay)).Outcome == replica.Applied; n++ {
 	}
 	b.expect(replica.Full, 0, b.value(0, "late", "x", replica.OneWay))
@@ -47,7 +48,7 @@ func TestRefreshWithoutRoom(t *testing.T) {
 // The oracle keeps both sides' values of one topic, and what has happened to them during the outage.
 func TestRefreshAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := refreshed(t, replica.LevelWithRefresh)
+		b := refreshed(t, level.Shares)
 		draw := func(label string, values ...string) string { return rapid.SampledFrom(values).Draw(t, label) }
 		way := rapid.SampledFrom([]replica.Refresh{replica.OneWay, replica.TwoWay}).Draw(t, "way")
 		ours, theirs := "x", "x"

@@ -58,8 +58,8 @@ type Connect struct {
 	Connection uint64   // number of the connection, never used before in the node's incarnation
 	ClientID   string   // never empty; the broker assigns one if the client did not
 	User       string   // the name with which the client logged in; only from ledger.Level on
-	Bound      bool     // it is Refused if another user has a session with the client ID; only from LevelWithShares on
-	Operator   bool     // an operator makes it to end a session, so no share or quota applies; only from LevelWithShares on
+	Bound      bool     // it is Refused if another user has a session with the client ID; only from level.Shares on
+	Operator   bool     // an operator makes it to end a session, so no share or quota applies; only from level.Shares on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
@@ -115,7 +115,7 @@ type Subscription struct {
 	QoS               byte // maximum QoS
 	NoLocal           bool // never with a shared one [MQTT-3.8.3-4]
 	RetainAsPublished bool
-	Order             bool // send each message with its Place; only from levelWithPlace on
+	Order             bool // send each message with its Place; only from level.Queues on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 

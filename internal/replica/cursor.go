@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // cursor stands for the retained messages that a subscription has yet to get. Those that were set after its SUBSCRIBE are
@@ -84,7 +86,7 @@ func (l *loader) cursor() record {
 	c.options = subscription{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
 	c.after = string(d.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier")
-	if !l.check(l.machine.level >= levelWithCursors, "cursor below its level") {
+	if !l.check(l.machine.level >= level.Queues, "cursor below its level") {
 		return nil
 	}
 	c.holding = s.subscriptions[sub.Filter]

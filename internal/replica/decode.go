@@ -133,7 +133,7 @@ func (d *decoder) connect() *Connect {
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
 	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
-	if (c.Bound || c.Operator) && d.level < LevelWithShares {
+	if (c.Bound || c.Operator) && d.level < level.Shares {
 		d.Fail("unknown flags")
 	}
 	id := d.Block(math.MaxUint16)
@@ -160,7 +160,7 @@ func (d *decoder) end() *End {
 	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
 		e.Unsent = d.Uvarint()
 	}
-	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < LevelWithQueues || !e.HasUnsent) {
+	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < level.Queues || !e.HasUnsent) {
 		d.Fail("unknown flags")
 	}
 	return e
@@ -191,7 +191,7 @@ func (d *decoder) subscription() Subscription {
 		RetainHandling:    options / optionRetainHandling & 3,
 		Order:             options&optionOrder != 0,
 	}
-	if s.Order && d.level < levelWithPlace || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
+	if s.Order && d.level < level.Queues || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
 		d.Fail("subscription options")
 	}
 	return s
@@ -289,7 +289,7 @@ func (d *decoder) message(m *Message) {
 	m.Retain = flags&flagRetain != 0
 	m.HasExpiry = flags&flagExpiry != 0
 	m.Topic = d.topic()
-	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < LevelWithQueues || !topic.IsDirect(m.Topic)) {
+	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < level.Queues || !topic.IsDirect(m.Topic)) {
 		d.Fail("unknown flags")
 	}
 	if m.HasExpiry {

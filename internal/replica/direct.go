@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
@@ -9,14 +10,14 @@ import (
 // receipt ever sees it.
 //
 // The publisher's node sets Message.Direct when it checks the permission for that. So a message or will that was accepted below
-// LevelWithQueues stays an ordinary one, whatever its topic and whenever it is published.
+// level.Queues stays an ordinary one, whatever its topic and whenever it is published.
 
 // sendDirect returns the recipient and the body if there is no room for the message, and else nil. There is no Overflow then: the
 // recipient did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.clients[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.place())
-	if m.level >= LevelWithShares {
+	if m.level >= level.Shares {
 		b.sender = from.account
 	}
 	if to != nil && msg.QoS > 0 && !m.fits(to, b, 0) {

@@ -1,8 +1,10 @@
 package replica
 
-import "math"
+import (
+	"math"
 
-const levelWithDisconnect = 3
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // Disconnect closes a client's connection on any node. It is an operator's command. The outcome is Unknown if the
 // client is not connected. The client may connect again, unless it is banned.
@@ -18,7 +20,7 @@ func (c *Disconnect) Append(dst []byte) []byte {
 }
 
 func (d *decoder) disconnect() *Disconnect {
-	if d.level < levelWithDisconnect {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	id := d.Block(math.MaxUint16)
@@ -29,7 +31,7 @@ func (d *decoder) disconnect() *Disconnect {
 }
 
 // Disconnects reports whether the machine's level supports Disconnect.
-func (m *Machine) Disconnects() bool { return m.level >= levelWithDisconnect }
+func (m *Machine) Disconnects() bool { return m.level >= level.Queues }
 
 // dismiss ends the client's connection as if its node had died: the will is published, and a lasting session is kept.
 func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {

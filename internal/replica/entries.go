@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"math"
 	"strings"
-)
 
-const levelWithEntries = 4
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // Maximum sizes of an entry's key and value, in bytes.
 const (
@@ -46,7 +46,7 @@ func (p *Put) Append(dst []byte) []byte {
 }
 
 func (d *decoder) put() *Put {
-	if d.level < levelWithEntries {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	p := &Put{Key: d.entryKey(), If: d.Uvarint() - 1}
@@ -141,7 +141,7 @@ func (m *Machine) put(c *Put, res *Result) Outcome {
 }
 
 // KeepsEntries reports whether the machine's level supports Put.
-func (m *Machine) KeepsEntries() bool { return m.level >= levelWithEntries }
+func (m *Machine) KeepsEntries() bool { return m.level >= level.Queues }
 
 // Entries calls f for each entry, in no particular order.
 func (m *Machine) Entries(f func(*Entry)) {

@@ -1,19 +1,19 @@
 package replica
 
+import "github.com/foxmq/foxmq/internal/cluster/level"
+
 // Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected.
-// Sessions and bans should not expire because of that. So from level 2 on, the machine measures durations by a time of
+// Sessions and bans should not expire because of that. So from level.Queues on, the machine measures durations by a time of
 // its own, which is consensus time without such gaps. Periods in which the cluster was merely idle do count: while any
 // timer is set, members submit transactions often enough (see Deadline).
 const (
-	levelWithoutGaps = 2
-
 	shortestGap = 3600 * 1_000_000_000 // ns between two transactions
 	stirEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
 )
 
 // advance sets the machine's time to that of a transaction.
 func (m *Machine) advance(now int64) {
-	if passed := now - m.Time(); passed > shortestGap && m.level >= levelWithoutGaps {
+	if passed := now - m.Time(); passed > shortestGap && m.level >= level.Queues {
 		m.gaps += passed
 	}
 	m.time = now - m.gaps
@@ -29,5 +29,5 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 // timer is set. The result only changes when that time is reached, to avoid unnecessary wakeups.
 func (m *Machine) stir() (at int64, ok bool) {
 	waits := len(m.noticed) + len(m.unnoticed) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
-	return m.time - m.time%stirEvery + stirEvery, m.level >= levelWithoutGaps && waits > 0
+	return m.time - m.time%stirEvery + stirEvery, m.level >= level.Queues && waits > 0
 }

@@ -1,6 +1,10 @@
 package replica
 
-import "math"
+import (
+	"math"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // Limits bounds the machine's state. All nodes must have the same limits, or their states would differ, so limits are
 // not a node's setting. A command that would exceed a limit is refused with Full, with reason code 0x97 for a
@@ -26,7 +30,7 @@ type Limits struct {
 	Queued      int
 	QueuedBytes int
 
-	Replay int // retained messages that one transaction sends, from levelWithCursors on
+	Replay int // retained messages that one transaction sends, from level.Queues on
 
 	WorkQueues int // their jobs count towards Queued and QueuedBytes
 
@@ -64,7 +68,7 @@ const messageOverhead = 256
 const deliveryOverhead = 96
 
 // overhead returns what each delivery counts towards Limits.QueuedBytes at the machine's level.
-func (m *Machine) overhead() int { return one(m.level >= levelWithBlocks) * deliveryOverhead }
+func (m *Machine) overhead() int { return one(m.level >= level.Queues) * deliveryOverhead }
 
 // size returns the size of the message that counts towards Limits.
 func (m *Message) size() int {

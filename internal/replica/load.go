@@ -284,7 +284,7 @@ func (l *loader) entry() record {
 	d, m := &l.decoder, l.machine
 	e := &Entry{Index: l.past(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
-	l.check(m.level >= levelWithEntries && len(e.Value) > 0 && m.entries.byKey[e.Key] == nil, "an entry that cannot be")
+	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.entries.byKey[e.Key] == nil, "an entry that cannot be")
 	if d.Err != nil {
 		return nil
 	}

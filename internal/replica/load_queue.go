@@ -1,6 +1,10 @@
 package replica
 
-import "math"
+import (
+	"math"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 func (l *loader) single() record {
 	d := &l.decoder
@@ -21,7 +25,7 @@ func (l *loader) single() record {
 func (l *loader) block() record {
 	d := &l.decoder
 	s, first := l.epoch(), d.Uvarint()
-	if !l.check(l.machine.level >= levelWithBlocks, "block below its level") {
+	if !l.check(l.machine.level >= level.Queues, "block below its level") {
 		return nil
 	}
 	b := s.blockFor(first, false)
@@ -50,16 +54,16 @@ func (l *loader) flags() pending {
 		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
 		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
 	}
-	l.check(!p.order || l.machine.level >= levelWithPlace, "order below its level")
+	l.check(!p.order || l.machine.level >= level.Queues, "order below its level")
 	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
 	return p
 }
 
 // wait appends a delivery to its block, unless there is a failure. It does not count deliveryOverhead, because what was
-// queued below levelWithBlocks may stay.
+// queued below level.Queues may stay.
 func (l *loader) wait(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
-	if number == q.next && !b.session.connected && m.level >= levelWithBlocks {
+	if number == q.next && !b.session.connected && m.level >= level.Queues {
 		m.reserve(b.session, 1)
 	}
 	i, _ := b.search(number)

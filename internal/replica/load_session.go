@@ -1,6 +1,10 @@
 package replica
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 func (l *loader) session() record {
 	d := &l.decoder
@@ -13,7 +17,7 @@ func (l *loader) session() record {
 	s.queue.next, s.queue.offered = d.Uvarint(), d.Uvarint()
 	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
 	s.anonymous = flags&sessionAnonymous != 0
-	l.check(!s.anonymous || s.user == "" && l.machine.level >= LevelWithShares, "unknown flags")
+	l.check(!s.anonymous || s.user == "" && l.machine.level >= level.Shares, "unknown flags")
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
 	}
@@ -70,7 +74,7 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.nodes[s.overtaken.Node]
-	l.check(m.level >= levelWithOvertaken && s.connected, "superseded connection where there is none")
+	l.check(m.level >= level.Queues && s.connected, "superseded connection where there is none")
 	l.check(s.overtaken.Incarnation == n.incarnation, "superseded connection of another incarnation")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "one connection superseded twice")
 	n.overtaken[s.overtaken.Number] = s

@@ -3,13 +3,14 @@ package replica_test
 import (
 	"pgregory.net/rapid"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // tighten lowers Limits.Queued from level 7 on, and returns the limits for the oracle's machines. The reserve is then one delivery, and the
 // other pools are too small to have any.
 func (o *oracle) tighten() replica.Limits {
-	if o.level >= replica.LevelWithShares {
+	if o.level >= level.Shares {
 		o.mostQueued = 8
 	}
 	limits := scriptLimits
@@ -35,7 +36,7 @@ func (o *oracle) holds(user string, p replica.Pool) (n int) {
 
 // mayHave reports whether a user may have so many more of a pool. Of the deliveries, so many are new.
 func (o *oracle) mayHave(user string, p replica.Pool, more, fresh int) bool {
-	if o.level < replica.LevelWithShares || more <= 0 {
+	if o.level < level.Shares || more <= 0 {
 		return true
 	}
 	after := o.holds(user, p) + more
@@ -61,7 +62,7 @@ func (o *oracle) mayConnect(c *replica.Connect, old *oracleSession, lasting bool
 }
 
 func (o *oracle) setQuota(c *replica.SetQuota) (outcome string) {
-	if o.level < replica.LevelWithShares {
+	if o.level < level.Shares {
 		return "invalid"
 	}
 	if o.quotas[c.User] == nil {

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -235,7 +236,7 @@ func (o *oracle) connect(conn replica.Conn, c *replica.Connect) (outcome string)
 		return "refused"
 	}
 	present := old != nil && old.expiry > 0 && !c.Clean && (old.user == c.User || o.mayHave(c.User, replica.PoolWaiting, len(old.queue), 0))
-	replaces := o.level >= replica.LevelWithShares && slices.Contains(neighbours, old)
+	replaces := o.level >= level.Shares && slices.Contains(neighbours, old)
 	if len(neighbours) == scriptLimits.Connections && !replaces ||
 		c.Expiry > 0 && !present && lasting == scriptLimits.Sessions || !o.mayConnect(c, old, present || c.Expiry > 0) {
 		return "full"

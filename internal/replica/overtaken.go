@@ -1,13 +1,14 @@
 package replica
 
+import "github.com/foxmq/foxmq/internal/cluster/level"
+
 // When a client disconnects from one node and connects to another, its CONNECT may be ordered before the last messages
-// of the old connection. The client sends those at QoS 1 and 2 again, but not those at QoS 0. So from level 3 on, late
+// of the old connection. The client sends those at QoS 1 and 2 again, but not those at QoS 0. So from level.Queues on, late
 // messages at QoS 0 are still published, as long as the client's messages stay in order.
-const levelWithOvertaken = 3
 
 // overtake records that the session's connection has superseded conn.
 func (m *Machine) overtake(s *session, conn Conn) {
-	if m.level < levelWithOvertaken {
+	if m.level < level.Queues {
 		return
 	}
 	overtaken := m.nodes[conn.Node].overtaken

@@ -84,7 +84,7 @@ type body struct {
 	uses    int // number of pending deliveries and jobs
 	jobs    int // number of jobs
 	claims  claims
-	sender  *account // of a direct message, from LevelWithShares on; else nil
+	sender  *account // of a direct message, from level.Shares on; else nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, place Place) *body {

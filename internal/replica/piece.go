@@ -1,9 +1,10 @@
 package replica
 
-import "encoding/binary"
+import (
+	"encoding/binary"
 
-// LevelWithPieces is the machine level from which on a Publish may come in pieces.
-const LevelWithPieces = 6
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // PieceSize is the length in bytes of every Piece but the last one of its command.
 const PieceSize = 128 << 10
@@ -41,7 +42,7 @@ func (p *Piece) AppendHead(dst []byte) []byte {
 }
 
 func (d *decoder) piece() *Piece {
-	if d.level < LevelWithPieces {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	total, number := d.Uvarint(), d.uint16()

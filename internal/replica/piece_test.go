@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -69,7 +70,7 @@ func threePieces(seed byte) (payload []byte, pieces [3]*replica.Piece) {
 }
 
 func TestPiecesOfSeveralMembers(t *testing.T) {
-	c := newCollector(t, replica.LevelWithPieces)
+	c := newCollector(t, level.Queues)
 	for i := range 3 {
 		for member := range 2 {
 			c.expect(replica.Applied, member, &replica.Tick{})
@@ -88,9 +89,9 @@ func TestPiecesOfSeveralMembers(t *testing.T) {
 func TestPiecesOfALiar(t *testing.T) {
 	payload, pieces := threePieces(1)
 	_, others := threePieces(2)
-	newCollector(t, replica.LevelWithPieces-1).expect(replica.Invalid, 0, pieces[0])
+	newCollector(t, level.Queues-1).expect(replica.Invalid, 0, pieces[0])
 
-	c, full := newCollector(t, replica.LevelWithPieces), pieces[0].Data
+	c, full := newCollector(t, level.Queues), pieces[0].Data
 	for _, p := range []replica.Piece{
 		{Total: replica.PieceSize, Data: full},
 		{Total: replica.MaxCommand + 1, Data: full},
@@ -133,7 +134,7 @@ func TestPiecesEndWithTheirMember(t *testing.T) {
 			}
 		},
 	} {
-		c := newCollector(t, replica.LevelWithPieces)
+		c := newCollector(t, level.Queues)
 		c.expect(replica.Applied, 0, pieces[0])
 		end(c)
 		if c.expect(replica.Stale, 0, pieces[1]); len(c.stored()) > 0 {

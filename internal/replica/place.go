@@ -1,25 +1,24 @@
 package replica
 
-// levelWithPlace is the first level at which the state includes the places of queued messages.
-const levelWithPlace = 3
+import "github.com/foxmq/foxmq/internal/cluster/level"
 
 // Places reports whether subscriptions may request places.
-func (m *Machine) Places() bool { return m.level >= levelWithPlace }
+func (m *Machine) Places() bool { return m.level >= level.Queues }
 
 // Place is the position in the stream at which a message was published. Index is 0 if it is unknown, because the
-// message was queued before the machine reached levelWithPlace.
+// message was queued before the machine reached level.Queues.
 type Place struct {
 	Index  uint64
 	Gaps   int64  // Result.Gaps at that index
-	Number uint32 // among the messages of that index; 0 below levelWithHistory
+	Number uint32 // among the messages of that index; 0 below level.Queues
 }
 
 // place returns the place of the next message of the transaction being applied.
 func (m *Machine) place() Place {
-	if m.level < levelWithPlace {
+	if m.level < level.Queues {
 		return Place{}
 	}
-	if m.level < levelWithHistory {
+	if m.level < level.Queues {
 		return Place{m.index, m.gaps, 0}
 	}
 	return Place{m.index, m.gaps, m.messages}
@@ -27,7 +26,7 @@ func (m *Machine) place() Place {
 
 // placeOf returns the place of a retained message.
 func (m *Machine) placeOf(r *Retained) Place {
-	if m.level < levelWithPlace {
+	if m.level < level.Queues {
 		return Place{}
 	}
 	return Place{r.Index, r.Gaps, r.Number}
@@ -63,7 +62,7 @@ func appendNumber(dst []byte, number uint32) []byte {
 // number reads what appendNumber may have written.
 func (l *loader) number() uint32 {
 	d := &l.decoder
-	if len(d.Rest) < 2 || d.Rest[0] != 0 || d.Rest[1] != 0 || l.machine.level < levelWithHistory {
+	if len(d.Rest) < 2 || d.Rest[0] != 0 || d.Rest[1] != 0 || l.machine.level < level.Queues {
 		return 0
 	}
 	d.Rest = d.Rest[2:]
@@ -78,7 +77,7 @@ func (l *loader) placed() (p Place) {
 	}
 	l.decoder.Uvarint()
 	p = Place{l.past(), l.time(), number}
-	l.check(l.machine.level >= levelWithPlace, "place below its level")
+	l.check(l.machine.level >= level.Queues, "place below its level")
 	return p
 }
 
@@ -89,6 +88,6 @@ func (l *loader) gaps() int64 {
 	}
 	l.decoder.Uvarint()
 	gaps := l.time()
-	l.check(gaps > 0 && l.machine.level >= levelWithPlace, "gaps of a retained message")
+	l.check(gaps > 0 && l.machine.level >= level.Queues, "gaps of a retained message")
 	return gaps
 }

@@ -1,12 +1,10 @@
 package replica
 
 import (
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/share"
 )
-
-// LevelWithShares is the first level at which users have shares of the pools and quotas (docs/decisions/0012-shares.md).
-const LevelWithShares = 7
 
 // Pool is a bounded part of the state that clients fill. The numbers are stored.
 type Pool uint8
@@ -67,7 +65,7 @@ func (e excess) found() bool { return e.holder != nil }
 // exceeds checks whether the account may hold own more of a pool, of which more is new to the pool. The two differ if something
 // changes hands or is shared. What adds to neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
-	if m.level < LevelWithShares || more <= 0 && own <= 0 {
+	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
 	}
 	after := a.held[p] + int64(own)

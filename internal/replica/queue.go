@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
@@ -55,7 +56,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	switch {
 	case s.connected:
 		q.offered = q.next
-	case m.level >= levelWithBlocks:
+	case m.level >= level.Queues:
 		q.implied += count
 	}
 	if q.implied == 0 && s.place == 0 { // touch checks the place too; avoids a call for each delivery
@@ -66,7 +67,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 
 // enqueue queues a delivery under a number that was reserved for it.
 func (m *Machine) enqueue(s *session, number uint64, p pending) {
-	m.admit(s.blockFor(number, m.level < levelWithBlocks), number, p)
+	m.admit(s.blockFor(number, m.level < level.Queues), number, p)
 }
 
 // admit adds a delivery to its block, and counts it.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // recordQuota is the kind of a quota's record, see records.go.
@@ -56,7 +58,7 @@ func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte
 }
 
 func (d *decoder) setQuota() *SetQuota {
-	if d.level < LevelWithShares {
+	if d.level < level.Shares {
 		d.Fail("unknown kind")
 	}
 	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}

@@ -29,7 +29,7 @@ type mixedClient struct {
 func oneOf[T any](x *mixture, list ...T) T { return list[x.IntN(len(list))] }
 
 func (x *mixture) oneIn(n int) bool { return x.IntN(n) == 0 }
-func (x *mixture) risen() bool      { return x.m.Level() >= replica.LevelWithQueues }
+func (x *mixture) risen() bool      { return x.m.Level() >= level.Queues }
 
 func (x *mixture) message() *replica.Message {
 	m := &replica.Message{
@@ -52,7 +52,7 @@ func (x *mixture) connect(id string) replica.Command {
 	if x.risen() {
 		c.User = oneOf(x, "", "ann", "ann", "ann", "ben", strings.Repeat("é", 200))
 	}
-	c.Bound = x.m.Level() >= replica.LevelWithShares && x.oneIn(8)
+	c.Bound = x.m.Level() >= level.Shares && x.oneIn(8)
 	return c
 }
 
@@ -93,11 +93,11 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 		}
 	case n < 2:
 		return oneOf[replica.Command](x, &replica.Disconnect{ClientID: id}, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
-	case n < 3 && x.m.Level() >= replica.LevelWithRefusingQueues:
+	case n < 3 && x.m.Level() >= level.Shares:
 		return &replica.SetQueue{
 			Name: "b", Filter: "t/+", Settings: replica.QueueSettings{Messages: 4}, AtLimit: oneOf(x, replica.DropNew, replica.RefuseNew),
 		}
-	case n < 4 && x.m.Level() >= replica.LevelWithShares && x.oneIn(2):
+	case n < 4 && x.m.Level() >= level.Shares && x.oneIn(2):
 		return quotaOf(oneOf(x, oracleUsers...), replica.Pool(x.IntN(int(replica.Pools))), oneOf[int64](x, 2, 2000, replica.NoQuota))
 	case n < 6:
 		return x.subscribe(conn)

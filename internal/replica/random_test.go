@@ -177,7 +177,7 @@ func drawTransaction(t *rapid.T, o *oracle) (node int, cmd replica.Command) {
 	live := o.connectedTo(node)
 	if len(live) == 0 || rapid.IntRange(0, 3).Draw(t, "new") == 0 {
 		c := drawConnect(t, connection)
-		if o.level >= replica.LevelWithShares {
+		if o.level >= level.Shares {
 			drawLogin(t, c)
 		}
 		return node, c
@@ -210,7 +210,7 @@ func drawHeader(t *rapid.T, last [2]uint64) replica.Header {
 // digests agree all along. In the end all sessions expire, and nothing is left of them.
 func TestLikeTheOracle(t *testing.T) {
 	t.Run("any level", func(t *testing.T) { likeTheOracle(t, 1) })
-	t.Run("with shares", func(t *testing.T) { likeTheOracle(t, replica.LevelWithShares) })
+	t.Run("with shares", func(t *testing.T) { likeTheOracle(t, level.Shares) })
 }
 
 func likeTheOracle(t *testing.T, least int) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
@@ -14,7 +15,6 @@ import (
 // The stream moves on while a Recall is ordered, so Recalls alone never catch up. Near the end the machine therefore parks new messages,
 // and sends them when the Recalls have reached the first of them. From then on the subscriptions are ordinary ones, until the
 // session's queue is full.
-const levelWithHistory = 6
 
 // MaxRecall is the most messages in a Recall.
 const MaxRecall = 4096
@@ -59,7 +59,7 @@ type parking struct {
 func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
 
 // Recalls reports whether the machine's level lets lasting sessions read the history.
-func (m *Machine) Recalls() bool { return m.level >= levelWithHistory }
+func (m *Machine) Recalls() bool { return m.level >= level.Queues }
 
 // Reading returns the subscriptions of a lasting session that read the history, and their version.
 func (m *Machine) Reading(client string) (r Reading, version uint64) {
@@ -211,7 +211,7 @@ func (m *Machine) park(from *session, msg *Message) {
 	for _, b := range slices.Compact(matched) {
 		msg = msg.Keep()
 		p := Past{m.place(), m.time, from.client, msg}
-		admitted := m.level < LevelWithShares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
+		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
 		if m.changes.touch(b); !admitted || !m.parking.add(b, p) {
 			m.stopParking(b)
 		}

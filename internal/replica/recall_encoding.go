@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 func (s Start) append(dst []byte) []byte {
@@ -11,7 +13,7 @@ func (s Start) append(dst []byte) []byte {
 }
 
 func (d *decoder) start() Start {
-	if d.level < levelWithHistory {
+	if d.level < level.Queues {
 		d.Fail("history below its level")
 	}
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}

@@ -4,11 +4,12 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new subscription may match a million retained messages. From levelWithCursors on, a transaction sends only one batch
+// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch
 // of them and leaves a cursor (cursor.go). The connection's node asks for the next batch when it has sent the last one.
-const levelWithCursors = 6
 
 // Limits of a batch beside Limits.Replay: the size of its messages, and the topics examined.
 const (
@@ -31,7 +32,7 @@ func (r *Replay) Append(dst []byte) []byte {
 }
 
 func (d *decoder) replay() *Replay {
-	if d.level < levelWithCursors {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
@@ -41,7 +42,7 @@ func (d *decoder) replay() *Replay {
 type batch struct{ messages, bytes, steps int }
 
 func (m *Machine) newBatch() batch {
-	if m.level < levelWithCursors {
+	if m.level < level.Queues {
 		return batch{math.MaxInt, math.MaxInt, math.MaxInt}
 	}
 	return batch{m.limits.Replay, replayBytes, replaySteps}
@@ -114,7 +115,7 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 		}
 		p := pending{body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, order: c.options.order, replayed: true}
 		sent := m.sendRetained(c, p, res)
-		if m.level < levelWithCursors {
+		if m.level < level.Queues {
 			return true
 		}
 		left.messages--
@@ -150,10 +151,10 @@ type version struct {
 	index uint64
 }
 
-// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below levelWithCursors
+// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below level.Queues
 // the message's record names it, and so has to be hashed again.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
-	if e.body == nil && m.level < levelWithCursors {
+	if e.body == nil && m.level < level.Queues {
 		e.body = m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
 		m.changes.touch(e)
 	}

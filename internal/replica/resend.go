@@ -3,11 +3,9 @@ package replica
 import (
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
-
-// LevelWithResend is the first level at which a message that a bridge has set aside can be sent again.
-const LevelWithResend = 7
 
 // ResendPrefix and a bridge's name are the topic on which a message that was set aside returns to the stream. Only that bridge reads it.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
@@ -31,7 +29,7 @@ func (c *Resend) Append(dst []byte) []byte {
 func (c *Resend) leaves() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
-	if d.level < LevelWithResend {
+	if d.level < level.Shares {
 		d.Fail("unknown kind")
 	}
 	const longestID = 256

@@ -7,12 +7,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 func TestResendWaitsForItsLevel(t *testing.T) {
 	resend := &replica.Resend{Name: "b", ID: "1", Message: replica.Message{Topic: "a"}}
-	newBridged(t, replica.LevelWithResend-1).expect(replica.Invalid, 0, resend)
+	newBridged(t, level.Shares-1).expect(replica.Invalid, 0, resend)
 }
 
 // resendOracle says what Resend does to the retained topics.
@@ -43,7 +44,7 @@ func (o *resendOracle) resend(c *replica.Resend) replica.Outcome {
 // A message is either still set aside or published once, and a lasting session only gets one that came in.
 func TestResendAgreesWithItsOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, o := newBridged(t, replica.LevelWithResend), &resendOracle{retained: map[string]bool{}}
+		b, o := newBridged(t, level.Shares), &resendOracle{retained: map[string]bool{}}
 		oneOf := func(texts ...string) string { return rapid.SampledFrom(texts).Draw(t, "") }
 		b.expect(replica.Applied, 1, &replica.Connect{Connection: 1, ClientID: "watcher", Expiry: 99})
 		b.expect(replica.Applied, 1, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "$foxmq/#"}}})

@@ -12,7 +12,7 @@ type Retained struct {
 	Message *Message
 	Index   uint64
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64  // as Result.Gaps, from levelWithPlace on; 0 below
+	Gaps    int64  // as Result.Gaps, from level.Queues on; 0 below
 	Number  uint32 // as Place.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
@@ -38,7 +38,7 @@ type retainedEntry struct {
 	Retained
 	account *account
 	place   int   // in the heap, if the message expires
-	body    *body // see bodyOf; nil unless it was sent to a new subscription below levelWithCursors
+	body    *body // see bodyOf; nil unless it was sent to a new subscription below level.Queues
 }
 
 // Before implements queues.Item.

@@ -55,7 +55,7 @@ func (m *Machine) rise(r *Rise) Outcome {
 
 // raise sets the level. It discards nothing.
 func (m *Machine) raise(to uint64) {
-	if m.level < levelWithPlace && to >= levelWithPlace {
+	if m.level < level.Queues && to >= level.Queues {
 		m.placeRetained()
 	}
 	m.level = to

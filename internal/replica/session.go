@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
@@ -12,7 +13,7 @@ type session struct {
 	mark
 	client    string
 	user      string // of conn
-	anonymous bool   // conn was made at LevelWithShares, without a user
+	anonymous bool   // conn was made at level.Shares, without a user
 	account   *account
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
@@ -84,7 +85,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	if s.user != c.User {
 		m.changeUser(s, c.User, a)
 	}
-	s.anonymous = c.User == "" && m.level >= LevelWithShares
+	s.anonymous = c.User == "" && m.level >= level.Shares
 	m.setWill(s, c.Will)
 	m.eachMembership(s, (*group).come)
 	m.reviewDuties(s)
@@ -100,7 +101,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 
 // roomForConnection reports whether the limits allow a node a new connection in place of that of old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
-	replaces := m.level >= LevelWithShares && old != nil && old.connected && old.conn.Node == node
+	replaces := m.level >= level.Shares && old != nil && old.connected && old.conn.Node == node
 	return len(m.nodes[node].connections)-one(replaces) < m.limits.Connections
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
@@ -389,7 +390,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				if c.ways[name] == nil { // these fill several accounts, for which the reserve of a small pool is too coarse
 					scale = 16
 				}
-				w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { c.limit(l, scale) })
+				w := newTown(t, level.Shares, func(l *replica.Limits) { c.limit(l, scale) })
 				w.rounds, w.unchecked = scale*w.rounds, scale > 1
 				sleeper := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
 				sleeper.subscribe("bob/#")
@@ -419,7 +420,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 }
 
 func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	for _, user := range []string{"eve", "a", "b", "c", "d", "e", "f", "g", "h"} {
 		waysToWait["a queue"](w, user)
 	}
@@ -435,7 +436,7 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 		t.Errorf("the queues leave a session no room: %v", w.drops)
 	}
 
-	w = newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w = newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	waysToWait["a queue"](w, "")
 	v := w.resident("")
 	v.subscribe("t")
@@ -446,7 +447,7 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 
 // Users who hold next to nothing can take more than greedy ones, but not all.
 func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.WorkQueues, l.Retained, l.Sessions = 64, 64, 64 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.WorkQueues, l.Retained, l.Sessions = 64, 64, 64 })
 	for i := range 80 {
 		user := fmt.Sprint("user", i)
 		w.resident(user)
@@ -464,7 +465,7 @@ func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
 }
 
 func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	first, second := w.guest("bob"), w.guest("bob")
 	first.subscribe("$share/g/t")
 	for range 3 {
@@ -478,7 +479,7 @@ func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
 }
 
 func TestABridgeWaitsAtTheShareOfAQueueThatRefuses(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	waysToWait["a sleeping session"](w, "eve")
 	w.do(&replica.SetQueue{Name: strings.Repeat("q", 256), Filter: "t", AtLimit: replica.RefuseNew})
 	take, batches := w.bridge("in"), 0
@@ -493,12 +494,12 @@ func TestABridgeWaitsAtTheShareOfAQueueThatRefuses(t *testing.T) {
 }
 
 func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares-1, func(*replica.Limits) {})
+	w := newTown(t, level.Shares-1, func(*replica.Limits) {})
 	v := w.resident("eve")
 	for page := range uint16(20) {
 		v.publishOnce(page<<8 + 1)
 	}
-	w.raise(replica.LevelWithShares)
+	w.raise(level.Shares)
 	w.do(quotaOf("eve", replica.PoolWillBytes, 0))
 	if v.publishOnce(20<<8) || !v.publishOnce(2) {
 		t.Error("above its quota, the user can begin a page of ids, or cannot use one that it has")
@@ -515,7 +516,7 @@ func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
 }
 
 func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	w.do(quotaOf("eve", replica.PoolRetained, 1))
 	to := w.resident("bob").leave()
 	eve := w.enter("eve", replica.Connect{Will: letter("$to/"+to.id, 1, false)})
@@ -531,7 +532,7 @@ func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
 }
 
 func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	var all []visitor
 	for i := range 60 {
 		all = append(all, w.resident(fmt.Sprint("user", i%20)))
@@ -551,7 +552,7 @@ func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
 func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
 	const users, messages = 500, 200
 	m := newBencher()
-	m.Raise(replica.LevelWithShares)
+	m.Raise(level.Shares)
 	for c := uint64(1); c <= users; c++ {
 		m.do(&replica.Connect{Connection: c, ClientID: fmt.Sprint(c), User: fmt.Sprint(c), Expiry: 10})
 		m.do(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
@@ -575,7 +576,7 @@ func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
 }
 
 func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Queue = 32 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Queue = 32 })
 	bob := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
 	bob.subscribe("t")
 	bob.leave()
@@ -606,7 +607,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 	}
 	for p := range replica.Pools {
 		t.Run(p.String(), func(t *testing.T) {
-			w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+			w := newTown(t, level.Shares, func(*replica.Limits) {})
 			w.do(quotaOf("eve", p, 0))
 			if all(w) {
 				v := w.guest("eve")
@@ -632,7 +633,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 }
 
 func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares-1, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
+	w := newTown(t, level.Shares-1, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
 	old := w.enter("", replica.Connect{ClientID: "old", Expiry: 1000}) // as from a level without users
 	old.subscribe("eve/#")
 	old.subscribe("$queue/q/jobs")
@@ -640,7 +641,7 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 	if w.do(quotaOf("eve", replica.PoolRetained, 1)).Outcome != replica.Invalid || w.enter("", replica.Connect{Bound: true}).admitted {
 		t.Error("a command of the next level has an effect")
 	}
-	w.raise(replica.LevelWithShares)
+	w.raise(level.Shares)
 	w.reload()
 	if unknown := w.ViewAccount(replica.Holder{}).Held; unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
 		t.Fatalf("the unknown holder has %v", unknown)
@@ -664,7 +665,7 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 }
 
 func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	w.every = 1000 // the state is large
 	near := func(v visitor) {
 		_, version := w.Reading(v.id)
@@ -690,7 +691,7 @@ func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
 }
 
 func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	w.do(quotaOf("bob", replica.PoolWaiting, 10))
 	eve := w.enter("eve", replica.Connect{ClientID: "bobs", Expiry: 1000})
 	eve.subscribe("eve")
@@ -701,7 +702,7 @@ func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
 }
 
 func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Queued = 64 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Queued = 64 })
 	eve := w.guest("eve")
 	eve.subscribe("$queue/q/jobs")
 	eve.publish("jobs", 1)
@@ -717,7 +718,7 @@ func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
 }
 
 func TestABoundClientIDStaysWithItsUser(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(*replica.Limits) {})
+	w := newTown(t, level.Shares, func(*replica.Limits) {})
 	login := replica.Connect{ClientID: "truck", Expiry: 1000, Bound: true, Will: letter("will", 1, false)}
 	bob := w.enter("bob", login)
 	bob.subscribe("t")
@@ -742,7 +743,7 @@ func TestABoundClientIDStaysWithItsUser(t *testing.T) {
 }
 
 func TestTheFullestAccountsComeFirst(t *testing.T) {
-	w := newTown(t, replica.LevelWithShares, func(l *replica.Limits) { l.Sessions = 1000 })
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Sessions = 1000 })
 	for i := range 20 {
 		for range i + 1 {
 			w.resident(fmt.Sprint("user", i))

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below levelWithBlocks each delivery has a record of its own. To replace millions of them at the rise would stop all
+// Below level.Queues each delivery has a record of its own. To replace millions of them at the rise would stop all
 // nodes for many seconds, so the transactions after it convert a few blocks each.
 const (
 	convertEvery = 2_000_000 // ns of the machine's time for each block
@@ -52,7 +54,7 @@ func (s *single) appendValue(dst []byte) []byte {
 
 // findUnconverted lists the blocks that convert has to handle, after a rise or Load.
 func (m *Machine) findUnconverted() {
-	if m.unconverted = nil; m.level < levelWithBlocks {
+	if m.unconverted = nil; m.level < level.Queues {
 		return
 	}
 	for _, s := range m.clients {

@@ -15,7 +15,7 @@ type page struct {
 }
 
 // The pages of a session count in PoolWillBytes, except for as many as 1,024 consecutive identifiers need. They do not count towards
-// Limits.SessionBytes, which levels below LevelWithShares fill without them.
+// Limits.SessionBytes, which levels below level.Shares fill without them.
 const (
 	freePages    = 5
 	pageOverhead = 192

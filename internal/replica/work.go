@@ -15,9 +15,6 @@ import (
 // What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs
 // (work_job.go), and its members are workers (work_member.go). A job stays in its queue until a worker has acknowledged it.
 
-// LevelWithQueues is the first level with work queues and direct messages.
-const LevelWithQueues = 6
-
 // QueueSettings are the settings of a work queue. In commands, a zero field means the present value, or else the default.
 type QueueSettings struct {
 	Messages uint32 // limit on its jobs, and likewise on its dead letters

@@ -3,6 +3,7 @@ package replica
 import (
 	"math"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
@@ -19,7 +20,7 @@ type SetQueue struct {
 	Name     string
 	Filter   string // may be empty
 	Settings QueueSettings
-	AtLimit  QueuePolicy // must be zero below LevelWithRefusingQueues
+	AtLimit  QueuePolicy // must be zero below level.Shares
 }
 
 // RemoveQueue removes a work queue with its messages and memberships. If the name ends with topic.DeadSuffix, it only discards the
@@ -46,7 +47,7 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 		return Stale
 	}
 	// The creator of a queue that refuses could stop all publishers by using up its own share.
-	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= LevelWithShares) {
+	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= level.Shares) {
 		m.chargeQueue(q, -1)
 		q.account = operator
 		m.chargeQueue(q, 1)
@@ -102,7 +103,7 @@ func (s QueueSettings) append(dst []byte) []byte {
 }
 
 func (d *decoder) workCommand(kind byte) Command {
-	if d.level < LevelWithQueues {
+	if d.level < level.Queues {
 		d.Fail("unknown kind")
 	}
 	switch kind {
@@ -144,7 +145,7 @@ func (d *decoder) queueSettings() QueueSettings {
 
 // refusals reads Ack.Refused, which is left out if it is empty.
 func (d *decoder) refusals() []uint64 {
-	if len(d.Rest) == 0 || d.level < LevelWithQueues {
+	if len(d.Rest) == 0 || d.level < level.Queues {
 		return nil
 	}
 	list := d.ascending()

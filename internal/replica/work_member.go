@@ -68,7 +68,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	case l == nil:
 		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
 	}
-	if s.subscriptions[want.Filter] != nil { // an ordinary one from below LevelWithQueues is replaced [MQTT-3.8.4-3]
+	if s.subscriptions[want.Filter] != nil { // an ordinary one from below level.Queues is replaced [MQTT-3.8.4-3]
 		m.drop(s, want.Filter)
 	}
 	if w == nil {

@@ -1,6 +1,10 @@
 package replica
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // The kinds of the records of work queues, see records.go.
 const (
@@ -26,7 +30,7 @@ func (l *loader) workQueue() record {
 	d, m := &l.decoder, l.machine
 	holder, c := l.holder(), d.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
-	if !l.check(m.level >= LevelWithQueues && c.Filter != "" && m.work.byName[c.Name] == nil, "a queue that cannot be") {
+	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil, "a queue that cannot be") {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))

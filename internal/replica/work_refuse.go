@@ -1,15 +1,15 @@
 package replica
 
-import "github.com/foxmq/foxmq/internal/mqtt/topic"
+import (
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
 
 // A work queue that refuses drops nothing for its own limits. A Publish that it has no room for is Refused, and has no effect at all.
 // What cannot be refused is taken beyond the limits: wills, imports, and dead letters. Full dead letters make it refuse too, which
 // bounds them.
 //
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
-
-// LevelWithRefusingQueues is the first level at which a work queue can refuse.
-const LevelWithRefusingQueues = 7
 
 // QueuePolicy says what a full work queue does with a new message. In commands, zero means the present one, or else DropNew.
 type QueuePolicy byte
@@ -51,7 +51,7 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 
 // policy reads the policy that may end a SetQueue or a queue's record.
 func (d *decoder) policy() QueuePolicy {
-	if len(d.Rest) == 0 || d.level < LevelWithRefusingQueues {
+	if len(d.Rest) == 0 || d.level < level.Shares {
 		return 0
 	}
 	p := QueuePolicy(d.Byte())

@@ -4,12 +4,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // refusing returns a machine with the publisher "x" on connection 1, the lasting subscriber "y", and a queue "a" that refuses.
 func refusing(t *testing.T, limits replica.Limits, settings replica.QueueSettings) *reloaded {
-	r := newReloaded(t, replica.LevelWithRefusingQueues, limits)
+	r := newReloaded(t, level.Shares, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99, Will: &replica.Message{Topic: "t", QoS: 1}})
 	r.apply(0, &replica.Connect{Connection: 2, ClientID: "y", Expiry: 99})
 	r.apply(0, &replica.Subscribe{Connection: 2, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 1}}})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -49,7 +50,7 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 		return cmd
 	case n < 7:
 		cmd := &replica.SetQueue{Name: d.of("a", "b"), Filter: d.filter(), Settings: d.settings()}
-		if d.m.Level() >= replica.LevelWithRefusingQueues {
+		if d.m.Level() >= level.Shares {
 			cmd.AtLimit = []replica.QueuePolicy{0, replica.DropNew, replica.RefuseNew, replica.RefuseNew}[d.IntN(4)]
 		}
 		d.set(cmd.Name, cmd.Filter, cmd.Settings, cmd.AtLimit)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
@@ -20,7 +20,7 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 	}})
 	kit.Await(t, "the level that has shares", func() bool {
 		s, err := c.Status(0)
-		return err == nil && s.Node.Level.Level >= replica.LevelWithShares
+		return err == nil && s.Node.Level.Level >= level.Shares
 	})
 	says := func(node int, line, want string) {
 		t.Helper()

@@ -17,10 +17,13 @@ import (
 	"time"
 )
 
-// First is the level of the first release, Highest the highest that this program supports.
+// The machine levels. docs/disk.md lists what each one brings. No release has run at the numbers between the first two.
 const (
-	First   = 1
-	Highest = 7
+	First  = 1 // of release 2afcfe3
+	Queues = 6 // of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
+	Shares = 7 // shares and quotas, queues that refuse, reports of progress, bridges that refresh and send again
+
+	Highest = Shares // that this program supports
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.

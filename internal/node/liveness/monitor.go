@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
@@ -20,9 +21,6 @@ const (
 	looksPerTimeout = 10
 	longestPause    = time.Second
 )
-
-// levelWithReports is the machine level from which on all members' programs send reports.
-const levelWithReports = 7
 
 // Node is this node. None of its methods may block.
 type Node interface {
@@ -198,7 +196,7 @@ func (m *Monitor) reports(members []int) map[int]report {
 	defer m.mu.Unlock()
 	reports := map[int]report{}
 	for _, member := range members {
-		if p := m.peers[member]; p != nil && (!p.older || m.cfg.Node.Level() >= levelWithReports) {
+		if p := m.peers[member]; p != nil && (!p.older || m.cfg.Node.Level() >= level.Shares) {
 			reports[member] = p.report
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
@@ -110,7 +111,7 @@ func stuck() func(time.Time) time.Time {
 func run(t *testing.T, size int, script func(*testing.T, *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{latency: time.Millisecond, level: levelWithReports}
+		w := &world{latency: time.Millisecond, level: level.Shares}
 		for i := range size {
 			w.members, w.numbers = append(w.members, &member{world: w, applied: prompt}), append(w.numbers, i)
 		}
@@ -340,7 +341,7 @@ func TestLiarsCannotPutOthersBehindNorHideAStuckMember(t *testing.T) {
 
 func TestOlderProgramIsNotJudged(t *testing.T) {
 	run(t, 4, func(t *testing.T, w *world) {
-		w.change(func() { w.level, w.members[3].older = levelWithReports-1, true })
+		w.change(func() { w.level, w.members[3].older = level.Shares-1, true })
 		w.publish(3 * timeout)
 		w.expect(t, "all keep up", nil, 0, 1, 2)
 		w.change(func() { w.members[2].applied = stuck() })
@@ -351,7 +352,7 @@ func TestOlderProgramIsNotJudged(t *testing.T) {
 
 func TestLiarAmongOlderProgramsPutsNobodyBehind(t *testing.T) {
 	run(t, 4, func(t *testing.T, w *world) {
-		w.change(func() { w.level, w.members[2].older, w.members[3].older = levelWithReports-1, true, true })
+		w.change(func() { w.level, w.members[2].older, w.members[3].older = level.Shares-1, true, true })
 		w.publish(timeout)
 		for range 3 * timeout / time.Second {
 			w.change(func() { w.members[1].claims += 1000 })

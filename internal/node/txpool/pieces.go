@@ -10,7 +10,7 @@ import (
 )
 
 // Split makes long publishes that are submitted from now on travel in pieces, between which other clients have their turns. The
-// machine must be at replica.LevelWithPieces or above.
+// machine must be at level.Queues or above.
 func (p *Pool) Split() { p.splits.Store(true) }
 
 // encodeLarge encodes a publish of at most size bytes. It copies the payload, which comes last, in steps: a copy cannot be

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -80,7 +81,7 @@ func TestPiecesReachTheMachine(t *testing.T) {
 			step()
 		}
 	}
-	const level = replica.LevelWithPieces
+	const level = level.Queues
 	p.TrySubmit(fair.Key{}, &replica.Rise{Level: level, Words: []event.Word{{Level: level, Time: now}}}, replica.Token{})
 	for i := range uint64(clients) {
 		p.TrySubmit(fair.Key{}, &replica.Connect{Connection: i + 1, ClientID: fmt.Sprint(i)}, replica.Token{})
