@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
@@ -33,7 +32,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Receipts:           i.issuer(),
 		History:            i.history,
 	}
-	config.Copy(&c, o)
+	o.configureBroker(&c)
 	return c
 }
 

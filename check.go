@@ -31,9 +31,7 @@ func (o *Options) Check(ctx context.Context) error {
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
 	found.Close()
 	_, tokenErr := o.adminToken()
-	doors := listener.Config{Log: i.log}
-	config.Copy(&doors, o)
-	return errors.Join(dirErr, sourcesErr, tokenErr, listener.Check(doors))
+	return errors.Join(dirErr, sourcesErr, tokenErr, listener.Check(o.listenerConfig(i.log)))
 }
 
 // checkDir checks the files of the configuration directory.

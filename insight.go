@@ -12,7 +12,6 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
@@ -74,9 +73,7 @@ func (i *instance) readStatus() status.Status {
 	if i.gossip.any() {
 		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
 	}
-	var limits status.Limits
-	config.Copy(&limits, new(i.server.limits.options()))
-	s.SetLimits(limits)
+	s.SetLimits(new(i.server.limits.options()).statusLimits())
 	return s
 }
 

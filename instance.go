@@ -19,7 +19,6 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/history"
@@ -213,10 +212,8 @@ func (i *instance) riseAfter() time.Duration {
 
 // listen opens the listeners, so that an address in use is an error before anything runs.
 func (i *instance) listen() error {
-	c := listener.Config{
-		Key: i.id.Key, KeyDir: i.id.KeyDir, Node: i.id.Self, Guard: i.guard, Silent: i.silent, Log: i.log,
-	}
-	config.Copy(&c, i.options)
+	c := i.options.listenerConfig(i.log)
+	c.Key, c.KeyDir, c.Node, c.Guard, c.Silent = i.id.Key, i.id.KeyDir, i.id.Self, i.guard, i.silent
 	var err error
 	if i.listeners, err = listener.Open(c); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
@@ -30,7 +31,7 @@ func (l *limits) apply(started *Options, b *broker.Broker) {
 	l.enforce()
 }
 
-func (l *limits) enforce() { l.broker.SetLimits(func(c *broker.Config) { config.Copy(c, &l.now) }) }
+func (l *limits) enforce() { l.broker.SetLimits(l.now.configureBroker) }
 
 func (l *limits) options() Options {
 	l.mu.Lock()
@@ -56,10 +57,51 @@ func (l *limits) Change(values map[string]string) error {
 	if most := listener.Affordable(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
 		return fmt.Errorf("max-connections: the limit of open files (ulimit -n) leaves room for %d", most)
 	}
-	if err := next.agree(); err != nil {
+	if err := next.checkConsistency(); err != nil {
 		return err
 	}
 	l.now = next
 	l.enforce()
 	return nil
+}
+
+// configureBroker copies the broker's settings into c.
+func (o *Options) configureBroker(c *broker.Config) {
+	c.BindClientIDs = o.BindClientIDs
+	c.SysInterval = o.SysInterval
+	c.ConnectTimeout = o.ConnectTimeout
+	c.MaxConnections = o.MaxConnections
+	c.MaxConnectionsPerUser = o.MaxConnectionsPerUser
+	c.MaxKeepAlive = o.MaxKeepAlive
+	c.MaxSessionExpiry = o.MaxSessionExpiry
+	c.MaxPacketSize = o.MaxPacketSize
+	c.MaxTopicLength = o.MaxTopicLength
+	c.MaxTopicLevels = o.MaxTopicLevels
+	c.MaxSubscriptions = o.MaxSubscriptions
+	c.MaxSubscriptionBytes = o.MaxSubscriptionBytes
+	c.MaxPublishRate = o.MaxPublishRate
+	c.MaxPublishBytes = o.MaxPublishBytes
+	c.MaxInflight = o.MaxInflight
+	c.MaxTopicAliases = o.MaxTopicAliases
+	c.MaxQueuedMessages = o.MaxQueuedMessages
+	c.MaxQueuedBytes = o.MaxQueuedBytes
+	c.MaxQueuedBytesTotal = o.MaxQueuedBytesTotal
+}
+
+// listenerConfig returns the settings of the listeners.
+func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
+	return listener.Config{
+		Log: log, MQTTAddr: o.MQTTAddr, UnixSocket: o.UnixSocket, MQTTS: o.MQTTS, MQTTSAddr: o.MQTTSAddr, QUIC: o.QUIC, QUICAddr: o.QUICAddr,
+		WebSockets: o.WebSockets, WebSocketsAddr: o.WebSocketsAddr, WebSocketsOrigins: o.WebSocketsOrigins,
+		SecureWebSockets: o.SecureWebSockets, SecureWebSocketsAddr: o.SecureWebSocketsAddr,
+		ProxyProtocol: o.ProxyProtocol, TrustedProxies: o.TrustedProxies, ConnectTimeout: o.ConnectTimeout, MaxKeepAlive: o.MaxKeepAlive,
+		TLSCertFile: o.TLSCertFile, TLSKeyFile: o.TLSKeyFile, ServerName: o.ServerName, SecretKey: o.SecretKey,
+		TLSClientCAFile: o.TLSClientCAFile, TLSUsernameFromCert: o.TLSUsernameFromCert,
+		AdminAddr: o.AdminAddr, AdminTLS: o.AdminTLS, AdminTLSCertFile: o.AdminTLSCertFile, AdminTLSKeyFile: o.AdminTLSKeyFile,
+	}
+}
+
+// statusLimits returns the limits whose use the status reports.
+func (o *Options) statusLimits() status.Limits {
+	return status.Limits{MaxConnections: o.MaxConnections, MaxPendingBytes: o.MaxPendingBytes, MaxQueuedBytesTotal: o.MaxQueuedBytesTotal}
 }

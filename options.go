@@ -251,11 +251,11 @@ func (o *Options) resolve() error {
 		return err
 	}
 	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr // a program may have chosen another after Load
-	return o.agree()
+	return o.checkConsistency()
 }
 
-// agree checks what no single field can tell.
-func (o *Options) agree() error {
+// checkConsistency checks what no single field can tell.
+func (o *Options) checkConsistency() error {
 	longest := o.MaxPacketSize + messageOverhead
 	switch {
 	case o.SecretKey != "" && o.SecretKeyFile != "":

@@ -79,17 +79,6 @@ func Resolve(settings any) error {
 	return nil
 }
 
-// Copy gives each field of the struct that to points to the value of the setting with its name, which must have its type. Other
-// fields stay as they are.
-func Copy(to, settings any) {
-	into := reflect.ValueOf(to).Elem()
-	for _, f := range fields(settings) {
-		if field := into.FieldByName(f.field); field.IsValid() {
-			field.Set(f.value)
-		}
-	}
-}
-
 // fields returns the settings of a struct, in its order.
 func fields(of any) (all []*field) {
 	v := reflect.ValueOf(of).Elem()

@@ -16,19 +16,6 @@ type settings struct {
 	Other string        // is no setting
 }
 
-func TestCopyGivesWhatHasTheSameName(t *testing.T) {
-	var to struct {
-		Wait  time.Duration
-		Other string
-		Mine  int
-	}
-	to.Mine = 3
-	Copy(&to, &settings{Count: 5, Wait: 7, Other: "x"})
-	if to.Wait != 7 || to.Other != "" || to.Mine != 3 {
-		t.Errorf("got %+v", to)
-	}
-}
-
 func TestOnlyNamedFlagsAreBound(t *testing.T) {
 	var s settings
 	flags := pflag.NewFlagSet("some", pflag.ContinueOnError)
