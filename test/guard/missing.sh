@@ -1,0 +1,33 @@
+#!/bin/sh
+# Says what `make test-system` leaves out on this machine. With the argument "needs" it only prints the Debian packages that are missing.
+
+# want PACKAGES TEST...
+want() {
+  packages=$1
+  shift
+  "$@" >/dev/null 2>&1 || missing="$missing $packages"
+}
+
+missing=
+want mosquitto-clients command -v mosquitto_pub
+want mosquitto test -x /usr/sbin/mosquitto
+want 'python3 python3-paho-mqtt' /usr/bin/python3 -c 'import paho.mqtt'
+want python3-cryptography /usr/bin/python3 -c 'import cryptography'
+want openssl command -v openssl
+want 'chromium fonts-inter fonts-dejavu-core' command -v chromium
+want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
+want postgresql ls /usr/lib/postgresql/*/bin/initdb
+want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
+want redis-server test -x /usr/bin/redis-server
+want nginx-light test -x /usr/sbin/nginx
+want kcat command -v kcat
+want prometheus command -v promtool
+
+if [ "${1:-}" = needs ]; then
+  echo "$missing"
+  exit
+fi
+[ -z "$missing" ] || echo "left out: the tests that need these Debian packages:$missing"
+for release in 2afcfe3 0058777; do
+  git cat-file -e "$release^{commit}" 2>/dev/null || echo "left out: the upgrade from $release, which this clone lacks; \`git fetch --unshallow\` brings it"
+done

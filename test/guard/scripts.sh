@@ -1,0 +1,48 @@
+#!/bin/sh
+# Lints the Python and JavaScript files, and checks the types of Python outside tests. Files that are older than this check are left
+# as they are. With the argument "needs" it only prints the Debian packages that it needs and that are missing.
+set -eu
+
+older='
+examples/agent.py
+examples/bid_race.py
+examples/heartbeats.py
+examples/verify_receipt.py
+internal/admin/web/static/console.js
+internal/admin/web/static/graph.js
+internal/admin/web/static/pages.js
+internal/admin/web/static/scene.js
+test/interop/testdata/agent.py
+test/interop/testdata/node_client.js
+test/interop/testdata/paho_certificate.py
+test/interop/testdata/paho_client.py
+test/interop/testdata/paho_properties.py
+'
+
+# newer prints the files that match a pattern and are not among the older ones.
+newer() {
+  find . -type d \( -name '.?*' -o -name bin -o -name dist -o -name node_modules \) -prune -o -type f -print | sed 's|^\./||' |
+    grep -E "$1" | grep -vxF "$older" || true
+}
+
+# check runs a program, which is in the Debian package of its name, on some files.
+check() {
+  files=$1
+  shift
+  if [ -z "$files" ]; then
+    return
+  elif [ "$mode" = needs ]; then
+    command -v "$1" >/dev/null || echo "$1"
+  elif command -v "$1" >/dev/null; then
+    printf '%s\n' "$files" | tr '\n' '\0' | xargs -0 "$@"
+  else
+    echo "$1 is missing; on Debian: apt-get install $1" >&2
+    exit 1
+  fi
+}
+
+mode=${1:-}
+python=$(newer '\.py$')
+check "$python" flake8 --max-line-length 140
+check "$(echo "$python" | grep -vE '^test/|/testdata/' || true)" mypy --strict --ignore-missing-imports --cache-dir /dev/null
+check "$(newer '\.[cm]?js$')" eslint --no-eslintrc --config test/guard/eslint.json

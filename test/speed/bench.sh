@@ -1,0 +1,53 @@
+#!/bin/sh
+# make bench OF=NAME ARGS='...'. docs/performance.md says what each measurement does.
+set -eu
+go=${GO:-go} of=$1
+shift
+
+# speed runs a test of this folder. Only a run without ARGS writes its tables into docs/performance.md.
+speed() {
+  name=$1 program=$PWD/bin/$2
+  shift 2
+  "$go" test -C test/speed -timeout 0 -figures -foxmq "$program" -run "^$name\$" "$@"
+}
+
+verbose() { "$go" test -count=1 -v -timeout 0 "$@"; }
+tables() { verbose "$@" | grep -E '^ *(\||---|FAIL)|_test.go'; }
+
+case $of in
+'') bin/foxmq bench "$@" ;;
+peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes
+  CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" ./mochi tool
+  speed TestPeers foxmq "$@" ;;
+versions) ## the workloads of plain `make bench` beside release 2afcfe3; 4 minutes
+  speed TestVersions foxmq "$@" ;;
+release) ## four nodes beside those of that release: 40 ms apart, who comes first, silence; 3 minutes
+  speed TestRelease foxmq "$@" ;;
+sessions) ## persistent sessions with a million retained messages, asleep, and with 10 million deliveries; 2 minutes
+  speed TestSessions foxmq "$@" ;;
+fleet) ## how soon 15,000 devices are back after a restart, beside Mosquitto; 2 minutes
+  speed TestFleet foxmq "$@" ;;
+profile) ## where a message's time goes, stage by stage; the profiles go to bin/; 1 minute
+  CGO_ENABLED=0 "$go" build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq
+  speed TestProfile foxmq-profile "$@" ;;
+history) ## 20 readers in 10 million messages while nodes are killed, and what they cost live subscribers; 1 hour
+  verbose ./test/history -run 'TwentyReaders|LiveLatency' -full "$@" ;;
+failover) ## how long ordering pauses when one of four nodes is killed
+  FOXMQ_FAILOVER=24 verbose ./test/e2e -run TestKill "$@" | grep -E 'paused|^(---|ok|FAIL)' ;;
+members) ## the pauses that subscribers see in 100 changes of members
+  verbose ./test/members -run '^TestSwitchesUnderLoad$' -switches 100 "$@" ;;
+bridges) ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rate to Kafka
+  verbose ./test/bridges -full "$@" ;;
+backup) ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written
+  tables ./test/restore -run '^TestFigures$' -figures "$@" ;;
+api) ## what lists and pages cost with 100,000 clients
+  tables ./test/api -run '^TestFigures$' -figures "$@" ;;
+abuse) ## what a good client feels of attacks and large messages, and the memory of idle connections
+  tables ./test/abuse -run 'TestFigures|TestPayloads|TestIdleMemory' -figures "$@" ;;
+sim-latency) ## how long ordering takes in simulated clusters of all sizes
+  tables ./internal/sim -run TestLatency -latency "$@" ;;
+*)
+  [ "$of" = list ] || echo "OF=$of is none of these:" >&2
+  awk -F'[)] ## ' '/^[a-z-]+[)] ## /{printf "  %-12s %s\n", $1, $2}' "$0"
+  [ "$of" = list ] ;;
+esac
