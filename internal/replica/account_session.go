@@ -25,15 +25,15 @@ func (m *Machine) Bars(c *Connect) bool {
 }
 
 // exceedsConnect checks the shares for a CONNECT that takes the place of old, which may be nil.
-func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, lasting bool) excess {
-	var here, connected, lasted, had int
+func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
+	var here, connected, wasPersistent, had int
 	if old != nil {
-		here, connected, lasted, had = one(old.connected && old.conn.Node == node), one(old.connected), one(old.lasting), old.cost()
+		here, connected, wasPersistent, had = one(old.connected && old.conn.Node == node), one(old.connected), one(old.lasting), old.cost()
 	}
 	own, wants := one(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	return cmp.Or(
 		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.nodes[node].connections)), 1-here, 1-own*connected),
-		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), one(lasting)-lasted, one(lasting)-own*lasted),
+		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), one(persistent)-wasPersistent, one(persistent)-own*wasPersistent),
 		m.exceeds(a, PoolWillBytes, m.willPool(), wants-had, wants-own*had))
 }
 

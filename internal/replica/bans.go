@@ -31,7 +31,7 @@ func (b *ban) Before(other *ban) bool {
 }
 
 // Moved implements queues.Item.
-func (b *ban) Moved(place int) { b.place = place }
+func (b *ban) Moved(index int) { b.place = index }
 
 // put adds a ban, replacing an older one of the same target, and returns it.
 func (s *bans) put(e *BanEntry) *ban {

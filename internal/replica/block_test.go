@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -41,7 +42,7 @@ func TestWhatWaitsAboveTheNewBoundStays(t *testing.T) {
 	limits.QueuedBytes = 100_000
 	s := sleepers(limits, 10)
 	s.publish(1, 128, "t:x:1")
-	s.machine.Raise(6)
+	s.machine.Raise(level.Queues)
 	for step := range 6 {
 		s.reload(t, limits, disk)
 		if singles, blocks := disk.count("queued"), disk.count("block"); blocks != 4*step || singles != 1280-64*blocks {
@@ -75,7 +76,7 @@ func TestTheBoundBoundsMemory(t *testing.T) {
 	limits.QueuedBytes = 20 << 20
 	for _, message := range []string{"t:x:1", "t:x:1:expiry=100000"} {
 		s := sleepers(limits, 100)
-		s.machine.Raise(6)
+		s.machine.Raise(level.Queues)
 		before, stored := liveHeap(), 0
 		s.publish(1, 2500, message)
 		s.machine.Flush(func(key, value []byte) { stored += len(key) + len(value) })
@@ -88,7 +89,7 @@ func TestTheBoundBoundsMemory(t *testing.T) {
 
 func TestAMessageChangesOneRecordOfASleepingSession(t *testing.T) {
 	s, changed := sleepers(replica.DefaultLimits, 10), records{}
-	s.machine.Raise(6)
+	s.machine.Raise(level.Queues)
 	s.machine.Flush(func(_, _ []byte) {})
 	s.publish(1, 50, "t:x:1")
 	s.machine.Flush(func(key, value []byte) { changed[string(key)] = value })

@@ -53,9 +53,7 @@ func appendOffset(dst []byte, source string, o Offset) []byte {
 }
 
 func (d *decoder) bridgeCommand(kind byte) Command {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	actions, conditions := bridgeActions, byte(OwnOnly+1)<<1
 	if d.level < level.Shares {
 		actions, conditions = InStep, 2
@@ -134,7 +132,7 @@ func (b *bridge) appendValue(dst []byte) []byte {
 func (l *loader) bridge() record {
 	d, m := &l.decoder, l.machine
 	spec := d.bridgeSpec()
-	if !l.check(m.KeepsBridges() && len(m.bridges.byName) < MaxBridges, "unexpected bridge") {
+	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "unexpected bridge") {
 		return nil
 	}
 	b := m.bridges.add(spec.Name)

@@ -29,7 +29,7 @@ func (b *bridged) value(bridge int, name, payload string, r replica.Refresh) *re
 }
 
 func TestRefreshWaitsForItsLevel(t *testing.T) {
-	b := refreshed(t, level.Shares-1)
+	b := refreshed(t, level.Queues)
 	b.expect(replica.Invalid, 0, b.value(0, "a", "x", replica.OneWay))
 	b.expect(replica.Invalid, 0, b.steer(replica.InStep, 0))
 	b.expect(replica.Applied, 0, b.value(0, "a", "x", 0))

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -72,14 +73,14 @@ func (b *bridged) steer(action replica.BridgeAction, index uint64) *replica.Stee
 var oneBridge = &replica.SetBridges{Specs: []replica.BridgeSpec{{Name: "b", Sends: true, Filters: []string{"a/#"}}}}
 
 func TestBridgesWaitForTheirLevel(t *testing.T) {
-	b := newBridged(t, 5)
+	b := newBridged(t, level.First)
 	b.expect(replica.Invalid, 0, oneBridge)
 	b.expect(replica.Invalid, 0, &replica.SteerBridge{Name: "b"})
 	b.expect(replica.Invalid, 0, &replica.Import{Name: "b", Message: replica.Message{Topic: "a"}})
 }
 
 func TestBridgeHasOneOwner(t *testing.T) {
-	b := newBridged(t, 6)
+	b := newBridged(t, level.Queues)
 	b.expect(replica.Applied, 0, oneBridge)
 	place := b.live.Index() + 1
 	b.expect(replica.Stale, 0, b.steer(replica.Advance, place+1))
@@ -108,7 +109,7 @@ func TestBridgeHasOneOwner(t *testing.T) {
 }
 
 func TestBridgeImportsOnce(t *testing.T) {
-	b := newBridged(t, 6)
+	b := newBridged(t, level.Queues)
 	b.expect(replica.Applied, 0, oneBridge)
 	b.expect(replica.Applied, 0, b.steer(replica.Claim, 0))
 	from := func(source string, offset ...uint64) *replica.Import {
@@ -134,7 +135,7 @@ func TestBridgeImportsOnce(t *testing.T) {
 // Whatever members submit, the state can be loaded and goes on the same.
 func TestBridgeRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := newBridged(t, 6)
+		b := newBridged(t, level.Queues)
 		b.apply(0, oneBridge)
 		below := func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "") }
 		for range 40 {

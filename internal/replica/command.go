@@ -57,7 +57,7 @@ const Never = 1<<32 - 1
 type Connect struct {
 	Connection uint64   // number of the connection, never used before in the node's incarnation
 	ClientID   string   // never empty; the broker assigns one if the client did not
-	User       string   // the name with which the client logged in; only from ledger.Level on
+	User       string   // the name with which the client logged in; only from level.Queues on
 	Bound      bool     // it is Refused if another user has a session with the client ID; only from level.Shares on
 	Operator   bool     // an operator makes it to end a session, so no share or quota applies; only from level.Shares on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]

@@ -37,6 +37,13 @@ func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
+// require fails below a level, because the programs that run at lower levels do not know the command.
+func (d *decoder) require(level uint64) {
+	if d.level < level {
+		d.Fail("unknown kind")
+	}
+}
+
 func (d *decoder) header() Header {
 	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
 	if h.Incarnation == 0 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
@@ -30,7 +31,7 @@ func directTo(name string, packetID uint16) *replica.Publish {
 func TestDirectMessagesReachOneSession(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.Queue = 2
-	r := newReloaded(t, 6, limits)
+	r := newReloaded(t, level.Queues, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "sender", Expiry: 9, Will: &directTo("$to/a%2Fb/will", 0).Message})
 	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$to/#"}, {Filter: "$share/g/$to/#"}}})
 	r.expect(directTo("$to/a%2Fb/x", 0), replica.Applied, replica.Undeliverable)
@@ -60,14 +61,14 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 }
 
 func TestTheRiseKeepsWhatIsStoredOnReservedTopics(t *testing.T) {
-	r := newReloaded(t, 5, replica.DefaultLimits)
+	r := newReloaded(t, level.First, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9, Will: &retainedTo("$to/x").Message})
 	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$to/#", QoS: 1}, {Filter: "$queue/a/#", QoS: 1}}})
 	for _, name := range []string{"$to", "$to/y", "$queue/a/t"} {
 		r.expect(retainedTo(name), replica.Applied, replica.Deliver, replica.Send)
 	}
 	r.expect(directTo("$to/y", 0), replica.Invalid)
-	r.raise(6)
+	r.raise(level.Queues)
 	r.expect(directTo("$to/y", 0), replica.Applied, replica.Undeliverable)
 	again := &replica.Connect{Connection: 2, ClientID: "x", User: "ann", Expiry: 9}
 	r.expect(again, replica.Applied, replica.Superseded, replica.Deliver, replica.Connected)

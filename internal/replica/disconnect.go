@@ -20,9 +20,7 @@ func (c *Disconnect) Append(dst []byte) []byte {
 }
 
 func (d *decoder) disconnect() *Disconnect {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	id := d.Block(math.MaxUint16)
 	if !validClientID(id) {
 		d.Fail("client id")

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
@@ -17,7 +18,7 @@ func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 	} {
 		limits := replica.DefaultLimits
 		limits.Queue = 1
-		r := newReloaded(t, 6, limits)
+		r := newReloaded(t, level.Queues, limits)
 		r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99})
 		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "plain", QoS: 1}}})
 		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "past", QoS: 1}}, From: &replica.Start{}})
@@ -32,7 +33,7 @@ func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 }
 
 func TestASessionEndsWithoutLosingWhatItsClientHasOrCanGetAgain(t *testing.T) {
-	r := newReloaded(t, 6, replica.DefaultLimits)
+	r := newReloaded(t, level.Queues, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99})
 	r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("x"), QoS: 1, Retain: true}})
 	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 2}}})

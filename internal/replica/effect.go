@@ -167,6 +167,6 @@ type Result struct {
 	Token Token
 
 	Event  [8]byte // start of the ID of the event that carried the transaction
-	InTree bool    // the transaction has a leaf in the tree over the stream, as all have from ledger.Level on
+	InTree bool    // the transaction has a leaf in the tree over the stream, as all have from level.Queues on
 	salt   leaf.Salt
 }

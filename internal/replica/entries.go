@@ -46,9 +46,7 @@ func (p *Put) Append(dst []byte) []byte {
 }
 
 func (d *decoder) put() *Put {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	p := &Put{Key: d.entryKey(), If: d.Uvarint() - 1}
 	p.Value = d.entryValue()
 	return p

@@ -34,21 +34,21 @@ func (m *Machine) join(h *holding) {
 }
 
 // from returns the position of the first member in the list that joined at the given stream index or later.
-func from(list []*holding, joined uint64) (place int, found bool) {
+func from(list []*holding, joined uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(list, joined, func(h *holding, joined uint64) int { return cmp.Compare(h.joined, joined) })
 }
 
 // come records that a member has connected.
 func (g *group) come(h *holding) {
-	if place, found := from(g.online, h.joined); !found {
-		g.online = slices.Insert(g.online, place, h)
+	if index, found := from(g.online, h.joined); !found {
+		g.online = slices.Insert(g.online, index, h)
 	}
 }
 
 // leave records that a member has disconnected.
 func (g *group) leave(h *holding) {
-	if place, found := from(g.online, h.joined); found {
-		g.online = slices.Delete(g.online, place, place+1)
+	if index, found := from(g.online, h.joined); found {
+		g.online = slices.Delete(g.online, index, index+1)
 	}
 }
 
@@ -64,10 +64,10 @@ func (m *Machine) eachMembership(s *session, f func(*group, *holding)) {
 // quit ends a membership.
 func (m *Machine) quit(h *holding) {
 	g := m.groups[h.filter]
-	place, _ := from(g.members, h.joined)
+	index, _ := from(g.members, h.joined)
 	g.leave(h)
-	g.members = slices.Delete(g.members, place, place+1)
-	if place < g.turn {
+	g.members = slices.Delete(g.members, index, index+1)
+	if index < g.turn {
 		g.turn--
 	}
 	if len(g.members) > 0 {
@@ -81,8 +81,8 @@ func (m *Machine) quit(h *holding) {
 }
 
 // give sets the turn to the member at the given position, or to the first member if the position is past the end.
-func (m *Machine) give(g *group, place int) {
-	g.turn = place % len(g.members)
+func (m *Machine) give(g *group, index int) {
+	g.turn = index % len(g.members)
 	m.changes.touch(g)
 }
 
@@ -101,8 +101,8 @@ func (m *Machine) choose(g *group, b *body, least int) *holding {
 		to = m.first(g, g.members, waiting, b)
 	}
 	if to != nil {
-		place, _ := from(g.members, to.joined)
-		m.give(g, place+1)
+		index, _ := from(g.members, to.joined)
+		m.give(g, index+1)
 	}
 	return to
 }

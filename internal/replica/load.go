@@ -172,11 +172,11 @@ func (l *loader) meta() record {
 }
 
 func (l *loader) member() record {
-	place := l.decoder.Uvarint()
-	if !l.check(place < uint64(len(l.machine.nodes)), "unknown member") {
+	number := l.decoder.Uvarint()
+	if !l.check(number < uint64(len(l.machine.nodes)), "unknown member") {
 		return nil
 	}
-	n := l.machine.nodes[place]
+	n := l.machine.nodes[number]
 	n.incarnation, n.next = l.decoder.Uvarint(), l.decoder.Uvarint()
 	l.check(n.incarnation > 0, "incarnation 0")
 	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
@@ -242,12 +242,12 @@ func (l *loader) client() string {
 
 // share returns the body with the given ID, which must have the same message as the retained one.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
-	b, place := l.bodies[id], l.machine.placeOf(&e.Retained)
+	b, position := l.bodies[id], l.machine.placeOf(&e.Retained)
 	if b == nil {
-		b = &body{id: id, message: e.Message, time: e.Time, place: place}
+		b = &body{id: id, message: e.Message, time: e.Time, place: position}
 		l.bodies[id] = b
 	}
-	same := b.time == e.Time && b.place == place && bytes.Equal(b.message.append(nil), e.Message.append(nil))
+	same := b.time == e.Time && b.place == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
 	l.check(same, "a body that is another message")
 	e.Message = b.message
 	return b

@@ -44,11 +44,11 @@ func (l *loader) session() record {
 
 // node reads a member's index.
 func (l *loader) node() int {
-	place := l.decoder.Uvarint()
-	if !l.check(place < uint64(len(l.machine.nodes)), "unknown member") {
+	number := l.decoder.Uvarint()
+	if !l.check(number < uint64(len(l.machine.nodes)), "unknown member") {
 		return 0
 	}
-	return int(place)
+	return int(number)
 }
 
 func (l *loader) settle(s *session) {

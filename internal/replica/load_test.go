@@ -29,7 +29,7 @@ func allKinds(t testing.TB) (*replica.Machine, records) {
 	limits := replica.DefaultLimits
 	limits.Replay = 1
 	s := script{machine: replica.New(2, limits)}
-	s.machine.Raise(5)
+	s.machine.Raise(level.First)
 	for i, line := range everything {
 		if i == 6 {
 			s.machine.Raise(level.Highest)

@@ -7,7 +7,6 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
-	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
@@ -140,7 +139,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.enter(res)
 	}
 	d := newDecoder(tx, m.level, &m.topics)
-	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= leaf.Level
+	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Queues
 	if res.InTree {
 		res.salt = d.salt()
 	}

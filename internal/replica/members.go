@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
@@ -40,9 +41,7 @@ func (c *Confirm) Append(dst []byte) []byte {
 }
 
 func (d *decoder) approve() *Approve {
-	if d.level < membership.Level {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	if d.Err != nil || len(d.Rest) == 0 {
 		return &Approve{}
 	}
@@ -55,15 +54,13 @@ func (d *decoder) approve() *Approve {
 }
 
 func (d *decoder) confirm() *Confirm {
-	if d.level < membership.Level {
-		d.Fail("unknown kind")
-	}
-	word, rest, err := event.DecodeWord(d.Rest)
+	d.require(level.Queues)
+	promise, rest, err := event.DecodeWord(d.Rest)
 	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
 		d.Fail("word")
 		return nil
 	}
-	return &Confirm{List: event.Domain(rest), Word: word}
+	return &Confirm{List: event.Domain(rest), Word: promise}
 }
 
 // Seat tells the machine which list orders the transactions that follow: the one of its state, or the one that it has decided
@@ -143,7 +140,7 @@ func (l *loader) members() {
 	d, m := &l.decoder, l.machine
 	switches, width := d.Uvarint(), d.Uvarint()
 	poll, rest, err := membership.DecodePoll(d.Rest)
-	if !l.check(err == nil && m.level >= membership.Level && width <= event.MaxMembers, "members") {
+	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "members") {
 		return
 	}
 	m.widen(int(width))

@@ -65,7 +65,7 @@ func (c *changing) apply(member int, cmd replica.Command, want replica.Outcome) 
 
 // Member 1 leaves, 3 is replaced and 4 joins.
 func TestMembersChange(t *testing.T) {
-	c, next, newcomer := newChanging(t, membership.Level)
+	c, next, newcomer := newChanging(t, level.Queues)
 	c.headers[3] = replica.Header{Incarnation: math.MaxUint64} // a liar must not spoil its number for good
 	for member := range 4 {
 		c.apply(member, &replica.Connect{Connection: 1, ClientID: strconv.Itoa(member), Expiry: 60}, replica.Applied)
@@ -105,7 +105,7 @@ func TestMembersChange(t *testing.T) {
 }
 
 func TestMembersStayBelowTheirLevel(t *testing.T) {
-	c, next, _ := newChanging(t, membership.Level-1)
+	c, next, _ := newChanging(t, level.First)
 	for _, cmd := range []replica.Command{&replica.Approve{List: next, Until: 2e9}, &replica.Approve{}, &replica.Confirm{}} {
 		c.apply(0, cmd, replica.Invalid)
 	}

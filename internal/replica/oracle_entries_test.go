@@ -1,8 +1,10 @@
 package replica_test
 
 import (
-	"github.com/foxmq/foxmq/internal/replica"
 	"pgregory.net/rapid"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // drawPut draws a change of one of a few entries, often on the condition that it holds.
@@ -27,7 +29,7 @@ func drawPut(t *rapid.T, o *oracle) replica.Command {
 }
 
 func (o *oracle) put(node int, p *replica.Put) (outcome string) {
-	if o.level < 4 {
+	if o.level < level.Queues {
 		return "invalid"
 	}
 	last, size := uint64(0), len(p.Key)+len(p.Value)

@@ -4,8 +4,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/replica"
 	"pgregory.net/rapid"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // drawPause draws how long nothing was ordered, in ns: sometimes for so long that no cluster can have been running.
@@ -21,7 +23,7 @@ func drawPause(t *rapid.T) int64 {
 // counting its time without gaps.
 func (o *oracle) sleepThrough(now int64) {
 	gap := now - o.now
-	if o.level == 1 || gap <= hour {
+	if o.level == level.First || gap <= hour {
 		return
 	}
 	o.gaps += gap
@@ -61,7 +63,7 @@ func (o *oracle) stir() int64 {
 	waits := slices.ContainsFunc(o.sessions, func(s *oracleSession) bool { return s.willAt+s.endAt != 0 || len(s.queue) > 0 }) ||
 		slices.ContainsFunc(o.retained, func(r oracleRetained) bool { return r.message.HasExpiry }) ||
 		slices.ContainsFunc(o.bans, func(b *replica.BanEntry) bool { return b.Until != math.MaxInt64 })
-	if o.level == 1 || !waits {
+	if o.level == level.First || !waits {
 		return 0
 	}
 	return ((o.now-o.gaps)/(hour/2)+1)*(hour/2) + o.gaps

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -56,7 +57,7 @@ func (o *oracle) sendBatch(s *oracleSession, r *oracleReplay) bool {
 			sort.Slice(s.queue, func(i, j int) bool { return s.queue[i].Number < s.queue[j].Number })
 		}
 		o.line("send", s, " "+showDelivery(&d))
-		if o.level >= 6 {
+		if o.level >= level.Queues {
 			o.batch--
 		}
 	}

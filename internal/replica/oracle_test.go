@@ -85,9 +85,9 @@ type oracleRetained struct {
 	user    string
 }
 
-// place returns that of the transaction being applied, which the state knows from level 3 on.
+// place returns that of the transaction being applied, which the state knows from level 6 on.
 func (o *oracle) place() replica.Place {
-	if o.level < 3 {
+	if o.level < level.Queues {
 		return replica.Place{}
 	}
 	return replica.Place{Index: o.index, Gaps: o.gaps}
@@ -243,7 +243,7 @@ func (o *oracle) connect(conn replica.Conn, c *replica.Connect) (outcome string)
 	}
 	var overtaken replica.Conn
 	if old != nil {
-		if old.connected && old.user == c.User && o.level >= 3 {
+		if old.connected && old.user == c.User && o.level >= level.Queues {
 			overtaken = old.conn
 		}
 		o.takeOver(old, present)
@@ -298,7 +298,7 @@ func (o *oracle) leave(s *oracleSession, how string) {
 }
 
 func (o *oracle) disconnect(c *replica.Disconnect) (outcome string) {
-	if o.level < 3 {
+	if o.level < level.Queues {
 		return "invalid"
 	}
 	for _, s := range o.sessions {

@@ -87,9 +87,9 @@ type body struct {
 	sender  *account // of a direct message, from level.Shares on; else nil
 }
 
-func (m *Machine) newBody(msg *Message, time int64, place Place) *body {
+func (m *Machine) newBody(msg *Message, time int64, position Place) *body {
 	m.bodies++
-	return &body{id: m.bodies, message: msg, time: time, place: place}
+	return &body{id: m.bodies, message: msg, time: time, place: position}
 }
 
 // use counts a new delivery of a body. The first one makes the body part of the state.

@@ -42,9 +42,7 @@ func (p *Piece) AppendHead(dst []byte) []byte {
 }
 
 func (d *decoder) piece() *Piece {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
 	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.Rest)) != min(total-offset, PieceSize) {

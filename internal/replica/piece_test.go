@@ -89,7 +89,7 @@ func TestPiecesOfSeveralMembers(t *testing.T) {
 func TestPiecesOfALiar(t *testing.T) {
 	payload, pieces := threePieces(1)
 	_, others := threePieces(2)
-	newCollector(t, level.Queues-1).expect(replica.Invalid, 0, pieces[0])
+	newCollector(t, level.First).expect(replica.Invalid, 0, pieces[0])
 
 	c, full := newCollector(t, level.Queues), pieces[0].Data
 	for _, p := range []replica.Piece{

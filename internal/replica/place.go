@@ -10,16 +10,13 @@ func (m *Machine) Places() bool { return m.level >= level.Queues }
 type Place struct {
 	Index  uint64
 	Gaps   int64  // Result.Gaps at that index
-	Number uint32 // among the messages of that index; 0 below level.Queues
+	Number uint32 // among the messages of that index
 }
 
 // place returns the place of the next message of the transaction being applied.
 func (m *Machine) place() Place {
 	if m.level < level.Queues {
 		return Place{}
-	}
-	if m.level < level.Queues {
-		return Place{m.index, m.gaps, 0}
 	}
 	return Place{m.index, m.gaps, m.messages}
 }

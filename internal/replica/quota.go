@@ -58,9 +58,7 @@ func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte
 }
 
 func (d *decoder) setQuota() *SetQuota {
-	if d.level < level.Shares {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Shares)
 	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}
 	for least := uint64(0); d.Err == nil && len(d.Rest) > 0; {
 		p, limit := d.Uvarint(), d.Uvarint()

@@ -34,10 +34,10 @@ func (r *trio) do(t *rapid.T, cmd replica.Command) {
 func TestQueuesAcrossTheRise(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &trio{
-			oracle: newOracle(5), header: replica.Header{Incarnation: 1}, now: 1,
+			oracle: newOracle(level.First), header: replica.Header{Incarnation: 1}, now: 1,
 			running: &flushed{replica.New(members, scriptLimits), records{}}, loaded: &flushed{replica.New(members, scriptLimits), records{}},
 		}
-		r.raise(5)
+		r.raise(level.First)
 		connect := func(c uint64) { r.do(t, &replica.Connect{Connection: c, ClientID: fmt.Sprint(c), Expiry: 1000}) }
 		connect(1)
 		connect(2)

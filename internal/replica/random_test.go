@@ -2,13 +2,15 @@ package replica_test
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
-	"pgregory.net/rapid"
 )
 
 func drawMessage(t *rapid.T) replica.Message {
@@ -57,7 +59,7 @@ func drawFilter(t *rapid.T, s *oracleSession) string {
 	return rapid.SampledFrom(filters).Draw(t, "filter")
 }
 
-func drawSubscribe(t *rapid.T, connection uint64, s *oracleSession, level int) replica.Command {
+func drawSubscribe(t *rapid.T, connection uint64, s *oracleSession, at int) replica.Command {
 	c := &replica.Subscribe{Connection: connection, ID: uint32(rapid.IntRange(0, 2).Draw(t, "id"))}
 	for range rapid.IntRange(1, 2).Draw(t, "filters") {
 		sub := replica.Subscription{
@@ -66,7 +68,7 @@ func drawSubscribe(t *rapid.T, connection uint64, s *oracleSession, level int) r
 			RetainAsPublished: rapid.Bool().Draw(t, "retain as published"),
 			RetainHandling:    byte(rapid.IntRange(0, 2).Draw(t, "retain handling")),
 		}
-		sub.Order = level >= 3 && rapid.Bool().Draw(t, "order")
+		sub.Order = at >= level.Queues && rapid.Bool().Draw(t, "order")
 		sub.NoLocal = !strings.HasPrefix(sub.Filter, "$share") && rapid.Bool().Draw(t, "no local")
 		c.Subscriptions = append(c.Subscriptions, sub)
 	}
@@ -92,7 +94,7 @@ func drawAck(t *rapid.T, connection uint64, s *oracleSession) replica.Command {
 }
 
 // drawCommand draws what the connection may ask for; s is its session, or nil if it has none.
-func drawCommand(t *rapid.T, connection uint64, s *oracleSession, level int) replica.Command {
+func drawCommand(t *rapid.T, connection uint64, s *oracleSession, at int) replica.Command {
 	if s != nil && len(s.replays) > 0 && rapid.IntRange(0, 2).Draw(t, "replay") == 0 {
 		return &replica.Replay{Connection: connection, Index: rapid.SampledFrom(s.replays).Draw(t, "which").index}
 	}
@@ -100,7 +102,7 @@ func drawCommand(t *rapid.T, connection uint64, s *oracleSession, level int) rep
 	case 11:
 		return &replica.Disconnect{ClientID: rapid.SampledFrom([]string{"alice", "bob", "nobody"}).Draw(t, "whom")}
 	case 0, 1:
-		return drawSubscribe(t, connection, s, level)
+		return drawSubscribe(t, connection, s, at)
 	case 2:
 		return &replica.Unsubscribe{Connection: connection, Filters: []string{drawFilter(t, s), drawFilter(t, s)}}
 	case 3, 4:
@@ -215,7 +217,7 @@ func TestLikeTheOracle(t *testing.T) {
 
 func likeTheOracle(t *testing.T, least int) {
 	rapid.Check(t, func(t *rapid.T) {
-		o := newOracle(rapid.IntRange(least, level.Highest).Draw(t, "level"))
+		o := newOracle(rapid.SampledFrom(levels[slices.Index(levels, least):]).Draw(t, "level"))
 		a, b := replica.New(members, o.tighten()), replica.New(members, o.tighten())
 		a.Raise(o.level)
 		b.Raise(o.level)
@@ -346,3 +348,6 @@ func TestDigestTellsStatesApart(t *testing.T) {
 		seen[s.machine.Digest()] = name
 	}
 }
+
+// levels lists the machine levels, ascending.
+var levels = []int{level.First, level.Queues, level.Shares}

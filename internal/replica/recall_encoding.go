@@ -94,7 +94,7 @@ func (l *loader) bookmark() record {
 	d, m := &l.decoder, l.machine
 	b := &bookmark{session: l.epoch(), version: l.past()}
 	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
-	if !l.check(m.Recalls() && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
+	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
 		return nil
 	}
 	for i := range count {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -102,7 +103,7 @@ func subscribeFrom(connection, index uint64) *replica.Subscribe {
 // TestRecallsCatchUp: a message is published between the making and the order of every Recall.
 func TestRecallsCatchUp(t *testing.T) {
 	for seed := range uint64(20) {
-		r, random, connection := newRecalling(t, 6), rand.New(rand.NewPCG(seed, 0)), uint64(1)
+		r, random, connection := newRecalling(t, level.Queues), rand.New(rand.NewPCG(seed, 0)), uint64(1)
 		publish := func() {
 			r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", random.IntN(2)), QoS: 1}})
 		}
@@ -142,7 +143,7 @@ func TestRecallsCatchUp(t *testing.T) {
 }
 
 func TestFullQueueFallsBackOnTheHistory(t *testing.T) {
-	r := newRecalling(t, 6)
+	r := newRecalling(t, level.Queues)
 	catchUp := func() {
 		for cmd := r.next(1); cmd != nil && r.m.Index() < 1000; cmd = r.next(1) {
 			r.apply(1, &replica.Ack{Connection: 1, Done: r.unacked})
@@ -167,7 +168,7 @@ func TestFullQueueFallsBackOnTheHistory(t *testing.T) {
 }
 
 func TestBookmarkEndsWithItsSession(t *testing.T) {
-	r := newRecalling(t, 6)
+	r := newRecalling(t, level.Queues)
 	r.apply(1, subscribeFrom(1, 1))
 	r.apply(1, r.next(1))
 	r.restart()
@@ -179,10 +180,10 @@ func TestBookmarkEndsWithItsSession(t *testing.T) {
 }
 
 func TestRecallsThatNoCorrectNodeSubmits(t *testing.T) {
-	if got := newRecalling(t, 5).apply(1, subscribeFrom(1, 1)); got != replica.Invalid {
+	if got := newRecalling(t, level.First).apply(1, subscribeFrom(1, 1)); got != replica.Invalid {
 		t.Errorf("below the level: outcome %d", got)
 	}
-	r := newRecalling(t, 6)
+	r := newRecalling(t, level.Queues)
 	r.apply(1, subscribeFrom(1, 1))
 	for _, indexes := range [][]uint64{{0, 3}, {2, 2, 3}, {3, 3}, {2, 1000}} { // the last one is To
 		cmd := r.next(1)
@@ -197,8 +198,8 @@ func TestRecallsThatNoCorrectNodeSubmits(t *testing.T) {
 }
 
 func TestWillsOfOneIndexAreNumbered(t *testing.T) {
-	for level, want := range map[int]string{5: "[0 0 0 0 0 0]", 6: "[0 1 2 0 1 2]"} {
-		r, all := newRecalling(t, level), []replica.Subscription{{Filter: "#", QoS: 1, Order: true}}
+	for at, want := range map[int]string{level.First: "[0 0 0 0 0 0]", level.Queues: "[0 1 2 0 1 2]"} {
+		r, all := newRecalling(t, at), []replica.Subscription{{Filter: "#", QoS: 1, Order: at >= level.Queues}}
 		r.apply(1, &replica.Subscribe{Connection: 1, Subscriptions: all})
 		r.apply(1, &replica.End{Connection: 1})
 		for i := range uint64(3) {
@@ -214,7 +215,7 @@ func TestWillsOfOneIndexAreNumbered(t *testing.T) {
 			numbers = append(numbers, p.Number)
 		}
 		if fmt.Sprint(numbers) != want {
-			t.Errorf("level %d: queued and retained ones have the numbers %v", level, numbers)
+			t.Errorf("level %d: queued and retained ones have the numbers %v", at, numbers)
 		}
 	}
 }

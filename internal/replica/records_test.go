@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/replica"
 	"pgregory.net/rapid"
+
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // records are a machine's records as they stand on a disk.
@@ -158,7 +158,7 @@ func TestRecords(t *testing.T) {
 func checkRecords(t *rapid.T) {
 	a := &flushed{replica.New(members, scriptLimits), records{}}
 	b := &flushed{replica.New(members, scriptLimits), records{}}
-	o := newOracle(rapid.IntRange(1, level.Highest).Draw(t, "level"))
+	o := newOracle(rapid.SampledFrom(levels).Draw(t, "level"))
 	a.Raise(o.level)
 	b.Raise(o.level)
 	now := int64(1)
@@ -258,10 +258,10 @@ func TestWhatChanges(t *testing.T) {
 		{"0@1#42 ban client eve, 0@1#43 unban client eve", ""},
 		{"0@1#44 ban user eve why", "+ban"},
 		{"0@1#45 unban user eve", "-ban"},
-		{"level 4, 0@1#46 put user/eve x", "+retained +entry"}, // the rise gives the retained message its place
-		{"0@1#47 put user/eve y, 0@1#48 put user/bob x, 0@1#49 put user/bob", "+entry"},
-		{"0@1#50 put user/eve", "-entry"},
-		{"1@1#0 suspect 0@1", "+member"},
+		{"level 6, 0@1#46 put user/eve x", "+retained +entry +tree"}, // the rise gives the retained message its place
+		{"0@1#47 put user/eve y, 0@1#48 put user/bob x, 0@1#49 put user/bob", "+entry +tree"},
+		{"0@1#50 put user/eve", "-entry +tree"},
+		{"1@1#0 suspect 0@1", "+member +tree"},
 	} {
 		want := strings.TrimSpace("+meta +member " + step.want)
 		if got := strings.Join(do(step.line), " "); got != want {

@@ -32,9 +32,7 @@ func (r *Replay) Append(dst []byte) []byte {
 }
 
 func (d *decoder) replay() *Replay {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
 }
 

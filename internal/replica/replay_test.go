@@ -5,13 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // retaining returns a machine at level 6 with so many retained messages, and lasting sessions on connections 1 and 2.
 func retaining(limits replica.Limits, messages, size int) *bencher {
 	m := bencherOf(limits)
-	m.Raise(6)
+	m.Raise(level.Queues)
 	m.do(&replica.Connect{Connection: 1, ClientID: "one", Expiry: 10})
 	m.do(&replica.Connect{Connection: 2, ClientID: "two", Expiry: 10})
 	for i := range messages {
@@ -74,7 +75,7 @@ func TestARefusalEndsTheReplay(t *testing.T) {
 func TestCursorsCountAgainstTheLimitOfSubscriptions(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.Replay, limits.SubscriptionBytes = 1, 1100
-	r := newReloaded(t, 6, limits)
+	r := newReloaded(t, level.Queues, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9})
 	both := &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "+"}}}
 	r.apply(0, both)

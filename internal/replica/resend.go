@@ -29,9 +29,7 @@ func (c *Resend) Append(dst []byte) []byte {
 func (c *Resend) leaves() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
-	if d.level < level.Shares {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Shares)
 	const longestID = 256
 	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
 	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.leaves() || c.Message.Retain) {

@@ -13,7 +13,7 @@ import (
 
 func TestResendWaitsForItsLevel(t *testing.T) {
 	resend := &replica.Resend{Name: "b", ID: "1", Message: replica.Message{Topic: "a"}}
-	newBridged(t, level.Shares-1).expect(replica.Invalid, 0, resend)
+	newBridged(t, level.Queues).expect(replica.Invalid, 0, resend)
 }
 
 // resendOracle says what Resend does to the retained topics.

@@ -45,7 +45,7 @@ type retainedEntry struct {
 func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() < other.deadline() }
 
 // Moved implements queues.Item.
-func (e *retainedEntry) Moved(place int) { e.place = place }
+func (e *retainedEntry) Moved(index int) { e.place = index }
 
 // growth returns what a message adds to the store in place of old, which may be nil.
 func (r *Retained) growth(old *retainedEntry) (count, bytes int) {

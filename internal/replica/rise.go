@@ -28,12 +28,12 @@ func (r *Rise) Append(dst []byte) []byte {
 func (d *decoder) rise() *Rise {
 	r := &Rise{Level: d.Uvarint()}
 	for d.Err == nil && len(d.Rest) > 0 {
-		word, rest, err := event.DecodeWord(d.Rest)
+		promise, rest, err := event.DecodeWord(d.Rest)
 		if err != nil || len(r.Words) == event.MaxMembers {
 			d.Fail("word")
 			break
 		}
-		r.Words, d.Rest = append(r.Words, word), rest
+		r.Words, d.Rest = append(r.Words, promise), rest
 	}
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -27,18 +28,18 @@ func changedBy(m *replica.Machine) (records [][2][]byte) {
 func TestRiseIsWrittenAndLoaded(t *testing.T) {
 	const now = 1_700_000_000e9
 	m := replica.New(4, replica.DefaultLimits)
-	if got := risen(m, now, now-1, 2, 0); got != replica.Invalid || m.Level() != 1 {
+	if got := risen(m, now, now-1, level.Queues, 0); got != replica.Invalid || m.Level() != 1 {
 		t.Fatalf("a machine that trusts no signature: outcome %d, level %d", got, m.Level())
 	}
 	m.Trust(func(w *event.Word) bool { return w.Signature[0] == byte(w.Creator) })
-	if got := risen(m, now+1, now-100e9, 2, 1); got != replica.Invalid || m.Level() != 1 {
+	if got := risen(m, now+1, now-100e9, level.Queues, 1); got != replica.Invalid || m.Level() != 1 {
 		t.Errorf("lapsed words: outcome %d, level %d", got, m.Level())
 	}
 	before := changedBy(m)
-	if got := risen(m, now+2, now-1, 2, 2); got != replica.Applied || m.Level() != 2 {
+	if got := risen(m, now+2, now-1, level.Queues, 2); got != replica.Applied || m.Level() != level.Queues {
 		t.Fatalf("words of all: outcome %d, level %d", got, m.Level())
 	}
-	if got := risen(m, now+3, now-1, 2, 3); got != replica.Invalid || m.Level() != 2 {
+	if got := risen(m, now+3, now-1, level.Queues, 3); got != replica.Invalid || m.Level() != level.Queues {
 		t.Errorf("the same level again: outcome %d, level %d", got, m.Level())
 	}
 	if after := changedBy(m); len(after) != len(before) {
@@ -54,7 +55,7 @@ func TestRiseIsWrittenAndLoaded(t *testing.T) {
 			}
 		}
 	})
-	if err != nil || loaded.Level() != 2 || loaded.Hash() != m.Hash() {
+	if err != nil || loaded.Level() != level.Queues || loaded.Hash() != m.Hash() {
 		t.Errorf("loaded at level %d, %v", loaded.Level(), err)
 	}
 }

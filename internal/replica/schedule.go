@@ -31,7 +31,7 @@ func (t *timer) Before(other *timer) bool {
 }
 
 // Moved implements queues.Item.
-func (t *timer) Moved(place int) { t.place = place }
+func (t *timer) Moved(index int) { t.place = index }
 
 // schedule has timers, the earliest first.
 type schedule = container.Heap[*timer]

@@ -321,7 +321,7 @@ func (m *Machine) expire(res *Result) {
 
 // Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a
 // client may be waiting for: a will is published, a delivery of a shared subscription moves to another session, or a
-// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level 2 on, a transaction may also
+// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also
 // be needed to keep idle time from counting as a gap (gap.go). Ok is false if there is no such time.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.noticed) > 0 {

@@ -494,7 +494,7 @@ func TestABridgeWaitsAtTheShareOfAQueueThatRefuses(t *testing.T) {
 }
 
 func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
-	w := newTown(t, level.Shares-1, func(*replica.Limits) {})
+	w := newTown(t, level.Queues, func(*replica.Limits) {})
 	v := w.resident("eve")
 	for page := range uint16(20) {
 		v.publishOnce(page<<8 + 1)
@@ -633,7 +633,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 }
 
 func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
-	w := newTown(t, level.Shares-1, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
+	w := newTown(t, level.Queues, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
 	old := w.enter("", replica.Connect{ClientID: "old", Expiry: 1000}) // as from a level without users
 	old.subscribe("eve/#")
 	old.subscribe("$queue/q/jobs")

@@ -20,8 +20,8 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 	if !m.Serves(c.Member) {
 		return Unknown
 	}
-	if place, found := slices.BinarySearch(n.suspectedBy, res.Node); !found {
-		n.suspectedBy = slices.Insert(n.suspectedBy, place, res.Node)
+	if index, found := slices.BinarySearch(n.suspectedBy, res.Node); !found {
+		n.suspectedBy = slices.Insert(n.suspectedBy, index, res.Node)
 	}
 	if len(n.suspectedBy) >= m.list.Size().Quorum() {
 		n.deaths++
@@ -32,11 +32,11 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 
 // acquit withdraws a member's suspicion.
 func (n *node) acquit(by int) Outcome {
-	place, found := slices.BinarySearch(n.suspectedBy, by)
+	index, found := slices.BinarySearch(n.suspectedBy, by)
 	if !found {
 		return Unknown
 	}
-	n.suspectedBy = slices.Delete(n.suspectedBy, place, place+1)
+	n.suspectedBy = slices.Delete(n.suspectedBy, index, index+1)
 	return Applied
 }
 

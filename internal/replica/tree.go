@@ -4,12 +4,13 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at ledger.Level or above.
+// tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at level.Queues or above.
 type tree struct {
 	mark
 	leaf.Tree
@@ -30,7 +31,7 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.decoder.Rest)
 	l.decoder.Rest = rest
-	l.check(err == nil && m.level >= leaf.Level && edge.Size > 0 && edge.Size <= m.index, "tree")
+	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index, "tree")
 	return &m.tree
 }
 
@@ -96,7 +97,7 @@ var itemKinds = [256]leaf.Kind{
 // saltMark precedes the salt of a transaction. No header starts with it, because incarnations count from 1.
 const saltMark = 0
 
-// AppendSalt appends the 16 random bytes that may precede a Header from ledger.Level on.
+// AppendSalt appends the 16 random bytes that may precede a Header from level.Queues on.
 func AppendSalt(dst []byte, high, low uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, saltMark), high), low)
 }

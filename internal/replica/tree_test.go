@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
@@ -27,7 +28,7 @@ func (b *bencher) entry() *leaf.Entry {
 
 func TestTreeBeginsAtItsLevel(t *testing.T) {
 	b, disk := newBencher(), records{}
-	b.Raise(leaf.Level - 1)
+	b.Raise(level.First)
 	user := strings.Repeat("alice", 100)
 	connect := &replica.Connect{Connection: 1, ClientID: "c", User: user}
 	if b.do(connect); b.res.Outcome != replica.Invalid {
@@ -37,7 +38,7 @@ func TestTreeBeginsAtItsLevel(t *testing.T) {
 		t.Errorf("salt below the level: %v, %+v", b.res.Outcome, b.TreeHead())
 	}
 	b.header.Number--
-	b.Raise(leaf.Level)
+	b.Raise(level.Queues)
 	var want merkle.Edge
 	for _, cmd := range []replica.Command{connect, connect, &replica.Tick{}, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}}} {
 		b.salted(1, 2, cmd)
@@ -63,7 +64,7 @@ func TestTreeBeginsAtItsLevel(t *testing.T) {
 
 func TestEveryMessageHasItsOwnSalt(t *testing.T) {
 	b := newBencher()
-	b.Raise(leaf.Level)
+	b.Raise(level.Queues)
 	b.Enter(event.ID{31: 1})
 	var items []leaf.Item
 	for c := range uint64(3) {
@@ -85,7 +86,7 @@ func TestEveryMessageHasItsOwnSalt(t *testing.T) {
 func TestLateMessageKeepsItsUser(t *testing.T) {
 	for user, want := range map[string]replica.Outcome{"alice": replica.Applied, "bob": replica.Stale} {
 		b := newBencher()
-		b.Raise(leaf.Level)
+		b.Raise(level.Queues)
 		b.do(&replica.Connect{Connection: 1, ClientID: "c", User: "alice"})
 		b.do(&replica.Connect{Connection: 2, ClientID: "c", User: user})
 		b.do(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}})
@@ -98,16 +99,16 @@ func TestLateMessageKeepsItsUser(t *testing.T) {
 // BenchmarkTree measures what salt and tree add to a PUBLISH, with the digest of its result.
 func BenchmarkTree(b *testing.B) {
 	for _, size := range []int{16, 64, 1024} {
-		for _, level := range []int{leaf.Level - 1, leaf.Level} {
-			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, level), func(b *testing.B) {
+		for _, at := range []int{level.First, level.Queues} {
+			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, at), func(b *testing.B) {
 				m, salts := newBencher(), rand.NewChaCha8([32]byte{})
-				m.Raise(level)
+				m.Raise(at)
 				m.do(&replica.Connect{Connection: 1, ClientID: "some client's name"})
 				publish := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "some/topic/here", Payload: make([]byte, size)}}
 				var digest []byte
 				b.ReportAllocs()
 				for b.Loop() {
-					if level == leaf.Level {
+					if at == level.Queues {
 						m.salted(salts.Uint64(), salts.Uint64(), publish)
 					} else {
 						m.do(publish)

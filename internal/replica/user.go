@@ -3,7 +3,7 @@ package replica
 import (
 	"math"
 
-	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // MaxUser is the maximum length of Connect.User in bytes.
@@ -23,7 +23,7 @@ func (d *decoder) user(present bool) string {
 		return ""
 	}
 	name := d.Block(MaxUser)
-	if len(name) == 0 || d.level < leaf.Level {
+	if len(name) == 0 || d.level < level.Queues {
 		d.Fail("user")
 	}
 	return string(name)

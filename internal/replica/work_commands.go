@@ -103,9 +103,7 @@ func (s QueueSettings) append(dst []byte) []byte {
 }
 
 func (d *decoder) workCommand(kind byte) Command {
-	if d.level < level.Queues {
-		d.Fail("unknown kind")
-	}
+	d.require(level.Queues)
 	switch kind {
 	case kindSetQueue:
 		c := d.setQueue()

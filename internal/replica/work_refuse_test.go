@@ -74,7 +74,7 @@ func TestRefusingQueuesAtTheClustersLimits(t *testing.T) {
 }
 
 func TestRefusingWaitsForItsLevel(t *testing.T) {
-	r := newReloaded(t, 6, replica.DefaultLimits)
+	r := newReloaded(t, level.Queues, replica.DefaultLimits)
 	for _, p := range []replica.QueuePolicy{replica.DropNew, replica.RefuseNew} {
 		if got := r.apply(0, &replica.SetQueue{Name: "a", Filter: "t", AtLimit: p}).Outcome; got != replica.Invalid {
 			t.Errorf("%s has the outcome %d", p, got)

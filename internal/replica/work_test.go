@@ -131,7 +131,7 @@ func (d *workDraw) step() (got, want []string) {
 func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	dead, refused := 0, uint64(0)
 	for seed := range uint64(80) {
-		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, 6+int(seed%2), replica.DefaultLimits)}
+		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, level.Queues+int(seed%2), replica.DefaultLimits)}
 		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
 		d.now, d.queues, d.clients, d.m.every = 1, map[string]*slowQueue{}, []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}, 1+seed%7
 		for step := range 300 {
@@ -177,7 +177,7 @@ func damageWorkRecords(t *testing.T, r *reloaded, random *rand.Rand) {
 func TestWorkQueuesKeepTheLimits(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.WorkQueues, limits.Queued = 2, 4
-	r := newReloaded(t, 6, limits)
+	r := newReloaded(t, level.Queues, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x"})
 	r.apply(0, &replica.SetQueue{Name: "a", Filter: "t", Settings: replica.QueueSettings{Bytes: 1000}})
 	r.apply(0, &replica.SetQueue{Name: "b", Filter: "t", Settings: replica.QueueSettings{Expiry: 60}})
@@ -200,7 +200,7 @@ func TestWorkQueuesKeepTheLimits(t *testing.T) {
 }
 
 func TestWorkQueuesWaitForTheirLevel(t *testing.T) {
-	r := newReloaded(t, 5, replica.DefaultLimits)
+	r := newReloaded(t, level.First, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9})
 	for _, cmd := range []replica.Command{
 		joining(1, "$queue/a/t"), &replica.SetQueue{Name: "a", Filter: "t"}, &replica.RemoveQueue{Name: "a"},

@@ -83,7 +83,7 @@ func (c *cluster) stop(member int) {
 	}
 }
 
-// turn lets a member say how it stands to some of the others. One that has a link has left the epoch, and hands that out.
+// turn lets a member say how it reports to some of the others. One that has a link has left the epoch, and hands that out.
 func (c *cluster) turn(member int) {
 	a := c.members[member]
 	if l := c.links[member]; l != nil {
@@ -325,26 +325,26 @@ func TestLinkNeedsAllSeals(t *testing.T) {
 func TestAnOldSealIsNoLink(t *testing.T) {
 	c := newCluster(t, 4, 8)
 	c.forget(4)
-	stands := make([]event.Stand, 4)
+	reports := make([]event.Stand, 4)
 	for ; c.now < int64(5*time.Second); c.now += int64(100 * time.Millisecond) {
 		for i, a := range c.members {
 			c.come(i, 5)
-			stands[i] = a.Stand(c.me[i], c.now)
-			if err := stands[i].Sign(c.keys[i], first); err != nil {
+			reports[i] = a.Stand(c.me[i], c.now)
+			if err := reports[i].Sign(c.keys[i], first); err != nil {
 				t.Fatal(err)
 			}
 			for other := range c.members {
 				if other != i {
-					c.members[other].Hear(&stands[i], c.now)
+					c.members[other].Hear(&reports[i], c.now)
 				}
 			}
 		}
 	}
-	if c.members[0].Link(&stands[0]) == nil {
-		t.Fatalf("all have sealed, and there is no link: %+v", stands)
+	if c.members[0].Link(&reports[0]) == nil {
+		t.Fatalf("all have sealed, and there is no link: %+v", reports)
 	}
 	c.members[0].GiveUp([]int{3})
-	if l := c.members[0].Link(&stands[0]); l != nil {
+	if l := c.members[0].Link(&reports[0]); l != nil {
 		t.Errorf("there is a link of %d members: %v", len(l.Seals), l.Verify(c.public, first))
 	}
 }

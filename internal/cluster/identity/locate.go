@@ -52,8 +52,8 @@ func (f *finding) is(key *ecdsa.PublicKey, present *addressbook.Book) bool {
 // survey examines all directories that may have the data of the node with the key.
 func survey(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found []finding) {
 	index, _ := present.Find(key)
-	place := present.Number(index)
-	first := cfg.nodeDataDir(place)
+	number := present.Number(index)
+	first := cfg.nodeDataDir(number)
 	for _, dir := range dataDirs(cfg, first) {
 		o, err := ownerOf(dir, present)
 		if o.empty {
@@ -63,7 +63,7 @@ func survey(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found
 			err = o.belongs(dir, cfg.file(config.AddressBookFile), present)
 		}
 		if o.node == unknown { // then the founding book is the present one
-			o.node = place
+			o.node = number
 			if dir != first {
 				o.node, _ = numberOf(filepath.Base(dir))
 			}

@@ -71,8 +71,8 @@ func (c chain) fits(founding, book *addressbook.Book) error {
 // number returns the number of the member with the key, by the lists or else by the book.
 func (c chain) number(key *ecdsa.PublicKey, book *addressbook.Book) int {
 	for _, l := range c {
-		if place := l.Find(key); place >= 0 {
-			return l.Members[place].Number
+		if slot := l.Find(key); slot >= 0 {
+			return l.Members[slot].Number
 		}
 	}
 	index, _ := book.Find(key)
@@ -118,15 +118,15 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 		id.chain = lists
 	}
 	id.mu.Unlock()
-	place := l.Find(&id.Key.PublicKey)
-	if l.Number == 1 || place < 0 {
+	slot := l.Find(&id.Key.PublicKey)
+	if l.Number == 1 || slot < 0 {
 		return nil
 	}
 	if err := id.writeBook(l); err != nil {
 		log.Warn("the address book has an earlier list of members and cannot be rewritten", zap.Uint64("list", l.Number),
 			zap.String("hint", "foxmq members book prints the present one"), zap.Error(err))
 	}
-	if number := l.Members[place].Number; number != id.Self {
+	if number := l.Members[slot].Number; number != id.Self {
 		return refuse("start it with the present address book and an empty data directory",
 			"this node was started as member %d, and the cluster has made it member %d", id.Self, number)
 	}

@@ -39,13 +39,13 @@ type heard struct {
 	at int64 // when the report arrived; 0: there is none
 }
 
-// NewRoster returns the roster of a member that supports levels up to speaks. The cluster upgrades to a level once all
+// NewRoster returns the roster of a member that supports levels up to highest. The cluster upgrades to a level once all
 // members have supported it for the delay.
-func NewRoster(self, members int, speaks uint64, delay time.Duration) *Roster {
+func NewRoster(self, members int, highest uint64, delay time.Duration) *Roster {
 	r := &Roster{
 		self: self, heard: make([]heard, members), delay: int64(delay), next: First, mustHas: event.Members(members).Quorum(),
 	}
-	r.heard[self].Speaks = speaks
+	r.heard[self].Speaks = highest
 	return r
 }
 

@@ -8,10 +8,14 @@
 // docs/decisions/0009-members.md explains why this is safe.
 package membership
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // Level is the machine level from which on members can change.
-const Level = 5
+const Level = level.Queues
 
 // ErrRemoved means that a node is in an earlier list only.
 var ErrRemoved = errors.New("this node was removed from the cluster")

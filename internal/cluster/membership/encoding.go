@@ -52,7 +52,7 @@ func (c *Change) Append(dst []byte) []byte {
 // DecodeChange decodes a change. It verifies no signature.
 func DecodeChange(b []byte) (*Change, []byte, error) {
 	d := newDecoder(b)
-	c := &Change{List: d.list(), Round: d.AtMost(math.MaxUint64), State: d.digest(), Next: d.digest()}
+	c := &Change{List: d.list(), Round: d.Uvarint(), State: d.digest(), Next: d.digest()}
 	d.Each(event.MaxMembers, func() {
 		v := event.Vote{Creator: d.member(), Round: c.Round, Digest: c.Next}
 		copy(v.Signature[:], d.Fixed(len(v.Signature)))
@@ -116,7 +116,7 @@ func (d *decoder) digest() (digest event.Domain) {
 }
 
 func (d *decoder) list() *List {
-	l := &List{Number: d.AtMost(math.MaxUint64)}
+	l := &List{Number: d.Uvarint()}
 	d.Each(event.MaxMembers, func() {
 		number := d.member()
 		key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), d.Fixed(pointSize))

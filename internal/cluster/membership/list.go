@@ -46,10 +46,10 @@ func (l *List) Keys() []*ecdsa.PublicKey {
 }
 
 // Numbers returns the numbers of the members in these places.
-func (l *List) Numbers(places []int) []int {
-	numbers := slices.Clone(places)
-	for i, place := range places {
-		numbers[i] = l.Members[place].Number
+func (l *List) Numbers(slots []int) []int {
+	numbers := slices.Clone(slots)
+	for i, slot := range slots {
+		numbers[i] = l.Members[slot].Number
 	}
 	return numbers
 }
@@ -94,11 +94,11 @@ func (l *List) Next(leave []int, join []Member) (*List, error) {
 		}
 	}
 	for _, number := range leave {
-		place := next.Place(number)
-		if place < 0 {
+		slot := next.Place(number)
+		if slot < 0 {
 			return nil, fmt.Errorf("member %d is not in list %d, or is named twice", number, l.Number)
 		}
-		next.Members = slices.Delete(next.Members, place, place+1)
+		next.Members = slices.Delete(next.Members, slot, slot+1)
 	}
 	for _, m := range join {
 		for free := 0; m.Number < 0; free++ {
@@ -122,8 +122,8 @@ func (l *List) Follows(present *List) error {
 	}
 	stay := 0
 	for _, m := range l.Members {
-		if place := present.Find(m.Key); place >= 0 {
-			if was := present.Members[place].Number; was != m.Number {
+		if slot := present.Find(m.Key); slot >= 0 {
+			if was := present.Members[slot].Number; was != m.Number {
 				return fmt.Errorf("member %d has the key of member %d", m.Number, was)
 			}
 			stay++
@@ -147,11 +147,11 @@ func (l *List) check() error {
 		return errors.New("a cluster needs at least one member")
 	}
 	last := -1
-	for place, m := range l.Members {
+	for slot, m := range l.Members {
 		switch {
 		case m.Number <= last || m.Number >= event.MaxMembers:
 			return fmt.Errorf("member %d: numbers must ascend, from 0 to %d", m.Number, event.MaxMembers-1)
-		case l.Find(m.Key) != place:
+		case l.Find(m.Key) != slot:
 			return fmt.Errorf("member %d has the key of another member", m.Number)
 		case len(m.Addr) > maxAddr:
 			return fmt.Errorf("member %d: the address is too long", m.Number)

@@ -73,8 +73,8 @@ func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now in
 		}
 		next.Ready = slices.Delete(next.Ready, old, old+1)
 	}
-	place := l.Place(w.Creator)
-	if place < 0 || present.Find(l.Members[place].Key) >= 0 || !w.Verify(l.Members[place].Key, digest) {
+	slot := l.Place(w.Creator)
+	if slot < 0 || present.Find(l.Members[slot].Key) >= 0 || !w.Verify(l.Members[slot].Key, digest) {
 		return nil
 	}
 	next.Ready = append(next.Ready, r)

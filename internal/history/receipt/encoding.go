@@ -63,11 +63,11 @@ func decode(b []byte) (*Receipt, error) {
 		return nil, errForeign
 	}
 	d := newDecoder(rest)
-	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.AtMost(math.MaxUint64)}
+	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.Uvarint()}
 	d.Resume(r.Entry.DecodeMessage(d.Rest))
-	r.Item, r.Items, r.ItemPath, r.Path = d.AtMost(math.MaxUint64), d.AtMost(math.MaxUint64), d.path(), d.path()
+	r.Item, r.Items, r.ItemPath, r.Path = d.Uvarint(), d.Uvarint(), d.path(), d.path()
 	r.Head = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
-	r.State, r.Domain, r.Round = d.hash(), d.hash(), d.AtMost(math.MaxUint64)
+	r.State, r.Domain, r.Round = d.hash(), d.hash(), d.Uvarint()
 	d.Each(event.MaxMembers, func() {
 		v := event.Vote{Creator: int(d.AtMost(event.MaxMembers - 1)), Round: r.Round, Digest: r.Head.Digest(r.State)}
 		v.Signature = event.Signature(d.Fixed(len(v.Signature)))
@@ -79,7 +79,7 @@ func decode(b []byte) (*Receipt, error) {
 		d.Resume(rest, err)
 		r.Links = append(r.Links, Link{domain, change})
 	})
-	if d.Err != nil || !bytes.Equal(r.Encode(), b) { // which refuses spare bytes and padded numbers
+	if d.Err != nil || !bytes.Equal(r.Encode(), b) { // the comparison refuses trailing bytes
 		return nil, errMalformed
 	}
 	return r, nil

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
@@ -123,7 +124,7 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 // complete adds the path from the index to the certified root.
 func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
-		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, leaf.Level, r.Head.First)
+		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, level.Queues, r.Head.First)
 	}
 	s.working.Lock()
 	defer s.working.Unlock()

@@ -32,8 +32,8 @@ var errTopic = errors.New("want " + Topics + "INDEX[.NUMBER][" + detachedLevel +
 
 // ParseTopic returns the request in a topic that begins with Topics.
 func ParseTopic(topic string) (Request, error) {
-	place, detached := strings.CutSuffix(strings.TrimPrefix(topic, Topics), detachedLevel)
-	first, second, both := strings.Cut(place, ".")
+	position, detached := strings.CutSuffix(strings.TrimPrefix(topic, Topics), detachedLevel)
+	first, second, both := strings.Cut(position, ".")
 	index, err := strconv.ParseUint(first, 10, 64)
 	number := uint64(0)
 	if err == nil && both {

@@ -122,7 +122,7 @@ func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 	var time [8]byte
 	d.fill(time[:])
 	d.fill(e.Event[:])
-	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.AtMost(math.MaxUint64))
+	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.Uvarint())
 	return d.AtMost(maxItems)
 }
 

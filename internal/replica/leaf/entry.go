@@ -2,10 +2,13 @@
 // the stream's Merkle tree. Members sign these hashes, so a change needs a new machine level. docs/receipts.md has the format.
 package leaf
 
-import "github.com/foxmq/foxmq/internal/util/merkle"
+import (
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/util/merkle"
+)
 
 // Level is the machine level from which on the stream has a tree.
-const Level = 6
+const Level = level.Queues
 
 // Entry is what happened at one index. The index itself is the entry's position in the tree.
 type Entry struct {
@@ -35,7 +38,7 @@ type Item struct {
 	Kind     Kind
 	Node     int // the member that had the client's connection
 	ClientID string
-	User     string // empty if the client was anonymous, or connected below Level
+	User     string // empty if the client was anonymous, or connected below level.Queues
 
 	// The other fields belong to messages.
 	Number    uint32 // among the messages of the index, from 0
