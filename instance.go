@@ -1,7 +1,6 @@
 package foxmq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/backend"
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/status"
@@ -17,7 +17,6 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
@@ -61,6 +60,7 @@ type instance struct {
 	bridges      *bridge.Bridges
 	listeners    *listener.Set // for MQTT clients
 	admin        *admin.Server // nil: off
+	backend      *backend.Parts
 	tokens       *tokens.Store // of admin
 	members      *rpc.Members
 	cluster      *inspect.Cluster
@@ -99,38 +99,6 @@ func (i *instance) warnAlone() {
 	if i.id.Alone && (i.id.Founding == nil || !i.id.Peers()) {
 		i.log.Warn("no address book, this node is alone", zap.String("config_dir", i.options.Dir))
 	}
-}
-
-// openStore opens the node's data directory.
-func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store, error) {
-	durability := store.Flush
-	if o.Durability == "sync" {
-		durability = store.Sync
-	}
-	s, err := store.Open(store.Config{
-		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"),
-		Replicated: id.Peers(), StopOnDamage: id.Spare(), Ours: id.Ours, First: id.First, Level: level.Highest,
-		Used: func() {
-			if err := id.Remember(); err != nil { // the directory may be read-only; then the others' memory has to do
-				log.Info("cannot note beside the key that this node has data", zap.Error(err))
-			}
-		},
-	})
-	if err != nil {
-		return nil, err
-	}
-	switch err := keepIdentity(s, id); {
-	case err != nil && id.Moved():
-		return nil, errors.Join(err, s.Close())
-	case err != nil: // a full disk keeps no node from its work
-		log.Error("this node's identity is not saved; do not change the address book before it is", zap.Error(err))
-	}
-	return s, nil
-}
-
-// keepIdentity notes in the data directory whose it is, and keeps the first release out if that would not know it.
-func keepIdentity(s *store.Store, id *identity.Identity) error {
-	return errors.Join(s.SetMoved(id.Moved()), id.Save())
 }
 
 // assemble makes node, gossip and broker and shows them to each other: here alone do they meet.
@@ -174,40 +142,9 @@ func (i *instance) assemble() error {
 	})
 	i.server.limits.apply(i.options, i.broker)
 	i.defineQuestions()
-	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.list().Members)),
+	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.backend.MemberList().Members)),
 		zap.String("version", buildinfo.Version()), zap.String("data_dir", id.DataDir))
 	return nil
-}
-
-// disk returns what the node writes to.
-func (i *instance) disk() node.Disk {
-	if i.options.disk != nil {
-		return i.options.disk(i.store)
-	}
-	return i.store
-}
-
-// past returns where this node had data before, as its key's directory or what was set aside tells, if it has none.
-func (i *instance) past() string {
-	r := i.store.Recovered()
-	if !r.Empty || i.id.Book() == nil {
-		return ""
-	}
-	return cmp.Or(r.Lost, i.id.Past())
-}
-
-// risen keeps peers away whose programs do not speak the machine's level.
-func (i *instance) risen(uint64) { i.gossip.Raise() }
-
-// keyInUse reports whether another process uses this node's key.
-func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
-
-// riseAfter returns how long after the last member speaks a higher machine level the cluster may rise to it; 0: never.
-func (i *instance) riseAfter() time.Duration {
-	if i.options.HoldLevel {
-		return 0
-	}
-	return i.options.LevelDelay
 }
 
 // listen opens the listeners, so that an address in use is an error before anything runs.
@@ -255,7 +192,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
 	group.Go(func() error { return i.gossip.keepBook(core) })
-	group.Go(func() error { status.TellMissing(core, i.node, i.list(), i.log); return nil })
+	group.Go(func() error { status.TellMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
 	if i.admin != nil {
 		group.Go(func() error { defer tokens.Leave(i.id.DataDir); return i.admin.Run(core) })
 		group.Go(func() error { i.tokens.Run(core); return nil })

@@ -61,11 +61,3 @@ func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	})
 	return r, nil
 }
-
-// issuer returns what makes this node's receipts, or nil if it keeps no history.
-func (i *instance) issuer() *receipt.Issuer {
-	if !i.history.Keeps() {
-		return nil
-	}
-	return receipt.NewIssuer(i.node, i.history)
-}

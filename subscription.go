@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Handler takes the messages of a subscription, one at a time and in their order. If it returns an error or panics, which is
@@ -168,7 +169,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	}
 	link := c.link(durableID(o.durable))
 	link.Options.SessionExpiry = forEver
-	feed.Claim = client.NewClaim(durableTopic(o.durable))
+	feed.Claim = client.NewClaim(durableID(o.durable))
 	return link, feed, nil
 }
 
@@ -182,8 +183,8 @@ func idOf(filter string) uint32 {
 	return h.Sum32()%(1<<28-1) + 1
 }
 
-func durableID(name string) string    { return programIDs + "durable/" + name }
-func durableTopic(name string) string { return programIDs + "durable/" + name }
+// durableID returns the client id of a durable subscription, which is also the topic on which its users claim it.
+func durableID(name string) string { return programIDs + "durable/" + name }
 
 func checkDurable(name string) error {
 	if !topic.ValidName(name) || len(name) > 1000 {
@@ -248,15 +249,10 @@ func (s *Subscription) end(err error) {
 	close(s.done)
 }
 
-const (
-	// firstPause and longestPause are how long a message waits that could not be handled.
-	firstPause   = time.Second
-	longestPause = time.Minute
-)
-
 // deliver has the handler called with a message until that goes well.
 func (s *Subscription) deliver(r *client.Received) {
-	for pause, again := firstPause, r.Dup; ; pause, again = min(2*pause, longestPause), true {
+	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
+	for again := r.Dup; ; again = true {
 		m := &Delivery{Gap: r.Gap, Again: again, client: s.client, received: r}
 		m.Message, m.Place = messageOf(&r.Publish)
 		err := s.call(m)
@@ -269,14 +265,9 @@ func (s *Subscription) deliver(r *client.Received) {
 		if s.ctx.Err() != nil {
 			return
 		}
+		pause := backoff.Next()
 		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter, "topic", r.Topic, "pause", pause, "error", err)
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-s.ctx.Done():
-		}
-		timer.Stop()
-		if s.ctx.Err() != nil || !r.Stands() {
+		if !pace.Sleep(s.ctx, pause) || !r.Stands() {
 			return
 		}
 		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // the latter is so below machine level 6
@@ -294,4 +285,35 @@ func (s *Subscription) call(m *Delivery) (err error) {
 		}
 	}()
 	return s.handle(s.ctx, m)
+}
+
+// From begins the subscription in the past: it gets every matching message from this index on, in order, and then the new ones.
+// Index 0 is the oldest that is kept. The node must keep its stream (Options.KeepStream). Retained messages are not sent beforehand.
+//
+// After a lost connection the subscription goes on where it had read to, however old its last message is. If the stream is no longer
+// kept from there on, it fails or ends with a *GapError. A Durable subscription that exists goes on where it was.
+func From(index uint64) SubscribeOption {
+	return func(o *subscribeOptions) { o.from = client.Place{Index: index}.String() }
+}
+
+// After is like From, and begins behind the message at a place, such as the last one that the program has dealt with. The zero Place
+// is before the oldest that is kept.
+func After(p Place) SubscribeOption {
+	p.Number++
+	return func(o *subscribeOptions) { o.from = client.Place(p).String() }
+}
+
+// FromTime is like From, and begins with the first message that was ordered at this time or later.
+func FromTime(t time.Time) SubscribeOption {
+	return func(o *subscribeOptions) { o.from = t.UTC().Format(time.RFC3339Nano) }
+}
+
+// GapError says that a subscription needs messages that are not kept. Find it with errors.As.
+type GapError struct {
+	First uint64 // the first index after the gap
+}
+
+// Error implements error.
+func (e *GapError) Error() string {
+	return fmt.Sprintf("foxmq: messages are not kept; the history goes on at index %d", e.First)
 }

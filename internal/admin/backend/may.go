@@ -1,4 +1,4 @@
-package foxmq
+package backend
 
 import (
 	"context"
@@ -13,41 +13,41 @@ import (
 )
 
 // may tells what a client may do once it has logged in, by whoever would decide about its login.
-func (i *instance) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
+func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
 	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
-	q.Plain = i.node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
+	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
 		return a, err
 	}
 	if q.Joins() {
-		if a.Why, err = i.lookUpQueue(&q); a.Why != "" || err != nil {
+		if a.Why, err = p.lookUpQueue(&q); a.Why != "" || err != nil {
 			return a, err
 		}
 	}
-	if i.ignoresNames() {
+	if p.IgnoresNames() {
 		q.User = ""
 	}
-	if !i.users.Knows(q.User) {
-		a.May, a.Why, err = i.sources.Explain(ctx, i.clusterUsers, &q)
+	if !p.Users.Knows(q.User) {
+		a.May, a.Why, err = p.Sources.Explain(ctx, p.ClusterUsers, &q)
 		switch {
 		case !errors.Is(err, sources.ErrUnknown):
 			return a, err
-		case q.User == "" && !i.allowAnonymous():
+		case q.User == "" && !p.AllowAnonymous():
 			return admin.Answer{Why: "anonymous clients cannot log in"}, nil
-		case q.User != "" && !i.certifiesUsers():
+		case q.User != "" && !p.CertifiesUsers:
 			return admin.Answer{Why: "there is no such user"}, nil
 		}
 	}
-	a.May, a.Why = i.users.Explain(&q)
+	a.May, a.Why = p.Users.Explain(&q)
 	return a, nil
 }
 
 // lookUpQueue adds to a question what the node knows of its queue. It returns a reason if nobody can join the queue that way.
-func (i *instance) lookUpQueue(q *users.Question) (refusal string, err error) {
+func (p *Parts) lookUpQueue(q *users.Question) (refusal string, err error) {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	var queue replica.QueueView
 	var exists bool
-	switch err = i.node.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	switch err = p.Node.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
 	case err != nil:
 	case !exists && (filter == "" || !topic.ValidQueueName(name)):
 		refusal = "there is no such queue"

@@ -3,21 +3,81 @@ package foxmq
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 
+	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
+
+// Load returns the Options that foxmq run would use with a configuration directory: its foxmq.toml, variables of the environment,
+// and defaults.
+func Load(dir string) (Options, error) {
+	o := Options{Dir: dir, SourcesFile: filepath.Join(dir, config.SettingsFile)}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	config.Bind(flags, &o)
+	if err := config.Merge(flags, os.Getenv, filepath.Join(dir, config.SettingsFile)); err != nil {
+		return Options{}, err
+	}
+	o.AdminFallback = !flags.Changed("admin-addr")
+	return o, nil
+}
+
+// LocalCluster returns the Options of n nodes that make a cluster on the loopback of this machine, each to be run by a Server of its
+// own. The cluster is kept in dir: who calls it again with the same directory gets the same cluster with its data.
+func LocalCluster(dir string, n int) ([]Options, error) {
+	if n < 1 {
+		return nil, fmt.Errorf("foxmq: a cluster of %d nodes", n)
+	}
+	book, err := addressbook.Load(filepath.Join(dir, config.AddressBookFile))
+	if errors.Is(err, os.ErrNotExist) {
+		book, err = foundLocal(dir, n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(book.Members) != n {
+		return nil, fmt.Errorf("foxmq: %s has a cluster of %d nodes, not %d", dir, len(book.Members), n)
+	}
+	all := make([]Options, n)
+	for i := range all {
+		all[i] = Options{Dir: dir, SecretKeyFile: filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))}
+	}
+	return all, nil
+}
+
+// foundLocal writes an address book with free ports, and its keys.
+func foundLocal(dir string, n int) (*addressbook.Book, error) {
+	addrs := make([]string, n)
+	for i := range addrs {
+		l, err := net.ListenPacket("udp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close() // when all are known, so that none comes twice
+		addrs[i] = l.LocalAddr().String()
+	}
+	book, keys, err := addressbook.Generate(addrs)
+	if err != nil {
+		return nil, err
+	}
+	return book, addressbook.Write(dir, book, keys, false)
+}
 
 // Check reads the files that a Server with valid options would read, and returns all that is wrong with them, not only the first mistake.
 // What is merely suspicious is a warning in the log. Check opens no port and writes no file. It looks for the addresses of host names until
@@ -73,4 +133,23 @@ func (i *instance) warnBook(ctx context.Context) {
 				zap.String("file", path), zap.Int("node", member), zap.String("from", then), zap.String("to", now.Addr))
 		}
 	}
+}
+
+// checkBridges checks bridges.toml if there is one, and warns of secrets that this node lacks.
+func (i *instance) checkBridges() error {
+	file := filepath.Join(i.options.Dir, spec.File)
+	text, err := files.ReadText(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	plans, err := spec.Parse(file, text)
+	for _, p := range plans {
+		if _, err := p.Load("", i.secretsDir(), nil); err != nil {
+			i.log.Warn("this node cannot take the bridge", zap.String("bridge", p.Name), zap.Error(err))
+		}
+	}
+	return err
 }

@@ -1,4 +1,4 @@
-package foxmq
+package backend
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ import (
 func TestANewSecretKeepsStoredRules(t *testing.T) {
 	rule := users.Rule{Publish: true, Filter: "a/${site}"}
 	u := replicated.User{Rules: []users.Rule{rule}}
-	secret, err := settle(&u, &admin.User{GenerateSecret: true, ACL: sources.WriteACL(u.Rules)})
+	secret, err := applyRequest(&u, &admin.User{GenerateSecret: true, ACL: sources.WriteACL(u.Rules)})
 	if err != nil || secret == "" || len(u.Rules) != 1 || u.Rules[0] != rule {
 		t.Errorf("%+v, %v", u.Rules, err)
 	}

@@ -1,39 +1,19 @@
-package foxmq
+package backend
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// newClusterUsers returns the users whom the cluster keeps in its state. The broker must exist when they are changed.
-func (i *instance) newClusterUsers() *replicated.Store {
-	return replicated.New(replicated.Config{
-		Passwords: i.users, Open: i.sources.ClusterOpen, Log: i.log.Named("users"),
-		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) { return i.broker.Put(ctx, cmd) },
-	})
-}
-
-// entry passes an entry of the cluster's state to the part that it is for, and reports whether that concerns connected clients.
-func (i *instance) entry(e *replica.Entry) (usersChanged bool) {
-	if !strings.HasPrefix(e.Key, replicated.Space) {
-		return false
-	}
-	before := i.ignoresNames()
-	return i.clusterUsers.Changed(e) || i.ignoresNames() != before
-}
-
-// clusterUsers shows the users of the cluster to the admin listener.
+// clusterUsers gives the admin API access to the users of the cluster.
 type clusterUsers struct{ store *replicated.Store }
 
 // List implements admin.Users.
@@ -56,7 +36,7 @@ func (c clusterUsers) show(name string, u *replicated.User) admin.User {
 // Add implements admin.Users.
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u replicated.User
-	secret, err := settle(&u, &request)
+	secret, err := applyRequest(&u, &request)
 	if err == nil {
 		err = c.store.Add(ctx, request.Name, &u)
 	}
@@ -73,7 +53,7 @@ func (c clusterUsers) Change(ctx context.Context, name string, change func(*admi
 		if err := change(&request); err != nil {
 			return err
 		}
-		secret, err := settle(u, &request)
+		secret, err := applyRequest(u, &request)
 		changed = c.show(name, u)
 		changed.Secret = secret
 		return err
@@ -90,7 +70,7 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 var hashing sync.Mutex
 
 // settle gives a user what a request says, and returns the secret if it has generated one.
-func settle(u *replicated.User, request *admin.User) (secret string, err error) {
+func applyRequest(u *replicated.User, request *admin.User) (secret string, err error) {
 	switch {
 	case request.Password != "" && request.Hash != "":
 		return "", fmt.Errorf("%w: give a password or a hash, not both", replicated.ErrInvalid)
@@ -129,8 +109,6 @@ func userError(err error) error {
 		return fmt.Errorf("%w: %w", admin.ErrBadUser, err)
 	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged), errors.Is(err, replicated.ErrFull):
 		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
-	case errors.Is(err, broker.ErrLevel):
-		return fmt.Errorf("%w: %w", admin.ErrLevel, err)
 	}
-	return err
+	return levelError(err)
 }

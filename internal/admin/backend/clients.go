@@ -1,0 +1,84 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// bans gives the admin API access to the broker's bans.
+type bans struct{ *Parts }
+
+// List implements admin.Bans.
+func (b bans) List() []admin.Ban {
+	entries := b.Broker.Bans()
+	all := make([]admin.Ban, len(entries))
+	for i := range entries {
+		all[i] = b.show(&entries[i])
+	}
+	return all
+}
+
+func (b bans) show(e *replica.BanEntry) admin.Ban {
+	return admin.Ban{Kind: e.Kind.String(), Value: e.Value, Reason: e.Reason, Node: e.Node, Until: b.Broker.BanEnds(e)}
+}
+
+// Add implements admin.Bans.
+func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
+	target, err := banTarget(r.Kind, r.Value)
+	if err == nil {
+		err = replica.CheckBanReason(r.Reason)
+	}
+	if err != nil {
+		return admin.Ban{}, fmt.Errorf("%w: %w", admin.ErrBadBan, err)
+	}
+	e, err := b.Broker.Ban(ctx, &replica.Ban{Target: target, Seconds: r.Seconds, Reason: r.Reason})
+	switch {
+	case errors.Is(err, broker.ErrTooManyBans):
+		return admin.Ban{}, fmt.Errorf("%w: %d, lift others first", admin.ErrTooManyBans, len(b.Broker.Bans()))
+	case err != nil:
+		return admin.Ban{}, err
+	}
+	return b.show(&e), nil
+}
+
+// Remove implements admin.Bans.
+func (b bans) Remove(ctx context.Context, kind, value string) error {
+	target, err := banTarget(kind, value)
+	if err != nil {
+		return fmt.Errorf("%w: %w", admin.ErrBadBan, err)
+	}
+	err = b.Broker.Unban(ctx, target)
+	if errors.Is(err, broker.ErrNotBanned) {
+		return admin.ErrNotBanned
+	}
+	return err
+}
+
+func banTarget(kind, value string) (replica.BanTarget, error) {
+	k := replica.ParseBanKind(kind)
+	if k == 0 {
+		return replica.BanTarget{}, fmt.Errorf("kind %q: want client, user or address", kind)
+	}
+	return replica.NewBanTarget(k, value)
+}
+
+// clients gives the admin API access to the broker's clients.
+type clients struct{ *Parts }
+
+// Disconnect implements admin.Clients.
+func (c clients) Disconnect(ctx context.Context, id string, session bool) error {
+	end, absent := c.Broker.Disconnect, admin.ErrNotConnected
+	if session {
+		end, absent = c.Broker.EndSession, admin.ErrNoClient
+	}
+	err := end(ctx, id)
+	if errors.Is(err, broker.ErrNotConnected) {
+		return absent
+	}
+	return levelError(err)
+}

@@ -1,0 +1,77 @@
+package backend
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/node"
+)
+
+// MemberList returns the present members at their present addresses.
+func (p *Parts) MemberList() *membership.List {
+	l := p.Node.Node().List()
+	return &membership.List{Number: l.Number, Members: p.ID.Locate(l.Members)}
+}
+
+// Alone reports whether the node has neither an address book nor ever had another member.
+func (p *Parts) Alone() bool { return p.ID.Alone && p.Node.Node().List().Number == 1 }
+
+// changes gives the admin API access to the way to the next list.
+type changes struct{ *Parts }
+
+// Book implements admin.Changes.
+func (c changes) Book() (admin.Book, error) {
+	book := identity.BookOf(c.ID.Founding, c.MemberList())
+	if c.Alone() {
+		book = c.ID.Founding
+	} else if book.Later.List == 1 {
+		book.Later = nil
+	}
+	text, err := book.Text()
+	return admin.Book{
+		Text: string(text), Founding: base64.StdEncoding.EncodeToString(c.ID.Founding.Encode()), Alone: c.Alone(), Level: c.Node.Level(),
+	}, err
+}
+
+// Approve implements admin.Changes.
+func (c changes) Approve(ctx context.Context, text string, lasts time.Duration) error {
+	book, err := addressbook.Parse("address_book", []byte(text))
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", admin.ErrBadList, err)
+	case book.Later == nil || book.Origin().Hash() != c.ID.Founding.Hash():
+		return fmt.Errorf("%w: its table [cluster] does not name this cluster; foxmq members writes one", admin.ErrBadList)
+	}
+	return changeError(c.Node.Approve(ctx, identity.ListOf(book), lasts))
+}
+
+// Withdraw implements admin.Changes.
+func (c changes) Withdraw(ctx context.Context) error {
+	return changeError(c.Node.Approve(ctx, nil, 0))
+}
+
+func changeError(err error) error {
+	switch {
+	case errors.Is(err, node.ErrLevel):
+		return levelError(err)
+	case err == nil, errors.Is(err, context.DeadlineExceeded), errors.Is(err, node.ErrStopped):
+		return err
+	}
+	return fmt.Errorf("%w: %w", admin.ErrNoChange, err)
+}
+
+// levels gives the admin API access to the node's level.
+type levels struct{ *Parts }
+
+// Status implements admin.Level.
+func (l levels) Status() any { return l.Node.Status().Level }
+
+// LeaveOut implements admin.Level.
+func (l levels) LeaveOut(members []int) error { return l.Node.LeaveOut(members) }

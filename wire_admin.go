@@ -1,0 +1,206 @@
+package foxmq
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/backend"
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/status"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/admin/web"
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+// openAdmin opens the listener for operators.
+func (i *instance) openAdmin() (*admin.Server, error) {
+	cfg := admin.Config{
+		Addr: i.options.AdminAddr, Node: i, Logger: i.log.Named("admin"),
+		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status), Cluster: i.cluster, Members: i.memberList,
+		Settings: &i.server.limits, Offloader: &i.server.offloader, Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges,
+		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+		Pages: func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
+	}
+	i.backend.Configure(&cfg)
+	cfg.Note = func() string {
+		if i.backend.Alone() {
+			return status.AloneNote
+		}
+		return ""
+	}
+	return i.listenAdmin(cfg)
+}
+
+// listenAdmin opens the admin listener with its tokens and its certificate. If nobody has chosen its port, a free one will do.
+func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
+	if err := i.openTokens(&cfg); err != nil {
+		return nil, err
+	}
+	cfg.TLS = i.listeners.AdminTLS()
+	s, err := admin.Listen(cfg)
+	if err != nil && i.options.AdminFallback {
+		holder := listener.PortHolder(err)
+		host, _, _ := net.SplitHostPort(admin.DefaultAddr)
+		cfg.Addr = net.JoinHostPort(host, "0")
+		if s, err = admin.Listen(cfg); err == nil {
+			cfg.Logger.Warn("the default admin port is taken, so this node listens on a free one", zap.Stringer("admin_addr", s.Addr()),
+				zap.String("taken_by", holder), zap.String("hint", "name it to commands with --admin-addr, or start the node with a port of your choice"))
+		}
+	}
+	if err != nil {
+		return nil, listener.ExplainInUse(err, "admin-addr")
+	}
+	if cfg.Open {
+		i.keepToken(s)
+	}
+	if err := i.noteFallback(s.Addr().String()); err != nil {
+		cfg.Logger.Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
+	}
+	return s, nil
+}
+
+// noteFallback tells commands where the admin listener is, if it has taken a free port. The note stays when the node stops: a
+// command that is meant for this node must fail then, and not reach the node that has the default port.
+func (i *instance) noteFallback(addr string) error {
+	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
+	if i.options.AdminFallback && addr != admin.DefaultAddr {
+		return files.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
+	}
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// adminToken returns the token that the operator has set, if the address may do with that.
+func (o *Options) adminToken() (string, error) {
+	token, err := config.Token(o.AdminToken, o.AdminTokenFile)
+	if err != nil || o.AdminAddr == "" {
+		return token, err
+	}
+	if _, err = admin.Resolve(o.AdminAddr, token == ""); errors.Is(err, admin.ErrPublic) {
+		err = hint.With(err, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this "+
+			"machine alone")
+	}
+	return token, err
+}
+
+// openTokens tells the admin listener who may use it. A node that was given no token makes its own.
+func (i *instance) openTokens(cfg *admin.Config) error {
+	token, err := i.options.adminToken()
+	if err != nil {
+		return err
+	}
+	if cfg.Open = token == ""; cfg.Open {
+		if i.server.token == "" {
+			i.server.token = tokens.Own(i.id.DataDir)
+		}
+		token = i.server.token
+		if cfg.TokenFile, err = filepath.Abs(filepath.Join(i.id.DataDir, tokens.OwnFile)); err != nil {
+			return err
+		}
+	}
+	i.tokens, err = tokens.Open(token, filepath.Join(i.options.Dir, config.TokensFile), cfg.Logger)
+	cfg.Identify = i.tokens.Identify
+	return err
+}
+
+// keepToken writes the token that the node has made to where the commands find it. A full disk keeps no node from its work.
+func (i *instance) keepToken(s *admin.Server) {
+	if err := tokens.Keep(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
+		i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
+	}
+}
+
+// defineQuestions makes the parts that ask the members and answer them.
+func (i *instance) defineQuestions() {
+	i.backend = &backend.Parts{
+		ID: i.id, Node: i.node, Broker: i.broker, History: i.history, HistorySettings: i.kept, Log: i.log,
+		Users: i.users, ClusterUsers: i.clusterUsers, Sources: i.sources,
+		AllowAnonymous: i.allowAnonymous, IgnoresNames: i.ignoresNames, CertifiesUsers: i.certifiesUsers(),
+	}
+	i.monitor = status.NewMonitor(i.readStatus, i.backend.Queues, i.log.Named("problems"))
+	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
+	i.offload = drain.Node{
+		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.Share(i.members, i.load), Log: i.log.Named("offload"),
+	}
+}
+
+// pooled is a trace.Pool.
+func (i *instance) pooled() (waiting int, applied uint64) {
+	s := i.node.Status()
+	return s.PoolCount, s.OrderLatency.Count()
+}
+
+// Ready implements admin.Node.
+func (i *instance) Ready() (ready bool, reason string) {
+	if i.server.offloader.Progress().Draining {
+		return false, "draining"
+	}
+	return i.node.Ready()
+}
+
+// Index implements admin.Node.
+func (i *instance) Index() uint64 { return i.node.Index() }
+
+// status returns all that the node says about itself.
+func (i *instance) status() status.Status { return i.monitor.Status() }
+
+// readStatus returns the status without the problems, which the monitor finds in it.
+func (i *instance) readStatus() status.Status {
+	s := status.Status{
+		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
+		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
+		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
+	}
+	s.Ready, s.Reason = i.Ready()
+	s.Bridges, s.Losses = i.bridges.DiscreetStatus(), i.broker.Losses().Snapshot()
+	if i.admin != nil {
+		s.Admin = i.admin.Stats()
+	}
+	if i.gossip.any() {
+		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
+	}
+	s.SetLimits(new(i.server.limits.options()).statusLimits())
+	return s
+}
+
+// problems returns what is wrong in the whole cluster.
+func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
+	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Discreet() }))
+}
+
+func (i *instance) reading() inspect.Reading {
+	return new(i.status()).Reading(i.kept.Keep, time.Since(i.server.made))
+}
+
+func (i *instance) memberList() admin.MemberList {
+	return new(i.status()).Members(i.backend.MemberList())
+}
+
+func (i *instance) load() drain.Load {
+	o, s := i.server.limits.options(), i.broker.Stats()
+	ready, _ := i.Ready()
+	return drain.Load{
+		Reference: o.ServerReference, Ready: ready,
+		// Connections without a login do not count: whoever opens many must not drive out those who have one.
+		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
+		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
+	}
+}
