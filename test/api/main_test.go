@@ -196,12 +196,8 @@ func (c caller) enter(connect mqtt.Connect, filters ...string) *kit.Peer {
 
 func (c caller) knock(connect mqtt.Connect) (*kit.Peer, *mqtt.Connack) {
 	c.t.Helper()
-	p, ack, err := kit.Enter(c.MQTT, &connect)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() { p.Close() })
-	return p, ack
+	r := kit.TryConnect(c.t, c.MQTT, connect)
+	return r.Peer, r.Connack
 }
 
 // next reads the next packet of a type.

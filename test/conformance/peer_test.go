@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"bufio"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -14,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// peer is a connection without any cleverness of its own, except for auto.
+// peer reads a kit.Peer in the background, so that a test can wait for messages and for other packets separately.
 type peer struct {
 	s       *stage
 	node    int
@@ -51,9 +50,9 @@ func (p *peer) read() {
 	defer close(p.done)
 	defer close(p.messages.over)
 	defer close(p.control.over)
-	r := mqtt.NewReader(bufio.NewReader(p.conn), p.version, p.limit)
+	r := kit.NewLimitedPeer(p.conn, p.version, p.limit)
 	for {
-		packet, err := r.Next()
+		packet, err := r.ReadPacket()
 		if err != nil {
 			p.mu.Lock()
 			p.err = err

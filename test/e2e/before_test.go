@@ -32,22 +32,11 @@ func TestComingAndGoingLosesNothing(t *testing.T) {
 // visit connects as the device, sends a packet and goodbye, and hangs up.
 func visit(t *testing.T, addr string, p mqtt.Packet) {
 	t.Helper()
-	conn := speak(t, addr, "device")
+	conn := kit.Connect(t, addr, mqtt.Connect{ClientID: "device", CleanStart: true})
 	if err := conn.Send(p, &mqtt.Disconnect{}); err != nil {
 		t.Fatal(err)
 	}
 	conn.Close()
-}
-
-// speak connects with a client id.
-func speak(t *testing.T, addr, id string) *kit.Peer {
-	t.Helper()
-	p, ack, err := kit.Enter(addr, &mqtt.Connect{ClientID: id, CleanStart: true})
-	if err != nil || ack.Code != mqtt.Success {
-		t.Fatalf("%s is answered %+v, %v", id, ack, err)
-	}
-	t.Cleanup(func() { p.Close() })
-	return p
 }
 
 // TestFirstComeFirstRead: a node gets a SUBSCRIBE and then another client's PUBLISH before it reads either. MQTT promises nothing
@@ -57,7 +46,7 @@ func TestFirstComeFirstRead(t *testing.T) {
 	var got atomic.Int64
 	const questions = 60
 	for i := range questions {
-		asks := speak(t, c.Nodes[0].MQTT, fmt.Sprint("asks", i))
+		asks := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{ClientID: fmt.Sprint("asks", i), CleanStart: true})
 		answers := kit.Dial(t, c.Nodes[0].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { got.Add(1) }})
 		topic := fmt.Sprint("question/", i)
 		c.Pause(0)

@@ -16,20 +16,17 @@ import (
 
 // reader is a client that takes one message at a time.
 type reader struct {
-	*kit.Peer
+	*kit.Raw
 	t *testing.T
 }
 
 // enter connects a reader, with a lasting session if it has a name.
 func enter(t *testing.T, c *cluster.Cluster, name string) reader {
-	connect := &mqtt.Connect{Version: mqtt.V5, ClientID: name, CleanStart: name == "", ReceiveMaximum: 1}
+	connect := mqtt.Connect{ClientID: name, CleanStart: name == "", ReceiveMaximum: 1}
 	if name != "" {
 		connect.SessionExpiry = 1000
 	}
-	p, _, err := kit.Enter(c.Nodes[0].MQTT, connect)
-	must(t, err)
-	t.Cleanup(func() { p.Close() })
-	return reader{p, t}
+	return reader{kit.Connect(t, c.Nodes[0].MQTT, connect), t}
 }
 
 func (r reader) subscribe(filter, from string) {
@@ -42,9 +39,7 @@ func (r reader) subscribe(filter, from string) {
 func (r reader) next() string {
 	r.t.Helper()
 	for {
-		packet, err := r.Next()
-		must(r.t, err)
-		switch p := packet.(type) {
+		switch p := r.MustNext().(type) {
 		case *mqtt.Publish:
 			if p.QoS > 0 {
 				_ = r.Send(&mqtt.Puback{PacketID: p.PacketID}) // the node may have closed the connection

@@ -58,10 +58,7 @@ func TestGreedyReadersLeaveRoom(t *testing.T) {
 	late.expect("SUBACK 83 too many")
 
 	for _, expiry := range []uint32{0, 60} {
-		bob, _, err := kit.Enter(n.MQTT, &mqtt.Connect{
-			Version: mqtt.V5, ClientID: "bob", SessionExpiry: expiry, HasUsername: true, Username: "bob", HasPassword: true, Password: []byte("secret"),
-		})
-		must(t, err)
+		bob := kit.Connect(t, n.MQTT, mqtt.Connect{ClientID: "bob", SessionExpiry: expiry, Username: "bob", Password: []byte("secret")})
 		r := reader{bob, t}
 		r.subscribe("bob/#", "0")
 		r.expect("bob/short", "bob/large")

@@ -164,10 +164,10 @@ func TestWhatIsNoLoss(t *testing.T) {
 	// Senders are told of a refusal, and nobody has promised anything at QoS 0.
 	sender := n.connect(mqtt.Connect{ClientID: "sender"})
 	n.connect(mqtt.Connect{ClientID: "sleeper", SessionExpiry: 600}).subscribe("$share/g/u", 0).leave()
-	sender.gets("PUBACK", &mqtt.Publish{Topic: "$to/nobody"}, message("u"))
+	sender.Expect("PUBACK", &mqtt.Publish{Topic: "$to/nobody"}, message("u"))
 	n.connect(persistent).leave()
 	n.publish(sessionHolds, message("$to/truck"))
-	sender.gets("PUBACK 97", message("$to/truck"))
+	sender.Expect("PUBACK 97", message("$to/truck"))
 
 	if got := n.lost(); len(got) > 0 {
 		t.Errorf("the node reports %+v", got)

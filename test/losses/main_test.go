@@ -18,7 +18,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq"
@@ -151,41 +150,24 @@ func (n *node) bridge(format string, args ...any) {
 	n.ask("PUT", "/v1/bridges/config", admin.BridgeConfig{TOML: "[[bridge]]\nname = \"link\"\n" + fmt.Sprintf(format, args...)})
 }
 
-// client speaks MQTT packet by packet.
+// client is a raw client of the node.
 type client struct {
-	*kit.Peer
+	*kit.Raw
 	node *node
 	id   string
 }
 
 func (n *node) connect(c mqtt.Connect) client {
 	n.t.Helper()
-	c.HasUsername = c.Username != ""
-	p, ack, err := kit.Enter(n.Addr(0), &c)
-	if err != nil || ack.Code.Failed() {
-		n.t.Fatal(ack, err)
-	}
-	n.t.Cleanup(func() { p.Close() })
-	return client{p, n, c.ClientID}
-}
-
-// gets sends packets, and returns the next one that comes. Of a PUBLISH only the type has to be given.
-func (c client) gets(want string, after ...mqtt.Packet) mqtt.Packet {
-	c.node.t.Helper()
-	_ = c.Send(after...) // the answer tells
-	got, err := c.Next()
-	if said := kit.Describe(got); said != want && (want != "PUBLISH" || !strings.HasPrefix(said, want)) {
-		c.node.t.Fatalf("%s got %.100s, %v; want %s", c.id, said, err, want)
-	}
-	return got
+	return client{kit.Connect(n.t, n.Addr(0), c), n, c.ClientID}
 }
 
 // takes returns the packet identifier of the next message.
-func (c client) takes() uint16 { return c.gets("PUBLISH").(*mqtt.Publish).PacketID }
+func (c client) takes() uint16 { return c.ExpectMessage("PUBLISH") }
 
 func (c client) subscribe(filter string, qos byte) client {
 	c.node.t.Helper()
-	c.gets(fmt.Sprintf("SUBACK %02x", qos), &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos}}})
+	c.Subscribe(filter, qos)
 	return c
 }
 
@@ -208,7 +190,7 @@ func (n *node) publish(times int, m *mqtt.Publish) {
 	n.t.Helper()
 	c := n.connect(mqtt.Connect{CleanStart: true})
 	for range times {
-		c.gets("PUBACK", m)
+		c.Expect("PUBACK", m)
 	}
 	c.Close()
 }

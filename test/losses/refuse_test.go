@@ -30,20 +30,20 @@ func TestAQueueRefuses(t *testing.T) {
 	n.says("AT LIMIT jobs t 0 1 0 1 0 0 - refusing now", false, "queue", "list")
 
 	watcher, sender := n.connect(oneAtATime).subscribe("#", 0), n.connect(mqtt.Connect{ClientID: "sender"})
-	sender.gets("PUBACK 97", message("t"))
-	sender.gets("PUBREC 97", &mqtt.Publish{Topic: "t", QoS: 2, PacketID: 1})
-	sender.gets("SUBACK 83", &mqtt.Subscribe{
+	sender.Expect("PUBACK 97", message("t"))
+	sender.Expect("PUBREC 97", &mqtt.Publish{Topic: "t", QoS: 2, PacketID: 1})
+	sender.Expect("SUBACK 83", &mqtt.Subscribe{
 		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$queue/mine/#"}},
 		UserProperties: mqtt.UserProperties(nil).Add("foxmq-queue-at-limit", "refuse"),
 	})
-	sender.gets("DISCONNECT 97", &mqtt.Publish{Topic: "t"})
-	n.connect(mqtt.Connect{Version: mqtt.V311, CleanStart: true}).gets("closed", message("t"))
+	sender.Expect("DISCONNECT 97", &mqtt.Publish{Topic: "t"})
+	n.connect(mqtt.Connect{Version: mqtt.V311, CleanStart: true}).Expect("closed", message("t"))
 	_, err := n.Client(0).Publish(t.Context(), foxmq.Message{Topic: "t"})
 	if refusal, ok := errors.AsType[*foxmq.ReasonError](err); !ok || refusal.Code != 0x97 {
 		t.Errorf("the program's publish ends with %v", err)
 	}
 	n.publish(1, message("other"))
-	watcher.gets(`PUBLISH other "x"`)
+	watcher.Expect(`PUBLISH other "x"`)
 
 	n.connect(mqtt.Connect{ClientID: "worker"}).subscribe("$queue/jobs", 0).takes()
 	kit.Await(t, "room in the queue", func() bool { return n.status().Node.Machine.WorkRefusing == 0 })
@@ -66,5 +66,5 @@ func TestABridgeWaitsForAQueueThatRefuses(t *testing.T) {
 		t.Errorf("the full queue has %d messages", got)
 	}
 	worker := n.connect(persistent).subscribe("$queue/jobs", 1)
-	worker.gets(`PUBLISH t "bridged" q1`, &mqtt.Puback{PacketID: worker.takes()})
+	worker.Expect(`PUBLISH t "bridged" q1`, &mqtt.Puback{PacketID: worker.takes()})
 }

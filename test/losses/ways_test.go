@@ -138,7 +138,7 @@ var ways = []way{
 		n.publish(1, message("t"))
 		slow.takes()
 		n.publish(clientHolds+1, message("t"))
-		slow.gets("DISCONNECT 97")
+		slow.Expect("DISCONNECT 97")
 	}},
 	{"a slow client at QoS 0", loss.ClientSlow, truck, 2, func(n *node) {
 		slow := n.connect(oneAtATime).subscribe("first", 1).subscribe("t", 0)
@@ -154,7 +154,7 @@ var ways = []way{
 		n.publish(2, &mqtt.Publish{Topic: "t", Payload: make([]byte, 300), QoS: 1, PacketID: 1})
 	}},
 	{"a forbidden message of Mosquitto's bridge", loss.PublishDenied, guest, 1, func(n *node) {
-		n.connect(mqtt.Connect{Version: mqtt.V311, Bridge: true, CleanStart: true, ClientID: "truck", Username: "guest"}).gets("PUBACK", message("t"))
+		n.connect(mqtt.Connect{Version: mqtt.V311, Bridge: true, CleanStart: true, ClientID: "truck", Username: "guest"}).Expect("PUBACK", message("t"))
 	}},
 	{"another user of a client id", loss.RecipientChanged, truck, 2, func(n *node) {
 		n.connect(persistent).leave()
@@ -167,7 +167,7 @@ var ways = []way{
 		n.connect(mqtt.Connect{ClientID: "truck", Username: "guest", SessionExpiry: 600})
 	}},
 	{"an absent recipient", loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: "truck"}, 1, func(n *node) {
-		n.connect(mqtt.Connect{ClientID: "sender"}).gets("PUBACK 10", message("$to/truck"))
+		n.connect(mqtt.Connect{ClientID: "sender"}).Expect("PUBACK 10", message("$to/truck"))
 	}},
 	{"a subscriber's error at QoS 1", loss.ClientRefused, truck, 1, func(n *node) {
 		c := n.connect(persistent).subscribe("t", 1)
@@ -176,7 +176,7 @@ var ways = []way{
 	}},
 	{"a subscriber's error at QoS 2", loss.ClientRefused, truck, 1, func(n *node) {
 		c := n.connect(oneAtATime).subscribe("t", 2)
-		n.connect(mqtt.Connect{ClientID: "sender"}).gets("PUBREC", &mqtt.Publish{Topic: "t", QoS: 2, PacketID: 1})
+		n.connect(mqtt.Connect{ClientID: "sender"}).Expect("PUBREC", &mqtt.Publish{Topic: "t", QoS: 2, PacketID: 1})
 		n.must(c.Send(&mqtt.Pubrec{PacketID: c.takes(), Code: mqtt.UnspecifiedError}))
 	}},
 	{"a session that expires", loss.SessionExpired, truck, 2, func(n *node) {
@@ -247,7 +247,7 @@ var ways = []way{
 	{"a history that is gone from the disk", loss.HistoryGap, truck, 1, func(n *node) {
 		n.publish(sessionHolds+1, message("t"))
 		c := n.connect(persistent)
-		c.gets("SUBACK 01", &mqtt.Subscribe{
+		c.Expect("SUBACK 01", &mqtt.Subscribe{
 			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "1"),
 		})
 		c.takes()
@@ -257,7 +257,7 @@ var ways = []way{
 		for range sessionHolds {
 			n.must(c.Send(&mqtt.Puback{PacketID: c.takes()}))
 		}
-		c.gets("DISCONNECT 83")
+		c.Expect("DISCONNECT 83")
 	}},
 }
 

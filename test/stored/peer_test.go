@@ -9,46 +9,26 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// peer is a client's connection that must last.
+// peer is a raw client that returns what it receives as text.
 type peer struct {
-	*kit.Peer
+	*kit.Raw
 	t *testing.T
 }
 
-// connect connects to a node and returns what it answers, too.
+// connect connects to a node, and also returns the CONNACK as text.
 func connect(t *testing.T, n *cluster.Node, c mqtt.Connect) (*peer, string) {
 	t.Helper()
-	p, ack, err := kit.Enter(n.MQTT, &c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { p.Close() })
-	return &peer{p, t}, kit.Describe(ack)
-}
-
-func (p *peer) send(packets ...mqtt.Packet) {
-	p.t.Helper()
-	if err := p.Send(packets...); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-func (p *peer) next() mqtt.Packet {
-	p.t.Helper()
-	packet, err := p.Next()
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return packet
+	r := kit.TryConnect(t, n.MQTT, c)
+	return &peer{r, t}, kit.Describe(r.Connack)
 }
 
 // ask sends packets and returns as many that come, as text.
 func (p *peer) ask(packets ...mqtt.Packet) string {
 	p.t.Helper()
-	p.send(packets...)
+	p.MustSend(packets...)
 	var answers []string
 	for range packets {
-		answers = append(answers, kit.DescribeFully(p.next()))
+		answers = append(answers, kit.DescribeFully(p.MustNext()))
 	}
 	return strings.Join(answers, "\n")
 }
@@ -58,7 +38,7 @@ func (p *peer) until(topic string) string {
 	p.t.Helper()
 	var before []string
 	for {
-		packet := p.next()
+		packet := p.MustNext()
 		if m, ok := packet.(*mqtt.Publish); ok && m.Topic == topic {
 			return strings.Join(before, "\n")
 		}

@@ -48,10 +48,10 @@ func (s *script) publish(messages ...mqtt.Publish) {
 			id++
 			m.PacketID = id
 		}
-		s.publisher.send(&m)
+		s.publisher.MustSend(&m)
 	}
 	for ; id > 0; id-- {
-		if rec, ok := s.publisher.next().(*mqtt.Pubrec); ok {
+		if rec, ok := s.publisher.MustNext().(*mqtt.Pubrec); ok {
 			s.publisher.ask(&mqtt.Pubrel{PacketID: rec.PacketID})
 		}
 	}
@@ -89,10 +89,10 @@ func (s *script) begin() {
 	reader := s.session(1, "reader", mqtt.Subscription{Filter: "queue/#", QoS: 2, RetainAsPublished: true})
 	s.publish(message("queue/1", "acknowledged", 1), message("queue/2", "sent", 1), message("queue/3", "received", 2), message("queue/4", "sent", 2))
 	for range 4 {
-		reader.next()
+		reader.MustNext()
 	}
-	reader.send(&mqtt.Puback{PacketID: 1}, &mqtt.Pubrec{PacketID: 3})
-	reader.next() // PUBREL
+	reader.MustSend(&mqtt.Puback{PacketID: 1}, &mqtt.Pubrec{PacketID: 3})
+	reader.MustNext() // PUBREL
 	s.leave(reader)
 	s.publish(message("queue/5", "nobody waits for this", 0), message("queue/6", "waits", 1), retained(everything("queue/7", "waits", 2)))
 
@@ -133,7 +133,7 @@ func (s *script) goOn() {
 	s.leave(old)
 	cut := s.session(3, "cut", mqtt.Subscription{Filter: "late/+", QoS: 1})
 	s.publish(message("late/1", "connected when the nodes die", 1))
-	cut.next()
+	cut.MustNext()
 	s.ban(3, `{"kind": "user", "value": "oscar"}`)
 	s.lift(0, "/user/eve")
 }

@@ -124,7 +124,7 @@ func (s *script) lookForQueues() {
 	} {
 		p, answer := connect(s.t, s.node(i), mqtt.Connect{Version: client.version, ClientID: client.id, SessionExpiry: never})
 		s.want(client.id, answer, "CONNACK present")
-		p.send(
+		p.MustSend(
 			&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "end"}}},
 			&mqtt.Publish{Topic: "end"}, // by the same connection, so behind the SUBSCRIBE
 		)
@@ -151,5 +151,5 @@ func (s *script) lookForWill() {
 	p, _ := connect(s.t, s.node(1), mqtt.Connect{ClientID: "mourner", CleanStart: true})
 	p.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "will", QoS: 1}}})
 	connect(s.t, s.node(0), mqtt.Connect{ClientID: "ghost", CleanStart: true})
-	s.want("the will", kit.DescribeFully(p.next()), `PUBLISH will "boo" q1 #1`)
+	s.want("the will", kit.DescribeFully(p.MustNext()), `PUBLISH will "boo" q1 #1`)
 }

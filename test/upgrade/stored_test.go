@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
@@ -22,7 +21,7 @@ var reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"}
 func store(t *testing.T, n *cluster.Node) []string {
 	t.Helper()
 	sleeper := resume(t, n, false)
-	expect(t, sleeper, "SUBACK 01 01 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
+	sleeper.Expect("SUBACK 01 01 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
 		{Filter: "t/#", QoS: 1}, {Filter: "$to/#", QoS: 1}, {Filter: "$queue/#", QoS: 1},
 	}})
 	sleeper.Close()
@@ -43,7 +42,7 @@ func assertStored(t *testing.T, n *cluster.Node, names []string) {
 	kit.Publish(t, kit.Dial(t, n.MQTT, client.Options{ClientID: "pub"}), "t/new", "x", 1, false)
 	sleeper := resume(t, n, true)
 	for _, name := range append(names, "t/new") {
-		expect(t, sleeper, "PUBLISH "+name+` "x" q1`)
+		sleeper.Expect("PUBLISH " + name + ` "x" q1`)
 	}
 	kit.ExpectRetained(t, n.MQTT, "$to/nobody", "x")
 	for _, name := range reserved {
@@ -72,22 +71,12 @@ func upgradeAll(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// resume connects the client with the lasting session.
-func resume(t *testing.T, n *cluster.Node, present bool) *kit.Peer {
+// resume connects the client that has the persistent session.
+func resume(t *testing.T, n *cluster.Node, present bool) *kit.Raw {
 	t.Helper()
-	p, ack, err := kit.Enter(n.MQTT, &mqtt.Connect{ClientID: "sleeper", SessionExpiry: 3600})
-	if err != nil || ack.Code.Failed() || ack.SessionPresent != present {
-		t.Fatalf("CONNACK %+v, %v", ack, err)
+	p := kit.Connect(t, n.MQTT, mqtt.Connect{ClientID: "sleeper", SessionExpiry: 3600})
+	if p.Connack.SessionPresent != present {
+		t.Fatalf("CONNACK %+v", p.Connack)
 	}
-	t.Cleanup(func() { p.Close() })
 	return p
-}
-
-// expect sends packets, and checks the next one that comes.
-func expect(t *testing.T, p *kit.Peer, want string, after ...mqtt.Packet) {
-	t.Helper()
-	_ = p.Send(after...) // the answer tells
-	if got, err := p.Next(); err != nil || strings.TrimSuffix(kit.Describe(got), " dup") != want {
-		t.Fatalf("got %s, %v; want %s", kit.Describe(got), err, want)
-	}
 }

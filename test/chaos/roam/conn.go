@@ -1,13 +1,13 @@
 package roam
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Times that a client has patience for.
@@ -25,13 +25,12 @@ const maxPacket = 1 << 20
 
 // link is one connection. It belongs to the goroutine of the client, but for what reads.
 type link struct {
-	conn    net.Conn
-	version mqtt.Version
-	in      chan mqtt.Packet // closed at the end
-	quit    chan struct{}    // closed to end the reading goroutine
-	group   sync.WaitGroup
-	heard   time.Time // when something came last
-	asked   time.Time // when a PINGREQ without an answer was sent; zero: there is none
+	conn  *kit.Peer
+	in    chan mqtt.Packet // closed at the end
+	quit  chan struct{}    // closed to end the reading goroutine
+	group sync.WaitGroup
+	heard time.Time // when something came last
+	asked time.Time // when a PINGREQ without an answer was sent; zero: there is none
 }
 
 // open connects and exchanges CONNECT and CONNACK.
@@ -40,23 +39,22 @@ func open(addr string, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &link{conn: conn, version: p.Version, in: make(chan mqtt.Packet), quit: make(chan struct{}), heard: time.Now()}
-	reader := mqtt.NewReader(bufio.NewReader(conn), p.Version, maxPacket)
-	ack, err := l.greet(reader, p)
+	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), quit: make(chan struct{}), heard: time.Now()}
+	ack, err := l.handshake(p)
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
 	}
-	l.group.Go(func() { l.read(reader) })
+	l.group.Go(l.read)
 	return l, ack, nil
 }
 
-func (l *link) greet(reader *mqtt.Reader, p *mqtt.Connect) (*mqtt.Connack, error) {
+func (l *link) handshake(p *mqtt.Connect) (*mqtt.Connack, error) {
 	if err := l.send(p); err != nil {
 		return nil, err
 	}
 	l.conn.SetReadDeadline(time.Now().Add(connackWithin))
-	answer, err := reader.Next()
+	answer, err := l.conn.ReadPacket()
 	if err != nil {
 		return nil, err
 	}
@@ -69,10 +67,10 @@ func (l *link) greet(reader *mqtt.Reader, p *mqtt.Connect) (*mqtt.Connack, error
 }
 
 // read hands on what comes until the connection ends.
-func (l *link) read(reader *mqtt.Reader) {
+func (l *link) read() {
 	defer close(l.in)
 	for {
-		p, err := reader.Next()
+		p, err := l.conn.ReadPacket()
 		if err != nil {
 			return
 		}
@@ -91,8 +89,7 @@ func (l *link) read(reader *mqtt.Reader) {
 // send writes a packet.
 func (l *link) send(p mqtt.Packet) error {
 	l.conn.SetWriteDeadline(time.Now().Add(writeWithin))
-	_, err := l.conn.Write(p.Append(nil, l.version))
-	return err
+	return l.conn.Send(p)
 }
 
 // close ends the connection.

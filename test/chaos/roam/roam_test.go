@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 func TestEveryPayloadTellsWhatItIs(t *testing.T) {
@@ -62,7 +63,7 @@ func connect(t *testing.T) (*link, *stub) {
 		node.Close()
 	})
 	node.SetReadDeadline(time.Now().Add(time.Minute))
-	return &link{conn: client, version: mqtt.V5}, &stub{t, mqtt.NewReader(bufio.NewReader(node), mqtt.V5, maxPacket)}
+	return &link{conn: kit.NewPeer(client, mqtt.V5)}, &stub{t, mqtt.NewReader(bufio.NewReader(node), mqtt.V5, maxPacket)}
 }
 
 // expect reads packets and compares them.
