@@ -54,7 +54,7 @@ func (t *Transport) welcome(ctx context.Context, conn *quic.Conn) {
 	_ = conn.CloseWithError(p.hangUp(err))
 }
 
-// answer reads the peer's hello and sends this node's.
+// answer reads the peer's hello and sends this node's, on a connection that the peer opened.
 func (p *peer) answer(ctx context.Context, conn *quic.Conn) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
 	defer cancel()

@@ -2,7 +2,8 @@ package gossip
 
 import "time"
 
-// allowance is a token bucket: it allows a burst, and a rate in the long run. The zero value is unused.
+// allowance is a token bucket: it allows a burst, and a rate in the long run. The zero value is full. Unlike a rate.Limiter it needs
+// no setup, and a token can be given back.
 type allowance struct {
 	spent float64
 	last  time.Time // when spent was last updated
@@ -20,7 +21,7 @@ func (a *allowance) take(now time.Time, burst, perSecond float64) bool {
 // giveBack undoes a take.
 func (a *allowance) giveBack() { a.spent = max(0, a.spent-1) }
 
-// reckon returns how much of the burst is used now.
+// reckon returns how much of the burst is used up now.
 func (a *allowance) reckon(now time.Time, perSecond float64) float64 {
 	if elapsed := now.Sub(a.last).Seconds(); elapsed > 0 {
 		a.spent = max(0, a.spent-elapsed*perSecond)

@@ -30,16 +30,16 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
-// Questions answers the requests that operators cause. They come more often than others, so it limits their rate itself.
-// Only members may ask, and it is told their numbers.
+// Questions answers the requests of package rpc. They come more often than other requests, so it limits their rate itself. Only
+// members may send them, and Serve is given the member number.
 type Questions interface {
 	Server
-	// Takes reports whether a request is one of these.
+	// Takes reports whether a request is such a question.
 	Takes(request []byte) bool
 }
 
-// Server answers peers' requests. Calls are concurrent, also for one peer, but for a member each begins and ends
-// between the handler's Connected and Disconnected for that peer.
+// Server answers peers' requests. Calls are concurrent, even for one peer. For a member, each call begins and ends between the
+// handler's Connected and Disconnected for that peer.
 type Server interface {
 	// Serve writes the answer to an unchecked request. An error before anything was sent is reported to the peer as a
 	// text; a later one aborts the answer. Writing may wait for a full chunk, for Config.ServeRate, and for the peer to
@@ -47,17 +47,15 @@ type Server interface {
 	Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error
 }
 
-// Config configures a Transport. Key must be set, one of Listen and Conn, and Cluster or Book. Book, Self, Handler and
-// Server are the roster of the first epoch; without a Book there are no peers before [Transport.Seat].
+// Config configures a Transport. It needs Key, one of Listen and Conn, and Cluster or Book. Book, Self, Handler and Server make up
+// the first [Roster]. Without a Book there are no peers until [Transport.SetRoster] is called.
 type Config struct {
-	// Cluster is the founding address book; nil means Book. Its hash names the cluster, and a member's index in it is
-	// the member's number. Book has the same members in the same order, at their present addresses; see
-	// [Transport.Move].
+	// Cluster is the founding address book; nil means Book. Its hash names the cluster, and a member's index in it is the member's
+	// number. Book has the same members in the same order, at their current addresses; see [Transport.Move].
 	Cluster, Book *addressbook.Book
 
-	// Empty means that this node's data directory has no event. Then Cluster is a guess, and if peers disagree, Run
-	// asks them and may end with a [FoundedError]. Holds reports whether this node has events by now; nil: it has,
-	// unless it is Empty.
+	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers disagree with it, Run asks
+	// them and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, Empty decides.
 	Empty bool
 	Holds func() bool
 	// Absent returns the members that have not told this node, over this transport, that they have no event. Nil means
@@ -65,9 +63,9 @@ type Config struct {
 	Absent func() []int
 
 	Self      int               // this node's index in the book
-	Key       *ecdsa.PrivateKey // of Book.Members[Self]
+	Key       *ecdsa.PrivateKey // the private key of Book.Members[Self]
 	Handler   Handler
-	Questions Questions   // nil: they go to Server
+	Questions Questions   // nil: questions go to Server like other requests
 	Server    Server      // nil: requests are refused
 	Log       *zap.Logger // nil: silent
 
@@ -80,13 +78,13 @@ type Config struct {
 	// MinBackoff and MaxBackoff are the first and the last step of the pauses between attempts to reach a peer. Each
 	// step is twice the one before, and the pause is drawn from its upper half. Defaults 50 ms and 2 s.
 	MinBackoff, MaxBackoff time.Duration
-	// KeepAlive is the silence after which a connection is probed, IdleTimeout that after which it ends. Defaults 1 s
-	// and 5 s.
+	// KeepAlive is how long a connection may be silent before it is probed, and IdleTimeout before it is closed. Defaults 1 s and 5
+	// s.
 	KeepAlive, IdleTimeout time.Duration
 	// HandshakeTimeout limits the TLS handshake, and then the exchange of hellos. Default 3 s.
 	HandshakeTimeout time.Duration
-	// Penalty is how long a peer that misbehaved is blocked. It doubles each time, up to MaxPenalty, until the peer has
-	// behaved for that long. Defaults 10 s and 10 min.
+	// Penalty is how long a peer that misbehaved is blocked. It doubles with each offence, up to MaxPenalty, and is reset when the
+	// peer has behaved for MaxPenalty. Defaults 10 s and 10 min.
 	Penalty, MaxPenalty time.Duration
 
 	// ServeRate limits all answers together, in bytes per second, to leave room for messages and other work; default 64

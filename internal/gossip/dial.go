@@ -14,8 +14,8 @@ import (
 
 // dial opens a connection to the peer whenever there is none, until the context ends.
 //
-// Both sides of a pair do so. The lower member is a little faster, so that the two seldom connect at the same time; if
-// they do, link.beats decides.
+// Both sides of a pair dial. The side with the lower rank waits less, so that the two seldom connect at the same time. If they do,
+// link.beats decides.
 func (p *peer) dial(ctx context.Context) {
 	b := backoff{least: p.t.cfg.MinBackoff, most: p.t.cfg.MaxBackoff}
 	pause := time.Duration(0)
@@ -31,8 +31,8 @@ func (p *peer) dial(ctx context.Context) {
 	}
 }
 
-// await returns true after the pause, when there is no link, and false when the context ends. Each time a link ends,
-// the pause starts again.
+// await waits until the pause is over and there is no link, and returns false if the context ends first. Each time a link ends, a
+// new pause begins.
 func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -77,12 +77,12 @@ func (p *peer) connect(ctx context.Context) error {
 		return fmt.Errorf("resolve: %w", err)
 	}
 	p.expect(all)
-	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // try all over time
+	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // at random, so that all are tried over time
 	conn, err := p.t.quic.Dial(ctx, addr, p.clientTLS(addr), p.t.quicConfig(peerRequests))
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
-	if p.connected() { // the peer was faster, and does not know of this connection yet
+	if p.connected() { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
 	l, err := p.greet(conn)
@@ -128,7 +128,8 @@ func (p *peer) greet(conn *quic.Conn) (*link, error) {
 // (RFC 7301 §3.2) as QUIC reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
-// miss handles a failed attempt. If the peer just is not up, that is logged only once the pauses have grown long.
+// miss logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached their
+// maximum.
 func (p *peer) miss(err error, b *backoff) {
 	var transport *quic.TransportError
 	switch {

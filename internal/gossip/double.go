@@ -18,19 +18,19 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// Two processes with one key, such as a copied machine or an old one that still runs, look like one misbehaving member.
-// So each node now and then dials its own address in the book. If only itself or nobody answers there, it learns of the
-// other process from peers, whose connections alternate between the two.
+// Two processes with one key, such as a cloned server or an old one that still runs, look like one misbehaving member. Such a second
+// process is called a double. To find it, each node dials its own address in the address book now and then. If the node itself or
+// nobody answers there, it can still learn of a double from its peers, whose connections alternate between the two processes.
 
-// How often a node dials its own address, and how often if it has reached itself there. Then the other process has to
-// find this one.
+// A node dials its own address every doubleCheck. If it has reached itself there, it waits homeCheck instead: the double will then
+// find this node.
 const (
 	doubleCheck = 30 * time.Second
 	homeCheck   = 5 * time.Minute
 )
 
-// How many signs of a second process may be chance: connections can cross when a node restarts or two dial each other
-// at the same time.
+// This many signs of a double are put down to chance: connections can cross when a node restarts, or two nodes dial each other at
+// the same time.
 const (
 	chanceBurst     = 2
 	chancePerSecond = 1.0 / 60
@@ -46,9 +46,9 @@ type doubles struct {
 
 	mu    sync.Mutex
 	count uint64            // guarded by mu
-	addr  string            // of the last one, or "" if unknown; guarded by mu
+	addr  string            // address of the last double, or "" if unknown; guarded by mu
 	seen  time.Time         // guarded by mu
-	told  map[int]time.Time // by member: when it last reported one; guarded by mu
+	told  map[int]time.Time // by member number: when that member last reported a double; guarded by mu
 }
 
 // note records another process with this node's key.
@@ -59,7 +59,7 @@ func (d *doubles) note(addr string) {
 	d.addr, d.seen = addr, time.Now()
 }
 
-// tell records a peer's report of one, and returns how many peers have reported one recently.
+// tell records that a peer has reported a double, and returns how many peers have done so recently.
 func (d *doubles) tell(member int) (told int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,8 +106,8 @@ func (t *Transport) checkHome(ctx context.Context) {
 	}
 }
 
-// visitHome dials this node's own address, and reports whether this process answers. Often nobody does, since not every
-// network routes back.
+// visitHome dials this node's own address, and reports whether this process answers. Often nobody does, because not every network
+// routes a host's public address back to it.
 func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
@@ -144,8 +144,8 @@ func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	return false
 }
 
-// suspect checks whether a link ended because another process with this node's key opened a connection to the peer.
-// Since a peer may lie, it takes reports of several.
+// suspect checks whether a link ended because a double of this node connected to the peer. A peer may lie, so f+1 peers must report
+// that.
 func (p *peer) suspect(l *link, reason error) {
 	closed, ok := errors.AsType[*quic.ApplicationError](reason)
 	if !ok || !closedWith(reason, codeReplaced) || !p.isReplaced(l) {
@@ -161,7 +161,7 @@ func (p *peer) suspect(l *link, reason error) {
 		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.home.Load().Number))
 }
 
-// toldAddr returns the address in a reason for closing, or "": earlier releases send none.
+// toldAddr returns the double's address from the reason for closing a connection, or "": earlier releases send none.
 func toldAddr(reason string) string {
 	if addr, err := netip.ParseAddrPort(strings.TrimPrefix(reason, replacedFrom)); err == nil {
 		return addr.String()
@@ -169,15 +169,15 @@ func toldAddr(reason string) string {
 	return ""
 }
 
-// isReplaced reports whether the peer has replaced its present link more often than chance explains.
+// isReplaced reports whether the peer has replaced its current link more often than chance explains.
 func (p *peer) isReplaced(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.link == l && !p.replaced.take(time.Now(), chanceBurst, chancePerSecond)
 }
 
-// distinguish compares the peer's process on a new link with that on the replaced one. If two processes alternate, both
-// use the peer's key.
+// distinguish checks whether a new link comes from another process than the link that it replaced. If two processes keep
+// alternating, both use the peer's key.
 func (p *peer) distinguish(l, old *link) {
 	if l.instance == old.instance {
 		return

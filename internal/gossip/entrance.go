@@ -17,38 +17,38 @@ import (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many connections")
 
-// How many incoming connections are accepted: a handshake takes about a millisecond of a core before the other side is
-// known. Beyond that this node still reaches its peers by dialling them.
+// The rate at which incoming connections are accepted. Each handshake costs about a millisecond of a core before the other side is
+// known. Beyond this rate, this node still reaches its peers by dialling them.
 const (
 	admissionBurst     = 200
 	admissionPerSecond = 100
 )
 
-// Reserved connections for each member's address, when strangers have used up the others, and how many of them may be
-// open: the one in use, its replacement, and one that the member has given up but this node has not.
+// Each member's address has a reserve, which is used when strangers have exhausted the general limit. It allows three open
+// connections: the one in use, its replacement, and one that only the member has given up so far.
 const (
 	reservedBurst     = 10
 	reservedPerSecond = 1
 	reservedPlaces    = 3
 )
 
-// entrance limits the connections that others open. Before the handshake only the address is known. When half of the
-// limit is used, new connections must prove their address (RFC 9000 §8.1.2), so that forged ones cannot use up the
-// rest. Connections from a member's address can then also use that member's reserved places.
+// entrance limits incoming connections. Before the handshake only their address is known. When half of the limit is used, new
+// connections must prove their address (RFC 9000 §8.1.2), so that forged addresses cannot use up the rest. A connection from a
+// member's proven address can also use that member's reserve.
 type entrance struct {
 	mu      sync.Mutex
-	most    int                        // limit of the general capacity; guarded by mu
+	most    int                        // limit on open connections in the general capacity; guarded by mu
 	general capacity                   // guarded by mu
-	own     [event.MaxMembers]capacity // by member; guarded by mu
+	own     [event.MaxMembers]capacity // the members' reserves, by slot; guarded by mu
 }
 
-// capacity counts the places that a group of connections uses.
+// capacity counts a group of incoming connections, and limits their rate.
 type capacity struct {
-	taken int // places in use
+	taken int // open connections
 	spent allowance
 }
 
-// enter takes a place for a connection, if there is one.
+// enter counts a new connection, and reports false if the limits do not allow it.
 func (r *capacity) enter(now time.Time, most int, burst, perSecond float64) bool {
 	if r.taken >= most || !r.spent.take(now, burst, perSecond) {
 		return false
@@ -57,8 +57,8 @@ func (r *capacity) enter(now time.Time, most int, burst, perSecond float64) bool
 	return true
 }
 
-// open sets the capacities. The general one has two places for each member, since one connection may be replacing
-// another, and more for strangers' handshakes.
+// open sizes the general capacity: two connections for each member, since one may be replacing the other, and more for strangers'
+// handshakes.
 func (e *entrance) open(members int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -72,7 +72,7 @@ func (e *entrance) crowded(now time.Time) bool {
 	return e.general.taken > e.most/2 || e.general.spent.reckon(now, admissionPerSecond) > admissionBurst/2
 }
 
-// enter takes a place in the general capacity and returns that, or nil if it is used up.
+// enter counts a new connection in the general capacity and returns that capacity, or nil if it is used up.
 func (e *entrance) enter(now time.Time) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -82,7 +82,7 @@ func (e *entrance) enter(now time.Time) *capacity {
 	return &e.general
 }
 
-// enterOwn does the same in a member's reserved capacity.
+// enterOwn counts a new connection in a member's reserve and returns that reserve, or nil if it is used up.
 func (e *entrance) enterOwn(now time.Time, member int) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -92,7 +92,7 @@ func (e *entrance) enterOwn(now time.Time, member int) *capacity {
 	return nil
 }
 
-// leave releases a place.
+// leave counts a connection as closed.
 func (e *entrance) leave(r *capacity) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -110,7 +110,7 @@ func (e *entrance) inbound() int {
 	return all
 }
 
-// admit accounts for a connection that somebody starts to open.
+// admit accepts or refuses an incoming connection before its handshake.
 func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
 	now := time.Now()
 	place := t.entrance.enter(now)
@@ -133,7 +133,7 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	return ctx, nil
 }
 
-// whoseAddress returns the member known to be at an address, or -1.
+// whoseAddress returns the slot of the member known to be at an address, or -1.
 func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	if !from.IsValid() {
 		return -1
@@ -149,7 +149,7 @@ func (p *peer) comesFrom(from netip.AddrPort) bool {
 	return from == p.seen || slices.Contains(p.places, from)
 }
 
-// expect records the addresses of the peer's name.
+// expect records the addresses that the peer's host name has resolved to.
 func (p *peer) expect(places []netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,9 +18,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A node without data whose address book was edited cannot know the founding book, and so not the hash that names its
-// cluster: its peers take it for a member of another one. It asks them for the founding book before that connection
-// ends.
+// The hash of the founding address book identifies a cluster. A node without data whose address book was edited cannot know that
+// hash, so its peers take it for a member of another cluster. Before they close the connection, the node asks them for the founding
+// book.
 
 // FoundedError ends Run when peers have told an Empty node what its cluster is. The node must restart as a member of
 // that cluster, possibly with another number.
@@ -141,8 +141,7 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 	return book, b[0] == 1, nil
 }
 
-// learn records a peer's answer about the founding book, and ends Run if that settles which cluster this node belongs
-// to.
+// learn records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node belongs to.
 func (p *peer) learn(book *addressbook.Book, holds bool) {
 	t := p.t
 	if _, err := book.Relocate(t.cfg.Cluster); err != nil {
@@ -159,13 +158,13 @@ func (p *peer) learn(book *addressbook.Book, holds bool) {
 	}
 }
 
-// credible returns the number of peers of which at least one must be correct.
+// credible returns f+1: among that many peers, at least one is correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// yields reports whether this node should follow members with that book, though fewer than credible of them have
-// events. That needs an answer of every member, so that a liar cannot lure nodes away from events. If some members have
-// events, as after the loss of the other disks, these must agree. If none has, as in a new cluster, the larger part
-// keeps its book, or in a tie that with the lower hash.
+// yields reports whether this node should adopt that founding book although fewer than f+1 members with events have named it. Every
+// member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members have events,
+// as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its book; in a
+// tie, the book with the lower hash wins.
 func (t *Transport) yields(book [sha256.Size]byte) bool {
 	apart := t.apart()
 	same, holders, others, complete := t.founding.count(apart, book)
@@ -179,7 +178,7 @@ func (t *Transport) yields(book [sha256.Size]byte) bool {
 	}
 }
 
-// apart returns the members that have not told this node, as members of its own cluster, that they have no event.
+// apart returns the members that have not yet connected under this node's founding book and reported that they have no events.
 func (t *Transport) apart() (members []int) {
 	if t.cfg.Absent != nil {
 		return t.cfg.Absent()
@@ -219,8 +218,8 @@ func (f *founding) hear(member int, w word) (holders int) {
 	return holders
 }
 
-// count returns how many of the members have named the book, how many of these have events, and how many have events
-// under another book. It is complete if there are members and all of them have named a book.
+// count returns how many of the members have named the book, how many of those have events, and how many have events under another
+// book. complete is true if members is not empty and all of them have answered.
 func (f *founding) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,8 +12,8 @@ const frameHeader = 4
 // maxHello limits the hello of any version, in bytes.
 const maxHello = 1024
 
-// trusted is how much memory is allocated for a mere claim of a frame's length. Beyond it, memory grows with the data
-// received. A full event fits with its header.
+// trusted is the most memory that is allocated on the strength of a frame's header alone. Beyond it, the buffer grows as data
+// arrives. It fits a full event with its header.
 const trusted = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.

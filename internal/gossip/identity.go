@@ -111,7 +111,7 @@ func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	return nil
 }
 
-// refuseBook refuses a peer of another cluster. With the newer protocol the two may still find out that it is the same
+// refuseBook refuses a peer that seems to be of another cluster. With foxmq-gossip/3 the two may still find out that it is the same
 // cluster.
 func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	fields := []zap.Field{

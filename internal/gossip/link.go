@@ -20,15 +20,15 @@ const (
 	codeMisbehaved   quic.ApplicationErrorCode = 7 // a well-formed message that no correct node sends
 )
 
-// link is a connection on which both hellos have been exchanged.
+// link is an established connection to a peer: both hellos have been exchanged.
 type link struct {
 	conn   *quic.Conn
 	stream *quic.Stream
 	since  time.Time
 
 	protocol   int    // 2 or 3
-	instance   uint64 // the peer's
-	generation uint64 // of the dialler's hello
+	instance   uint64 // identifies the peer's process
+	generation uint64 // from the dialler's hello
 	dialler    int    // rank of the side that dialled: 0 for this node
 }
 
@@ -49,8 +49,8 @@ func (l *link) beats(old *link) bool {
 	return l.dialler <= old.dialler
 }
 
-// replaces returns the reason for closing old in favour of l. If another process opened l, the reason tells the first
-// one about it.
+// replaces returns the reason for closing old in favour of l. If another process opened l, the reason gives the first process that
+// one's address.
 func (l *link) replaces(old *link) string {
 	if l.instance != old.instance && old.protocol >= 3 {
 		return replacedFrom + l.conn.RemoteAddr().String()

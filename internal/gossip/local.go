@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// localRTT bounds the shortest round trip to a peer on this machine. Behind a tunnel, a distant one has a local address too.
+// localRTT bounds the shortest round trip to a peer on the same computer. The address alone is not enough: behind a tunnel, a
+// distant peer has a local address too.
 const localRTT = 2 * time.Millisecond
 
-// Local reports whether the peer is connected and runs on this machine.
+// Local reports whether the peer is connected and runs on the same computer.
 func (v *View) Local(peer int) bool {
 	p := v.peer(peer)
 	if p == nil {

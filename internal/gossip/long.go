@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// long reports whether the message is taken from the queue alone, and certainly fits into a frame.
+// long reports whether the message is too large to be batched with others, and is certain to fit into a frame.
 func (o *outgoing) long() bool { return o.size > batchSize && o.size <= event.MaxMessage }
 
 // writeLong writes a long message. QUIC reads large payloads directly from their events, so no frame is built.

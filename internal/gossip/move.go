@@ -20,9 +20,8 @@ func (p *peer) addr() string { return p.location.Load().addr }
 
 func (p *peer) log() *zap.Logger { return p.location.Load().log }
 
-// Move takes over the addresses in the book for further attempts to reach the members; one that is not connected is
-// tried at once. Existing connections stay. Members are identified by their keys, so their order does not matter, and
-// one that is missing keeps its address.
+// Move updates the members' addresses from the book. Existing connections stay; a member that is not connected is dialled at once.
+// Members are matched by key, so their order does not matter, and one that is not in the book keeps its address.
 func (t *Transport) Move(book *addressbook.Book) {
 	t.seating.Lock()
 	defer t.seating.Unlock()

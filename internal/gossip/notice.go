@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Each notice is logged a few times at once, and then once a minute.
+// Each kind of line is logged a few times at once, and then once a minute.
 const (
 	noticeBurst     = 4
 	noticePerSecond = 1.0 / 60

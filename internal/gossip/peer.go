@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// peer is the state of one other member.
+// peer is the state of one other node in the roster.
 type peer struct {
 	t    *Transport
 	rank int // see Transport.rank
@@ -22,31 +22,31 @@ type peer struct {
 
 	seat    atomic.Pointer[seat]
 	cancel  context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.seating
-	telling sync.Mutex         // held while the handler is told of a session
-	told    *seat              // whose handler knows of the session; guarded by telling
+	telling sync.Mutex         // held while the handler's Connected or Disconnected is called
+	told    *seat              // the role whose handler was told Connected; guarded by handlerMu
 
 	location atomic.Pointer[location]
-	moved    chan struct{} // capacity 1: the location has changed, for dial
+	moved    chan struct{} // raised for dial when the location has changed
 
-	wake    chan struct{} // capacity 1: link was set, for serve
+	wake    chan struct{} // raised for serve when link was set
 	lost    chan ending   // how the last link ended, for dial
-	serving chan struct{} // capacity 1: the peer's first request, which always has a place
+	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
 
 	mu         sync.Mutex
 	link       *link     // in use, or about to be; guarded by mu
 	queue      *queue    // of the link in use, or nil; guarded by mu
-	generation uint64    // highest of any link, guarded by mu
-	arrivals   allowance // of links, guarded by mu
-	asks       allowance // of requests, guarded by mu
-	questions  allowance // of questions for the founding book, guarded by mu
-	shunned    time.Time // blocked until then, guarded by mu
-	offences   int       // recent ones, guarded by mu
-	replaced   allowance // of links that the peer replaced, guarded by mu
-	returns    allowance // of the process with the instance former, guarded by mu
+	generation uint64    // the highest generation of any link; guarded by mu
+	arrivals   allowance // limits new links; guarded by mu
+	asks       allowance // limits requests; guarded by mu
+	questions  allowance // limits how often the peer is asked for the founding book; guarded by mu
+	shunned    time.Time // the peer is blocked until then; guarded by mu
+	offences   int       // count of recent offences; guarded by mu
+	replaced   allowance // tolerates a few links that the peer replaced; guarded by mu
+	returns    allowance // tolerates a few returns of the peer's previous process; guarded by mu
 	former     uint64    // instance of the peer's previous process, guarded by mu
-	stopped    bool      // no connection any more, guarded by mu
-	changed    time.Time // when the last session began or ended; guarded by mu
-	giveUp     func()    // aborts the present attempt to reach the peer, or does nothing; guarded by mu
+	stopped    bool      // no more links are accepted; guarded by mu
+	changed    time.Time // when the peer last connected or disconnected; guarded by mu
+	giveUp     func()    // aborts the current attempt to reach the peer, or does nothing; guarded by mu
 
 	places []netip.AddrPort // addresses that its name last resolved to; guarded by mu
 	seen   netip.AddrPort   // address of its last link, or zero; guarded by mu
@@ -82,7 +82,7 @@ func newPeer(t *Transport, m membership.Member) *peer {
 	return p
 }
 
-// offer passes on a new link. It replaces the peer's present one if it beats it, and is closed otherwise.
+// offer makes a new link the peer's current one if it beats the old one, and closes it otherwise.
 func (p *peer) offer(l *link) {
 	old, no := p.adopt(l)
 	if no == crowding {
@@ -143,7 +143,7 @@ func (p *peer) connected() bool {
 	return p.link != nil
 }
 
-// present returns the link of the running session, or the one about to replace it, or nil if there is no session.
+// present returns the link in use, or the one about to replace it. It returns nil if no link is in use.
 func (p *peer) present() *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -209,7 +209,7 @@ func (p *peer) stop() {
 	}
 }
 
-// serve runs one session after another on the offered links, until the context ends.
+// serve uses one offered link after another, until the context ends.
 func (p *peer) serve(ctx context.Context) {
 	for {
 		select {
@@ -221,7 +221,7 @@ func (p *peer) serve(ctx context.Context) {
 	}
 }
 
-// push queues a message for the running session. It reports whether the message was queued.
+// push queues a message for the link in use. It reports whether the message was queued.
 func (p *peer) push(o *outgoing) bool {
 	p.mu.Lock()
 	q := p.queue

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// ALPN names of the supported protocols. They have the same messages, but only nodes with the newer one can follow the
-// cluster to machine level 2.
+// ALPN names of the supported protocols. They have the same messages, but only programs with the newer one support machine levels
+// above the first.
 const (
 	protocol2 = "foxmq-gossip/2"
 	protocol3 = "foxmq-gossip/3"
@@ -29,8 +29,8 @@ func (t *Transport) offered() []string {
 	return protocols
 }
 
-// Raise tells the transport that the cluster has risen to machine level 2. From now on programs that only have
-// foxmq-gossip/2 are refused, and their connections end. It may be called before Run, and again.
+// Raise tells the transport that the cluster is above the first machine level. From now on programs that only have foxmq-gossip/2
+// are refused, and their connections end. It may be called before Run, and more than once.
 func (t *Transport) Raise() {
 	t.raised.Store(true)
 	for _, p := range t.peers() {

@@ -10,8 +10,8 @@ import (
 type queue struct {
 	maxMessages, maxBytes int
 
-	ready chan struct{} // capacity 1: there may be messages
-	// direct, if not nil, writes a message without waiting, or returns false. That spares the sender a wake-up.
+	ready chan struct{} // raised when there may be messages
+	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.
 	direct func(*outgoing) bool
 
 	mu    sync.Mutex
@@ -24,8 +24,8 @@ func newQueue(maxMessages, maxBytes int) *queue {
 	return &queue{maxMessages: maxMessages, maxBytes: maxBytes, ready: make(chan struct{}, 1)}
 }
 
-// push appends a message. If the queue is full, it drops everything including the message, since a peer that lacks one
-// event cannot use those that build on it, and returns how many messages that were.
+// push appends a message. If the queue is full, it drops all messages, the new one included, and returns their number. Keeping some
+// would not help: a peer that lacks one event cannot use those that build on it.
 func (q *queue) push(o *outgoing) (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -45,17 +45,16 @@ const (
 	streamLate     quic.StreamErrorCode = 2 // no request came in time
 )
 
-// Request sends a peer a request of 1 to [MaxRequest] bytes, and returns the answer as soon as it begins. A complete
-// answer ends with io.EOF; any other error means that it was cut off. The caller must close it, and may do so early to
-// cancel the rest.
+// Request sends a peer a request of 1 to [MaxRequest] bytes, and returns the answer as soon as it begins. A complete answer ends
+// with io.EOF; any other error means that it was cut off. The caller must close the answer, and may do so early to cancel the rest.
 //
-// The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. Further requests than
-// a peer handles at a time wait here, until the context ends.
+// The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. If the peer is already handling as
+// many requests as it allows, Request waits until one ends or the context does.
 func (t *Transport) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	return t.view.Load().Request(ctx, peer, request)
 }
 
-// Request is [Transport.Request].
+// Request works like [Transport.Request], with peer as an index into this view's roster.
 func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	if len(request) == 0 || len(request) > MaxRequest {
 		return nil, fmt.Errorf("request: %w", &frameError{len(request), MaxRequest})

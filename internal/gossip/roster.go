@@ -12,29 +12,29 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Roster says with whom a transport connects, and what for.
+// Roster lists the nodes that a transport connects to, and who handles their messages and requests.
 type Roster struct {
 	// Epoch is the number of the graph whose messages are exchanged, and Domain the one under which its events are signed.
 	Epoch  uint64
 	Domain event.Domain
-	// Peers may connect, and are dialled if they have an address. Methods, Handler and Server name them by their indexes
-	// here. Their keys differ; one of them may be this node's.
+	// Peers may connect, and are dialled if they have an address. Methods, Handler and Server identify them by their index here.
+	// Their keys are distinct; one of them may be this node's.
 	Peers []membership.Member
-	// Members is how many of the first peers exchange messages. The Handler hears nothing of the others, which only ask and
-	// answer.
+	// Members is how many peers, from the start of Peers, exchange messages. The others only send and answer requests, and the
+	// Handler is not told about them.
 	Members int
 	Handler Handler
 	Server  Server // nil: requests are refused
 }
 
-// View is a transport under one roster. It goes on naming the peers and the epoch of that roster when another is in force.
+// View is a transport bound to one roster. It keeps using that roster's indexes and epoch after the roster has been replaced.
 type View struct {
 	roster Roster
 	t      *Transport
 	peers  []*peer // nil for this node
 }
 
-// seat is where a peer is in a roster.
+// seat is a peer's roster and its index in it.
 type seat struct {
 	*Roster
 	index int
@@ -42,8 +42,8 @@ type seat struct {
 
 func (s *seat) member() bool { return s.index < s.Members }
 
-// Seat puts a roster in force, before Run or while it runs. Connections with peers that are in both stay. If the handler is
-// another one, it is told of them, and the old one must not block any more.
+// SetRoster replaces the roster, before Run or while it runs. Connections to peers that are in both rosters stay. If the handler
+// changes, the new one is told of those connections, and the old one must no longer block.
 func (t *Transport) Seat(r Roster) *View {
 	t.seating.Lock()
 	defer t.seating.Unlock()
@@ -89,7 +89,7 @@ func (t *Transport) startPeers() {
 	}
 }
 
-// peers returns the peers of the roster in force, and members those of them that exchange messages. This node is nil.
+// peers returns the peers of the current roster, and members returns those that exchange messages. This node's entry is nil.
 func (t *Transport) peers() []*peer { return t.view.Load().peers }
 
 func (t *Transport) members() []*peer {
@@ -110,7 +110,8 @@ func (v *View) peer(index int) *peer {
 	return v.peers[index]
 }
 
-// introduce returns the peer's seat, whose handler then knows of the session if there is one.
+// introduce returns the peer's role. If the peer is a connected member, it first makes sure that the role's handler has been told
+// Connected.
 func (p *peer) introduce() *seat {
 	p.telling.Lock()
 	defer p.telling.Unlock()
@@ -122,7 +123,7 @@ func (p *peer) introduce() *seat {
 	return s
 }
 
-// dismiss tells the handler that knows of the session that it has ended.
+// dismiss calls Disconnected on the handler that was told Connected, if any.
 func (p *peer) dismiss() {
 	p.telling.Lock()
 	defer p.telling.Unlock()
@@ -132,8 +133,8 @@ func (p *peer) dismiss() {
 	}
 }
 
-// newcomer stands in a hello for the number of a node that is not in the founding book. Which number it has depends on a list
-// that the other side may not know yet.
+// newcomer replaces the member number in the hello of a node that is not in the founding book. Its real number depends on a list of
+// members that the other side may not know yet.
 const newcomer = math.MaxUint16
 
 // founder returns the number of the node with the key in the founding book, or newcomer.

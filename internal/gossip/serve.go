@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Limits of concurrent requests: of one peer, and of all together beside each peer's first. So no peer can keep another
-// from asking.
+// Limits on concurrent requests. Each peer may have peerRequests. Its first is always served; further ones share moreRequests with
+// all other peers. So no peer can keep another from asking.
 const (
 	peerRequests = 2
 	moreRequests = 2
@@ -155,7 +155,7 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	return s.Server.Serve(r.stream.Context(), s.index, request, r.buffer)
 }
 
-// place takes a place for a request, and returns the channel it was taken from, or nil if there is none.
+// place takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
 func (p *peer) place() chan struct{} {
 	for _, places := range []chan struct{}{p.serving, p.t.serving} {
 		select {
@@ -167,11 +167,11 @@ func (p *peer) place() chan struct{} {
 	return nil
 }
 
-// reply writes an answer in chunks, at the pacer's rate.
+// reply writes an answer in chunks, within Config.ServeRate.
 type reply struct {
 	p      *peer
 	stream *quic.Stream
-	buffer *bufio.Writer // before Write
+	buffer *bufio.Writer // collects the answer and passes it to Write
 	begun  bool          // data has been written to the stream
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Buffer sizes of one session, in bytes.
+// Buffer sizes of one link, in bytes.
 const (
 	readBuffer = 32 << 10
 	// bytes joined in one write; a larger frame is written alone, without copying
 	batchSize = 32 << 10
-	// a larger frame is left to the sender, since encoding it would delay the caller of Send
+	// a larger frame is left to the sending goroutine, since encoding it would delay the caller of Send
 	directSize = 2 << 10
 )
 
@@ -29,10 +29,10 @@ const (
 	endedBlamed               // one side found that the other breaks the protocol
 )
 
-// steady is how long a link must last for the pauses to start short again.
+// steady is how long a link must last for the dialling backoff to be reset.
 const steady = time.Second
 
-// session uses the present link until it ends, and informs the handler.
+// session exchanges messages on the current link until it ends, and informs the handler.
 func (p *peer) session() {
 	l, q := p.begin()
 	if l == nil {
@@ -62,7 +62,7 @@ func (p *peer) session() {
 	p.lost <- how
 }
 
-// begin makes the present link the one that push uses.
+// begin makes the current link the one that push uses.
 func (p *peer) begin() (*link, *queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +99,7 @@ func (p *peer) receive(l *link) error {
 			return err
 		}
 		s := p.introduce()
-		if epoch != s.Epoch || !s.member() { // the epochs are compared elsewhere, when members exchange how they stand
+		if epoch != s.Epoch || !s.member() { // dropped; members learn of each other's epochs from recovery reports
 			continue
 		}
 		m, err := event.DecodeMessage(message, s.Domain)
@@ -149,7 +149,7 @@ func (p *peer) convict(err error) {
 	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", p.shun()))
 }
 
-// denounce does the same for a well-formed message that no correct peer sends.
+// denounce counts and logs a well-formed message that no correct peer sends, and blocks the peer for a while.
 func (p *peer) denounce(err error) {
 	p.breaches.Add(1)
 	p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.shun()))

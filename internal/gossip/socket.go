@@ -36,7 +36,7 @@ func resolve(ctx context.Context, addr string, local net.Addr) ([]netip.AddrPort
 	if err != nil {
 		return nil, err
 	}
-	if len(ips) == 0 { // so it is for names below .onion, about which no server is asked
+	if len(ips) == 0 { // happens for .onion names, for which Go asks no DNS server
 		return nil, fmt.Errorf("%s has no address", host)
 	}
 	all := make([]netip.AddrPort, len(ips))

@@ -18,7 +18,7 @@ type counters struct {
 type Stats struct {
 	Inbound    int    // incoming connections and handshakes in progress
 	TurnedAway uint64 // refused for lack of room; a correct peer tries again
-	Reserved   uint64 // accepted only because of a member's reserved places
+	Reserved   uint64 // accepted only because of a member's reserve
 	Strangers  uint64 // handshakes with a key that is not another member's
 
 	// Doubles counts how often another process with this node's key was seen. While there is one, it is seen about

@@ -1,23 +1,23 @@
 // Package gossip exchanges messages between the members of an address book, over one QUIC connection per pair.
 //
-// Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the member whose key was
-// proved, whatever its address. Both then send a hello with the hash of their founding book, and nodes of different
-// clusters refuse each other. Every node dials every other one, so a pair connects even if only one can be reached; a
-// common rule decides which of two connections is kept. docs/wire.md describes the protocol.
+// Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the member whose key was proved,
+// whatever its address. Both then send a hello with the hash of their founding book, and nodes of different clusters refuse each
+// other. Every node dials every other one, so a pair connects even if only one can be reached; a common rule decides which of two
+// connections is kept. docs/wire.md describes the protocol.
 //
-// Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that
-// messages have priority.
+// Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that messages have
+// priority.
 //
-// Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus recovers lost messages
-// by comparing what the members know.
+// Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus recovers lost messages by comparing
+// what the members know.
 //
 // # Concurrency
 //
-// All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts connections, one handles
-// each new connection, one looks for other processes with this node's key, and each peer has two: one dials, the other
-// receives and calls the [Handler]. While connected, a peer has one more that sends, one that accepts requests, and one
-// for each request, which calls the [Server]. No lock is held during I/O, encoding or a call of handler or server,
-// but for those that keep Connected and Disconnected in order while the [Roster] changes.
+// All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts connections, one handles each new
+// connection, one looks for other processes with this node's key, and each peer has two: one dials, the other receives and calls the
+// [Handler]. While connected, a peer has one more that sends, one that accepts requests, and one for each request, which calls the
+// [Server]. No lock is held during I/O, encoding or a call of handler or server, except the locks that keep Connected and
+// Disconnected in order while the [Roster] changes.
 package gossip
 
 import (
@@ -51,16 +51,16 @@ type Transport struct {
 	bookHex  string
 	cert     tls.Certificate
 	instance uint64
-	strange  notice // of unknown keys
-	refused  notice // of peers that refuse this node's key
-	tooOld   notice // of programs that cannot follow the cluster
+	strange  notice // logs unknown keys
+	refused  notice // logs peers that refuse this node's key
+	tooOld   notice // logs programs that are too old for the cluster
 
-	view    atomic.Pointer[View] // of the roster in force
+	view    atomic.Pointer[View] // the view of the current roster
 	seating sync.Mutex
-	running context.Context // of Run; nil before and after it; guarded by seating
+	running context.Context // Run's context; nil before and after Run; guarded by rosterMu
 
 	home        atomic.Pointer[membership.Member] // this node in the roster
-	strangeHome notice                            // of another key at home
+	strangeHome notice                            // logs another key at this node's address
 	doubles     doubles
 
 	raised   atomic.Bool // see Raise
@@ -75,10 +75,10 @@ type Transport struct {
 	quic *quic.Transport // set by Run
 
 	mu   sync.Mutex
-	last *outgoing // of the last call of Send, guarded by mu
+	last *outgoing // the message of the last Send; guarded by mu
 
 	serving chan struct{} // a token for each request being served, except each peer's first
-	pacer   pacer         // for all answers
+	pacer   pacer         // limits the rate of all answers together
 }
 
 // New returns a transport, which does nothing before Run.
@@ -234,19 +234,21 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 	}
 }
 
-// Send queues a message for a peer without blocking. The message must not be changed any more; one sent to several
-// peers in a row is encoded once. It returns false if the message is lost, because the peer is not connected or its
-// queue overflowed and was dropped. It leaves through peer.send, or at once if it is small and nothing waits. At the other end,
-// peer.receive passes it to the node's Message. Both are in session.go.
+// Send queues a message for a peer without blocking. The message must not be changed any more; one sent to several peers in a row is
+// encoded once. Send returns false if the message is lost, because the peer is not connected or its queue overflowed and was
+// dropped.
+//
+// peer.send writes the message, unless it is small and the queue is empty; then it is written at once. At the other end,
+// peer.receive passes it to the Handler. Both are in messages.go.
 func (t *Transport) Send(to int, m *event.Message) bool { return t.view.Load().Send(to, m) }
 
-// Send is [Transport.Send].
+// Send works like [Transport.Send], with to as an index into this view's roster.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
 	return p != nil && p.push(v.t.outgoing(m, v.roster.Epoch))
 }
 
-// outgoing returns the message's outgoing, shared by consecutive calls with the same message.
+// outgoing wraps a message for the queues. Consecutive calls with the same message share one wrapper, and so one encoding.
 func (t *Transport) outgoing(m *event.Message, epoch uint64) *outgoing {
 	t.mu.Lock()
 	defer t.mu.Unlock()

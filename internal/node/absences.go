@@ -1,21 +1,21 @@
 package node
 
-// absences measures how long members have been unreachable, by this node's clock. Only time counts in which this node checked
-// regularly and had a quorum without them: a node that hung, or was cut off itself, cannot judge whether peers were away.
+// absences measures how long members have been unreachable, by this node's clock. It only counts time in which this node checked
+// regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
 type absences struct {
-	timeout int64   // ns; 0: nobody looks
-	looked  int64   // when somebody last did
-	since   []int64 // by member: from when on its absence counts; 0: it does not
+	timeout int64   // in ns; 0 turns the checks off
+	looked  int64   // time of the last check
+	since   []int64 // by slot: when the member's absence began; 0: it is not absent
 }
 
-// An absence is checked looksPerTimeout times per time-out, and counts from zero again if two checks are more than
-// timeout/longestGap apart.
+// Absences are checked checksPerTimeout times per timeout. They restart from zero if two checks are more than timeout/longestGap
+// apart.
 const (
 	looksPerTimeout = 8
 	longestGap      = 2
 )
 
-// look records which members are away now; away returns false for those that need no watching.
+// look records which members are absent now. away returns false for members that need not be watched.
 func (a *absences) look(now int64, quorum bool, away func(member int) bool) {
 	steady := now-a.looked <= a.timeout/longestGap
 	for member := range a.since {
@@ -29,12 +29,12 @@ func (a *absences) look(now int64, quorum bool, away func(member int) bool) {
 	a.looked = now
 }
 
-// over reports whether the member has been away for the time-out.
+// over reports whether the member has been absent for the whole timeout.
 func (a *absences) over(member int, now int64) bool {
 	return a.since[member] != 0 && now-a.since[member] >= a.timeout
 }
 
-// next returns when to look again; 0: nobody is away.
+// next returns the time of the next check, or 0 if nobody is absent.
 func (a *absences) next() int64 {
 	for _, since := range a.since {
 		if since != 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
-// assembled is the node as its Assembly sees it.
+// assembled adapts a Node to the interface recovery.Node.
 type assembled struct{ *Node }
 
 func (n *Node) newAssembly() *recovery.Assembly {
@@ -21,11 +21,11 @@ func (n *Node) newAssembly() *recovery.Assembly {
 	})
 }
 
-// maxBeginning bounds the encoding of a consensus snapshot without events, in bytes.
+// maxBeginning bounds the encoded size of a consensus snapshot without events, in bytes.
 const maxBeginning = 4 << 10
 
-// seeded returns the round of the last checkpoint if foxmq restore --new-cluster made that, or else 0. No other checkpoint of the
-// first epoch is without events.
+// seeded returns the round of the last checkpoint if foxmq restore --new-cluster wrote it, and 0 otherwise. In the first epoch, only
+// such a checkpoint has no events.
 func (n *Node) seeded() uint64 {
 	if n.epoch > 0 || len(n.found.Base) > maxBeginning {
 		return 0
@@ -45,7 +45,7 @@ func (n assembled) Fail(err error)                     { n.fail(err) }
 
 func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
 	n.calls.Do(ctx, n.over, func(a *applier.Applier) {
-		if ok = n.backlog.Bytes() == 0; ok { // else it may be in the middle of a round
+		if ok = n.backlog.Bytes() == 0; ok { // with a backlog, the applier may be in the middle of a round
 			p, _ := n.beginning(a)
 			round, _ = a.Round()
 			state = p.Digest()

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// orderedWithin is how long a backup waits for the cluster to order something, and checkpointWithin how long then for a
-// checkpoint. There may be only one in 10 s.
+// A backup waits orderedWithin for the cluster to order a transaction, and then checkpointWithin for a checkpoint. Checkpoints can
+// be 10 s apart.
 const orderedWithin, checkpointWithin = 10 * time.Second, time.Minute
 
 // Backup writes a backup of the cluster: the next certified checkpoint that contains everything that was acknowledged on any node
@@ -32,7 +32,7 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	n.cfg.Logger.Info("writing a backup", zap.Uint64("round", c.round), zap.Uint64("records", c.Count),
 		zap.Duration("waited", time.Since(begun)))
 	records := func(f func(key, value []byte) error) error {
-		defer c.Close() // the history may take hours, and an open checkpoint holds up purges and the growth of the state file
+		defer c.Close() // writing the history may take hours, and an open checkpoint blocks purges and the growth of the state file
 		return c.each(f)
 	}
 	if err := of.Write(ctx, to, n.notes.Links, c.offer(), records); err != nil {
@@ -54,7 +54,7 @@ func (n *Node) awaitAll(ctx context.Context) (*certified, error) {
 		c, err := n.await(ctx, round)
 		switch {
 		case errors.Is(err, errNothing) && ctx.Err() == nil:
-			continue // await gives up earlier
+			continue // awaitCertified has a shorter timeout
 		case err != nil:
 			return nil, fmt.Errorf("no certified checkpoint within %v: %w", checkpointWithin, err)
 		}

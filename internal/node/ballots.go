@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
-// snapshotEvery is the number of rounds after which the members compare their states, and a node may start again. It must be the
-// same on all members.
+// snapshotEvery is the number of rounds between two snapshots. At each one the members compare their states, and a node may write a
+// checkpoint. It must be the same on all members.
 const snapshotEvery = 32
 
 // ballots holds the latest votes of each member on its state.
@@ -23,11 +23,11 @@ const snapshotEvery = 32
 // Concurrency: safe for use by many goroutines.
 type ballots struct {
 	self   int
-	enough int // votes for a certificate
+	enough int // how many votes make a certificate
 	faults int // how many members may be Byzantine
 
 	mu    sync.Mutex
-	votes [][]event.Vote // by member, ascending by round; guarded by mu
+	votes [][]event.Vote // by slot, sorted by round; guarded by mu
 
 	positions atomic.Pointer[[]*checkpoint.Position] // see Node.positions
 }
@@ -39,8 +39,8 @@ func newBallots(self, members int) *ballots {
 	}
 }
 
-// add stores a vote with a valid signature, in place of an earlier one on the same round. If a member has votes on too many
-// rounds, the oldest is dropped.
+// add stores a vote whose signature the caller has verified. It replaces the member's earlier vote on the same round. If a member
+// has votes on too many rounds, its oldest is dropped.
 func (b *ballots) add(v event.Vote) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,7 +57,7 @@ func (b *ballots) add(v event.Vote) {
 	b.votes[v.Creator] = list
 }
 
-// search finds the place of the vote on a round.
+// search returns the index at which the vote on a round is, or would be inserted.
 func search(votes []event.Vote, round uint64) (at int, found bool) {
 	return slices.BinarySearchFunc(votes, round, func(v event.Vote, round uint64) int { return cmp.Compare(v.Round, round) })
 }
@@ -86,7 +86,7 @@ func (b *ballots) certificate(round uint64, digest [sha256.Size]byte) []event.Vo
 	return b.atLeast(b.enough, round, digest)
 }
 
-// atLeast returns the votes for that state at the round if they are so many, else nil.
+// atLeast returns the votes for that state at the round, or nil if there are fewer than enough.
 func (b *ballots) atLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -107,7 +107,7 @@ func (b *ballots) own() []checkpoint.OwnVote {
 	return list
 }
 
-// signed returns the same with their signatures, to be sent to a peer.
+// signed returns this node's votes with their signatures, to be sent to a peer.
 func (b *ballots) signed() []event.Vote {
 	if b.self < 0 {
 		return nil
@@ -117,13 +117,13 @@ func (b *ballots) signed() []event.Vote {
 	return slices.Clone(b.votes[b.self])
 }
 
-// verdict is how a node's state compares with the votes of the others.
+// verdict says how a node's state compares with the votes of the others.
 type verdict int
 
 const (
-	agreed   verdict = iota // or too few votes to tell
+	agreed   verdict = iota // all votes match, or there are too few to tell
 	disputed                // a member voted for another state
-	outvoted                // more than f members, and more than agree, voted for the same other state
+	outvoted                // one other state has more than f votes, and more than this node's state
 )
 
 // judge compares this node's state at the round with those of the others.
@@ -153,7 +153,7 @@ func (b *ballots) judge(round uint64) verdict {
 	return disputed
 }
 
-// vote casts this node's vote on its state at a round and tells all peers.
+// vote signs this node's vote on its state at a round, and sends it to all peers.
 func (n *Node) vote(round uint64, digest [sha256.Size]byte) {
 	if !n.member() {
 		return
@@ -168,7 +168,7 @@ func (n *Node) vote(round uint64, digest [sha256.Size]byte) {
 	n.compare(round)
 }
 
-// tellAll sends votes of this node to all peers. The loop repeats those that are lost.
+// tellAll sends votes of this node to all peers. The loop resends them if they are dropped.
 func (n *Node) tellAll(votes []event.Vote) {
 	m := &event.Message{Votes: votes}
 	for peer := range n.peers {
@@ -186,7 +186,7 @@ func (n *Node) tellVotes(peer int) {
 	}
 }
 
-// hearVotes stores a peer's own votes. It runs on the peer's goroutine.
+// hearVotes verifies and stores the votes that a peer has cast. It runs on the peer's goroutine.
 func (n *Node) hearVotes(from int, votes []event.Vote) error {
 	for i := range votes {
 		v := &votes[i]
@@ -220,7 +220,7 @@ func (n *Node) compare(round uint64) {
 				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case outvoted:
-		if round == 0 || round != n.seeded() { // a restored backup is not wrong because others were restored from another one
+		if round == 0 || round != n.seeded() { // a restored backup is not wrong just because others were restored from a different one
 			n.fail(n.divergence(round))
 		}
 	}

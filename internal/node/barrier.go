@@ -16,8 +16,8 @@ type passage struct {
 	outcome replica.Outcome
 }
 
-// barrier returns when everything that was acknowledged on any node before the call has been applied here, and up to which
-// index that is. What was acknowledged is in a decided round, and an event that is made now comes in a later one.
+// barrier waits until this node has applied everything that any node acknowledged before the call, and returns the index reached.
+// That works because acknowledged transactions are in decided rounds, and a new event is ordered in a later round.
 func (n *Node) barrier(ctx context.Context) (index uint64, err error) {
 	p, err := n.order(ctx, &replica.Tick{})
 	return p.index, err
@@ -41,18 +41,18 @@ func (n *Node) order(ctx context.Context, cmd replica.Command) (p passage, err e
 	}
 }
 
-// pass reports a barrier that has been applied.
+// pass passes the result of an applied command to the goroutine that waits for it.
 func (n *Node) pass(b barrier, r *replica.Result) {
 	b <- passage{r.Index, r.Outcome}
 	r.Token = replica.Token{}
 	n.barriers.Add(-1)
 }
 
-// Drain returns when everything that was submitted on this node, or acknowledged on any node, before the call has been applied
-// here: a copy of the data directory of the stopped node then contains it. It returns early if there is no quorum, or when ctx is
+// Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. A copy
+// of the data directory, taken after the node stops, then contains all of it. Drain returns early without a quorum, or when ctx is
 // done.
 func (n *Node) Drain(ctx context.Context) {
-	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // is ordered after all that
+	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // is ordered after all earlier transactions
 	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {
 		select {
 		case <-ctx.Done():

@@ -19,12 +19,12 @@ const retryCheckpoint = time.Second
 // job is a checkpoint that the applier has made and the checkpointer writes.
 type job struct {
 	segment uint64
-	level   uint64 // of the machine
+	level   uint64 // the state machine's level
 	base    *driver.Snapshot
 	meta    []byte
 	changes map[string][]byte
-	full    bool               // changes has all records
-	kept    checkpoint.OwnVote // the vote on its position
+	full    bool               // changes holds all records, not only the changed ones
+	kept    checkpoint.OwnVote // this node's vote on the checkpoint
 }
 
 // checkpointer is the goroutine that writes checkpoints. There is at most one job at a time.
@@ -62,7 +62,7 @@ func (c *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// giveBack adds the changes that were not written to the later ones, after run has returned.
+// giveBack merges the changes that were not written into later, whose newer values win. Call it after run has returned.
 func (c *checkpointer) giveBack(later map[string][]byte) {
 	if len(c.jobs) > 0 {
 		c.left = (<-c.jobs).changes
@@ -74,11 +74,11 @@ func (c *checkpointer) giveBack(later map[string][]byte) {
 	}
 }
 
-// lookEvery is how often the checkpointer calls look, and checks for erasures.
+// lookEvery is how often the checkpointer calls forceIfNeeded and checks for erasures.
 const lookEvery = time.Second
 
-// look causes a checkpoint if the state on the disk is damaged, or many changes wait in memory: an idle cluster makes none. It returns
-// when to check again.
+// look makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle cluster
+// writes no checkpoints. It returns the time until the next check.
 func (c *checkpointer) look() time.Duration {
 	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.node.unwritten.Load() {
 		return lookEvery
@@ -114,8 +114,8 @@ func (c *checkpointer) write(ctx context.Context, j *job) bool {
 	}
 }
 
-// failed logs that a checkpoint could not be written. A damaged state accepts no checkpoint. If the other members can do
-// without this node, it stops, so that the data directory is set aside and fetched from them.
+// failed handles a checkpoint that could not be written. No checkpoint can be added to a damaged state file. So if the cluster
+// tolerates a missing member, the node stops; its data directory is then set aside, and the state is fetched from the peers.
 func (c *checkpointer) failed(err error) {
 	n := c.node
 	if damage := (*store.CorruptError)(nil); errors.As(err, &damage) && n.ballots.faults > 0 {
@@ -127,11 +127,12 @@ func (c *checkpointer) failed(err error) {
 	}
 }
 
-// certifiedWithin is how long a checkpoint waits for its certificate before it is written without.
+// certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
 const certifiedWithin = time.Second
 
-// certify returns the certificate that is stored with a checkpoint, or nil if votes are missing. It matters when all members
-// start from copies of their directories: none may then have a state on which the others still vote.
+// certify waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
+// needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
+// same round.
 func (n *Node) certify(ctx context.Context, of checkpoint.OwnVote) []byte {
 	for end := time.Now().Add(certifiedWithin); ; {
 		if votes := n.ballots.certificate(of.Round, of.Digest); votes != nil {

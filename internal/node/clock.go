@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// SystemTime converts a time of the machine (replica.Result.Time) to that of the system's clock.
+// SystemTime converts a time of the state machine (replica.Result.Time) to a time of the system clock.
 func (n *Node) SystemTime(at int64) time.Time {
 	return time.Unix(0, n.cfg.Clock.System(at+n.applied.Gaps.Load())).UTC()
 }
@@ -18,14 +18,14 @@ const ClockTolerance = 10 * time.Second
 
 // clocks compares the system's clock with those of the other members.
 type clocks struct {
-	ahead atomic.Pointer[time.Duration] // of the members' median; nil: too few have said what theirs shows
-	off   bool                          // what was last logged; compare's own
+	ahead atomic.Pointer[time.Duration] // how far this clock is ahead of the members' median; nil: too few clocks are known
+	off   bool                          // the last log line said that the clock is wrong; only compare uses it
 }
 
-// compare updates ahead from how far each member's clock is ahead of this node's, nil if unknown. Of two medians the later one
-// counts, as for the cluster's time.
+// compare updates ahead. members says how far each member's clock is ahead of this node's, with nil for unknown. For an even count
+// the later of the two middle values is used, as it is for the consensus time.
 func (c *clocks) compare(members []*time.Duration, quorum int, log *zap.Logger) {
-	known := []time.Duration{0} // this node's
+	known := []time.Duration{0} // this node's own clock
 	for _, m := range members {
 		if m != nil {
 			known = append(known, *m)

@@ -6,11 +6,11 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// keyInUse is the reason of Ready when another process has made events with this node's key.
+// keyInUse is the reason that Ready gives when another process has made events with this node's key.
 const keyInUse = "another process signs with this node's key"
 
-// askDouble tells the driver that another process uses this node's key, if that process may have made an own event that is new
-// to this node.
+// askDouble tells the driver that another process uses this node's key. It does so only if the transport has seen such a process,
+// and the driver has received an event with this node's signature that it did not make.
 func (l *loop) askDouble() {
 	p := l.node.picture.Load()
 	if p != nil && p.Foreign && p.State != driver.Doubled && l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {

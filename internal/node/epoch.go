@@ -20,14 +20,14 @@ import (
 var (
 	// ErrEpoch: the caller must start the node again, in the new epoch.
 	ErrEpoch = recovery.ErrEpoch
-	// ErrPast: the epoch began with another state than this node's disk has. The caller must set the data directory aside and start
-	// the node again without it.
+	// ErrPast: the new epoch began with a state that differs from the one on this node's disk. The caller must set the data
+	// directory aside and start the node again without it.
 	ErrPast = errors.New("the cluster continued without this node, from another state")
 	// ErrHistories: the others started again without data. An operator must decide which data to keep.
 	ErrHistories = recovery.ErrHistories
 )
 
-// openEpoch determines the epoch of the node: that of its data, or without data the latest in its notes.
+// openEpoch determines the node's epoch. That is the epoch of its data or, if it has none, the latest epoch in its notes.
 func (n *Node) openEpoch() (err error) {
 	if n.cfg.Disk == nil {
 		return nil
@@ -56,15 +56,15 @@ func (n *Node) openEpoch() (err error) {
 	return nil
 }
 
-// Epoch returns the number of the present epoch and the domain of its events.
+// Epoch returns the number of the current epoch and the domain of its events.
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
-// bare reports whether the node has no data of an epoch that others have begun. It must fetch a checkpoint first.
+// bare reports whether the node lacks the state with which the current epoch began. It must then fetch a checkpoint first.
 func (n *Node) bare() bool {
 	return n.behind || n.found.Empty && (n.epoch > 0 || n.cfg.Expected != nil && n.cfg.Expected.Number > 1)
 }
 
-// past returns where the data was that this node has lost, or "" if it is new or has data.
+// past returns the location of the data that this node has lost, or "" if the node is new or has data.
 func (n *Node) past() string {
 	if !n.found.Empty {
 		return ""
@@ -75,8 +75,8 @@ func (n *Node) past() string {
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
 func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
-// cross begins the next epoch with the restored state, if that is the one that the members have sealed. It returns ErrEpoch
-// when the disk has it.
+// cross begins the next epoch with the state restored from disk, if that is the state which the members have sealed. It returns
+// ErrEpoch once the first checkpoint of the new epoch is written.
 func (n *Node) cross(a *applier.Applier) error {
 	p, base := n.beginning(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
@@ -99,7 +99,7 @@ func (n *Node) begin(a *applier.Applier, p *checkpoint.Position, base *driver.Sn
 	m := p.Meta(nil)
 	err = n.cfg.Disk.Commit(store.Checkpoint{
 		Segment: segment, Base: base.Append(nil), Meta: m.Append(nil), Changes: a.Changes(), Begins: true,
-		Untrimmed: n.Restored(), // clients wait; the next node removes the old graph
+		Untrimmed: n.Restored(), // clients are waiting, so the next Node removes the old log
 	})
 	if err != nil {
 		return fmt.Errorf("write the initial state of the epoch: %w", err)
@@ -107,8 +107,8 @@ func (n *Node) begin(a *applier.Applier, p *checkpoint.Position, base *driver.Sn
 	return nil
 }
 
-// write stores notes on the disk. SetEpoch keeps out programs that do not support epochs: they would make events in an epoch
-// that is over.
+// write stores the epoch notes on disk. SetEpoch locks out programs that do not support epochs: they would make events in an epoch
+// that has ended.
 func (n *Node) write(notes *epoch.Notes) error {
 	if err := n.cfg.Disk.SetEpoch(notes.Sealed || notes.Number() > 0); err != nil {
 		return err

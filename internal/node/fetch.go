@@ -18,8 +18,8 @@ import (
 // fetchPause is how long a node waits between two rounds of asking its peers.
 const fetchPause = time.Second
 
-// fetch reads a peer's log whenever the node needs one, and fetches a checkpoint whenever it is lost. It returns ErrInstalled
-// when a checkpoint is on the disk. Without a disk it does nothing.
+// fetch reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
+// once a checkpoint is on the disk. Without a disk it does nothing.
 func (n *Node) fetch(ctx context.Context) error {
 	for {
 		select {
@@ -27,7 +27,7 @@ func (n *Node) fetch(ctx context.Context) error {
 			return nil
 		case <-n.strays:
 		}
-		if n.cfg.Disk == nil || n.assembly.Resettled() { // other data must not replace a restored backup unasked
+		if n.cfg.Disk == nil || n.assembly.Resettled() { // only the operator may replace a restored backup with other data
 			continue
 		}
 		if err := n.fetchFromAny(ctx); err != nil {
@@ -43,7 +43,7 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 	defer func() { n.turn++ }()
 	n.follow(ctx)
 	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.follow(ctx) {
-		alone := n.outside() != "" && n.connected.Load() == 0 // as a newcomer is until it is let in
+		alone := n.outside() != "" && n.connected.Load() == 0 // normal for a newcomer until a member admits it
 		for _, peer := range n.toAsk() {
 			if !n.lost() {
 				break
@@ -68,11 +68,11 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 	return nil
 }
 
-// toAsk returns the peers to ask. The order changes each time. Otherwise a malicious peer that always came first
-// could keep this node busy with old certified checkpoints, or with logs that are just long enough.
+// toAsk returns the peers to ask, in an order that changes each time. A malicious peer that always came first could keep this node
+// busy with old certified checkpoints, or with logs that help only a little.
 func (n *Node) toAsk() (peers []int) {
 	all := len(n.peers)
-	if n.bare() && n.epoch > 0 { // those that have just left may be the only ones with the state
+	if n.bare() && n.epoch > 0 { // members that have just left may be the only ones with the state
 		all += len(n.lists[n.epoch-1].Without(n.list))
 	}
 	for i := range all {
@@ -100,7 +100,7 @@ func (n *Node) lost() bool {
 	return p != nil && n.lostIn(p.State, p.Pending)
 }
 
-// lostIn reports whether the node needs a log or a checkpoint if its driver is in that state and decides that round.
+// lostIn reports whether the node needs a peer's log or checkpoint, given its driver's state and the round being decided.
 func (n *Node) lostIn(s driver.State, pending uint64) bool {
 	switch {
 	case n.left || n.ended() || n.early():
@@ -111,7 +111,7 @@ func (n *Node) lostIn(s driver.State, pending uint64) bool {
 	return s == driver.Lost || n.bare() || n.assembly.Barred()
 }
 
-// active reports whether the node takes part, as far as it knows, or would if it were allowed to.
+// active reports whether the node makes events, or is caught up and only held back from making them.
 func (n *Node) active() bool {
 	p := n.picture.Load()
 	return p != nil && (p.State == driver.Active || p.State == driver.Waiting)
@@ -129,7 +129,7 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 	if err != nil {
 		return fmt.Errorf("check the offer: %w", err)
 	}
-	p.Epoch = n.epoch // the votes say so, whatever the peer does
+	p.Epoch = n.epoch // the votes were verified for this epoch, whatever the peer claims
 	if p.Round < round {
 		return fmt.Errorf("check the offer: %w", errBackwards)
 	}
@@ -162,8 +162,8 @@ func (n *Node) requestOffer(ctx context.Context, peer int, round uint64) (*check
 	return checkpoint.ReadOffer(bufio.NewReader(answer), n.domain)
 }
 
-// fetchRecords fetches the records that the import lacks, and verifies all of them. Records that are not the certified ones are
-// deleted.
+// fetchRecords fetches the records that the import lacks, and verifies all of them. If they do not match the certificate, it deletes
+// them.
 func (n *Node) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
 	after, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
@@ -174,11 +174,11 @@ func (n *Node) fetchRecords(ctx context.Context, peer int, i *store.Import, reco
 		return err
 	}
 	defer answer.close()
-	var refused error // by the disk
+	var refused error // set if the disk refuses a record
 	add := func(key, value []byte) error { refused = i.Add(key, value); return refused }
 	if err := checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add); refused != nil {
-		// They may be a malicious peer's, and fill the disk. A transfer of the same checkpoint from another peer would
-		// otherwise resume after them.
+		// The records may come from a malicious peer and have filled the disk. If they were kept, a transfer of the same checkpoint
+		// from another peer would resume after them.
 		return errors.Join(err, i.Discard())
 	} else if err != nil {
 		return err

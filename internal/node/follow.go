@@ -23,18 +23,18 @@ const (
 	pieceBytes  = 1 << 20
 	// maxEvent bounds an event in a log, in bytes. One with the largest payload and the most parents is smaller.
 	maxEvent = 18 << 20
-	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach more, about the
-	// bytes that arrive while its signature is verified.
+	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach extra bytes, roughly
+	// what arrives while its signature is verified.
 	idleLog  = 512 << 20
 	idleEach = 4 << 10
-	// farBehind is a number of rounds. A log whose events are older than this node needs by so many is not read on, since what
-	// peers pushed meanwhile may have moved the node past it. If a log has moved the node by so many, it is asked for again.
+	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than it needs,
+	// because gossip has meanwhile moved it further. And it asks for a log again if the last one advanced it this much.
 	farBehind = 64
-	// caughtPatience is how long a node without Config.Prove must seem to take part, in ns, before it stops reading a log.
+	// caughtPatience is how long a node without Config.Prove must be active before it stops reading a log, in ns.
 	caughtPatience = int64(time.Second)
 )
 
-// Why a peer's log is not read on.
+// Reasons to stop reading a peer's log.
 var (
 	errForged = errors.New("an event is not signed by its creator")
 	errOld    = errors.New("an event is older than requested")
@@ -56,11 +56,11 @@ func (n *Node) follow(ctx context.Context) {
 }
 
 // needsLog reports whether this node lacks events that peers may no longer have in memory: it is lost, or it has installed a
-// checkpoint. In the second case it may seem to take part until a peer's push shows how far behind it is.
+// checkpoint. After an installation it may look active until a peer's message shows how far behind it is.
 func (n *Node) needsLog() bool { return !n.bare() && (n.lost() || n.installed.Load()) }
 
-// followOn reads a peer's log, and then what the peer has written meanwhile, until this node takes part or is not far behind.
-// Under load, what is missing after a long log would otherwise soon be too much to ask for.
+// followOn reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so much
+// during one long read that gossip alone could not close the gap.
 func (n *Node) followOn(ctx context.Context, peer int) error {
 	for {
 		before := n.picture.Load().Pending
@@ -69,7 +69,7 @@ func (n *Node) followOn(ctx context.Context, peer int) error {
 			return err
 		}
 		if err == nil {
-			rest(ctx, fetchPause) // for the driver to process the last events
+			rest(ctx, fetchPause) // lets the driver process the last events
 		}
 		after := n.picture.Load().Pending
 		if after == before && !n.active() {
@@ -114,11 +114,11 @@ type follower struct {
 	node     *Node
 	peer     int
 	birth    uint64 // the lowest birth round that was asked for
-	target   uint64 // the round that the peer was deciding, as it says
+	target   uint64 // the round that the peer claims to be deciding
 	begin    uint64 // the round that this node was deciding at the start
-	pending  uint64 // the round that it is deciding now
+	pending  uint64 // the round that this node is deciding now
 	idle     int    // bytes read since pending last changed
-	caught   int64  // since when this node seems to take part, in ns; 0: it does not
+	caught   int64  // since when this node has been active, in ns; 0: it is not
 	progress checkpoint.Progress
 }
 
@@ -139,8 +139,8 @@ func (f *follower) read(ctx context.Context, in *bufio.Reader) error {
 	return ctx.Err()
 }
 
-// caughtUp reports whether this node takes part again. Before peers have pushed anything it may seem so although the node is
-// far behind, and on a busy machine that can take long. But then its transactions are not ordered.
+// caughtUp reports whether this node takes part again. Being active is not enough: a node that is far behind looks active until a
+// peer's message arrives, which can take long under load. The proof is that its transactions are ordered.
 func (f *follower) caughtUp() bool {
 	n := f.node
 	if !n.active() {
@@ -187,7 +187,7 @@ func (f *follower) take(ctx context.Context, events []*event.Event) error {
 	return nil
 }
 
-// readPiece reads those events of an answer that have come, at least one, and reports whether more may follow.
+// readPiece reads the events that have arrived, waiting for at least one, and reports whether more may follow.
 func readPiece(in *bufio.Reader, domain event.Domain) (events []*event.Event, more bool, err error) {
 	for size := 0; len(events) < pieceEvents && size < pieceBytes && (size == 0 || in.Buffered() > 0); {
 		b, err := codec.ReadBlock(in, maxEvent)

@@ -17,7 +17,7 @@ func (n *Node) Absent() []int {
 	return nil
 }
 
-// Found is assembly.Assembly.Found.
+// Found lets the node go on without the members that it waits for, and returns them. See recovery.Coordinator.Found.
 func (n *Node) Found() (without []int, err error) { return n.assembly.Found() }
 
 // foundingPatience is how long a node waits before it logs which members are missing. The nodes of a new cluster seldom start
@@ -30,7 +30,7 @@ type foundingLog struct {
 	done bool
 }
 
-// show logs the absent members when that is due.
+// show logs the absent members once foundingPatience has passed.
 func (f *foundingLog) show(absent []int, now int64, log *zap.Logger) {
 	switch {
 	case len(absent) == 0 || f.done:

@@ -7,12 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// History records the ordered stream; *history.Store is one.
+// History records the ordered stream. *history.Store implements it.
 type History interface {
 	// Resume is called first, with the state of the last checkpoint.
 	Resume(m *replica.Machine)
 	applier.History
-	// Sync is called before a checkpoint is written, since what precedes it is never replayed.
+	// Sync is called before a checkpoint is written, because transactions before a checkpoint are never replayed.
 	Sync(ctx context.Context)
 	// LastErasure returns the index of the latest transaction that erased a message, or 0.
 	LastErasure() uint64

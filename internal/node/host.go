@@ -15,31 +15,31 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// boot is what the nodes of one start share. A Node is a member of one list; when the members change, the next one takes over
-// the machine and all of this, so that clients notice nothing but a pause.
+// boot is the state that lasts from the start of a node to its stop. A Node belongs to one list of members. When the members change,
+// the next Node takes over this state and the state machine, so clients only notice a pause.
 type boot struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
 	pool    *txpool.Pool
 	graph   *graph.Recorder
 	applied *applier.Progress
 	calls   applier.Calls
-	wakes   chan struct{} // capacity 1: something happened that the loop should look at
-	over    chan struct{} // closed when the last node has stopped
+	wakes   chan struct{} // wakes the loop
+	over    chan struct{} // closed when the last Node has stopped
 
-	proof    proof                    // that the cluster orders what this node submits
-	level    atomic.Uint64            // of the machine
-	deadline atomic.Pointer[deadline] // after the applier's last batch; nil: nothing will fall due
-	stale    atomic.Uint64            // own events that went stale
-	disputes atomic.Uint64            // votes by which a member disagreed with this node or others
+	proof    proof                    // whether the cluster orders what this node submits
+	level    atomic.Uint64            // the state machine's level
+	deadline atomic.Pointer[deadline] // the state machine's next deadline; nil: it has none
+	stale    atomic.Uint64            // count of own events that went stale
+	disputes atomic.Uint64            // count of votes on which members disagreed
 	restored atomic.Bool              // the data on disk has been read
 
-	verdict     atomic.Pointer[liveness.Verdict] // on who does not keep up; never nil
+	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up; never nil
 	staleNumber atomic.Uint64                    // 1 + the number of the pool's oldest transaction when an own event last went stale
 	probeNumber atomic.Uint64                    // 1 + the number of the last probe
 
-	ticking    atomic.Bool  // a tick of this node is not applied yet; set by the loop, reset by the applier
-	suspecting atomic.Int32 // suspicions of this node that are not applied yet; added by the loop, subtracted by the applier
-	barriers   atomic.Int32 // barriers that are not applied yet; subtracted by the applier
+	ticking    atomic.Bool  // a tick is submitted and not applied yet; set by the loop, reset by the applier
+	suspecting atomic.Int32 // suspicions submitted and not applied yet; raised by the loop, lowered by the applier
+	barriers   atomic.Int32 // barriers submitted and not applied yet; lowered by the applier
 }
 
 func newBoot(cfg *Config) *boot {
@@ -51,7 +51,7 @@ func newBoot(cfg *Config) *boot {
 	return b
 }
 
-// Host runs one Node after the other as the members change. Its methods are those of the present one.
+// Host runs one Node after another as the members change. Its methods pass calls on to the current Node.
 //
 // Concurrency: safe for use by many goroutines.
 type Host struct {
@@ -71,7 +71,8 @@ func NewHost(cfg Config, network Network) (*Host, error) {
 	return h, nil
 }
 
-// Run is Node.Run for all lists of members. It returns membership.ErrRemoved when the cluster needs this node no more.
+// Run runs the Node of each list of members in sequence. It returns membership.ErrRemoved when this node has been removed and the
+// cluster no longer needs it.
 func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	for n := h.Node(); ; h.present.Store(n) {
 		if err := n.Run(ctx, nil, consumer); n.next == nil {
@@ -81,37 +82,37 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	}
 }
 
-// Node returns the node of the present list.
+// Node returns the Node of the current list of members.
 func (h *Host) Node() *Node { return h.present.Load() }
 
-// Ready is Node.Ready.
+// Ready reports whether the node serves clients in full, and if not, why not.
 func (h *Host) Ready() (ready bool, reason string) { return h.Node().Ready() }
 
-// Stalled is Node.Stalled.
+// Stalled reports whether ordering has stopped, for lack of a quorum or for good.
 func (h *Host) Stalled() bool { return h.Node().Stalled() }
 
-// Idle is Node.Idle.
+// Idle reports whether the node has applied all transactions that it knows of.
 func (h *Host) Idle() bool { return h.Node().Idle() }
 
-// Status is Node.Status.
+// Status returns the node's current status.
 func (h *Host) Status() Status { return h.Node().Status() }
 
-// SystemTime is Node.SystemTime.
+// SystemTime converts a time of the state machine to a time of the system clock.
 func (h *Host) SystemTime(at int64) time.Time { return h.Node().SystemTime(at) }
 
-// Absent is Node.Absent.
+// Absent returns the members that the node waits for before it founds the cluster.
 func (h *Host) Absent() []int { return h.Node().Absent() }
 
-// Found is Node.Found.
+// Found lets the node go on without the members that it waits for, and returns them.
 func (h *Host) Found() (without []int, err error) { return h.Node().Found() }
 
-// LeaveOut is Node.LeaveOut.
+// LeaveOut records that the operator agrees to raise the machine level without these members.
 func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members) }
 
-// Drain is Node.Drain.
+// Drain waits until the node has applied everything submitted or acknowledged before the call.
 func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
 
-// Confirm returns nil once the cluster has ordered a command of this node, or why it does not.
+// Confirm waits until the cluster has ordered a command of this node. The error says why that did not happen.
 func (h *Host) Confirm(ctx context.Context) error {
 	if ready, reason := h.Ready(); !ready {
 		return errors.New(reason)
@@ -122,10 +123,10 @@ func (h *Host) Confirm(ctx context.Context) error {
 	return nil
 }
 
-// Backup is Node.Backup. It begins again if the members change while it waits for a checkpoint.
+// Backup writes a backup of the cluster. It starts over if the members change while it waits for a checkpoint.
 func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
-		err := h.Node().Backup(ctx, of, to) // ErrStopped comes only before anything is written
+		err := h.Node().Backup(ctx, of, to) // ErrStopped is only returned before anything is written
 		if !errors.Is(err, ErrStopped) || closed(h.over) || !rest(ctx, nudgeEvery) {
 			return err
 		}

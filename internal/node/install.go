@@ -30,7 +30,7 @@ func (n *Node) handOver(ctx context.Context, i *installation) error {
 	}
 }
 
-// Why a checkpoint that was fetched is not installed.
+// Reasons not to install a fetched checkpoint.
 var (
 	errBackwards = errors.New("checkpoint is not newer than local state")
 	errFound     = errors.New("missing events are available from peers again")
@@ -54,7 +54,7 @@ func (l *loop) install(i *installation) bool {
 	return err == nil
 }
 
-// installable returns why a checkpoint is not useful any more, or nil.
+// installable returns nil if the checkpoint is still useful, and otherwise the reason why not.
 func (l *loop) installable(i *installation) error {
 	switch {
 	case !l.node.lostIn(l.driver.State(), l.driver.Engine().Pending()):

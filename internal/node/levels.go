@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// askEvery is the longest pause until this node asks its peers again which levels they support. The pause is shorter if the
-	// cluster may rise soon, but not below askSoonest.
+	// askEvery is the longest pause before this node asks its peers again which levels they support. The pause is shorter if the
+	// level may be raised soon, but never below askSoonest.
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.
 	answerWithin = 5 * time.Second
-	// turnEvery is how much longer each member waits before it raises the level than the one before it in the address book.
+	// turnEvery staggers the members, in ns: each waits this much longer than the one in the slot before it until it raises the
+	// level.
 	turnEvery = int64(15 * time.Second)
-	// settled is the delay after the start before the log names the members that the cluster waits for.
+	// settled is how long after the start the log first names the members that hold the level back, in ns.
 	settled = int64(15 * time.Second)
 )
 
@@ -33,7 +34,7 @@ const (
 // Concurrency: safe for use by many goroutines.
 type levels struct {
 	node *Node
-	held bool // this node prevents the rise
+	held bool // this node is configured to keep the level from being raised
 	youth
 
 	begun int64
@@ -42,9 +43,9 @@ type levels struct {
 
 	mu     sync.Mutex       // taken after promise.mu
 	roster *level.Roster    // guarded by mu
-	clocks []*time.Duration // by member: how far its clock is ahead; nil: unknown; guarded by mu
+	clocks []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
 	told   string           // the last log line about the next level; guarded by mu
-	lacks  []int            // the members that did not promise when this node last asked all; guarded by mu
+	lacks  []int            // the slots that gave no promise in the last attempt; guarded by mu
 }
 
 func newLevels(n *Node) *levels {
@@ -90,8 +91,8 @@ func (v *levels) run(ctx context.Context) error {
 	}
 }
 
-// askAll asks all peers at once. It fails if so many are at a level that this program does not support that one of them is
-// correct.
+// askAll asks all peers at once. It fails if more than f of them, so at least one correct member, are at a level that this program
+// does not support.
 func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -122,15 +123,15 @@ func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
 	defer v.mu.Unlock()
 	if err != nil {
 		v.clocks[peer] = nil
-		return false // its earlier answer expires
+		return false // the peer's earlier answer expires by itself
 	}
 	v.roster.Hear(peer, s.Speaker, v.node.cfg.Now())
 	v.clocks[peer] = s.clock
 	return s.level > level.Highest
 }
 
-// due returns the level to which this node should raise the cluster now, if any. The first member does it, and the next one a
-// little later if the first did not.
+// due returns the level to which this node should raise the cluster now, if any. The member in the first slot tries first; the next
+// one tries a little later if nothing has happened.
 func (v *levels) due() (next uint64, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -141,7 +142,7 @@ func (v *levels) due() (next uint64, ok bool) {
 	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*turnEvery
 }
 
-// carry collects the promises of all members and submits them. If one is missing, it is tried again later.
+// carry collects the level promises of all members and submits them. If a promise is missing, run tries again later.
 func (v *levels) carry(ctx context.Context, next uint64) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -157,7 +158,7 @@ func (v *levels) carry(ctx context.Context, next uint64) {
 	all.Wait()
 	var lacks []int
 	if rise := newRise(next, words); rise != nil {
-		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; it is tried again
+		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
 	} else {
 		lacks = missing(words)
 	}
@@ -166,7 +167,7 @@ func (v *levels) carry(ctx context.Context, next uint64) {
 	v.mu.Unlock()
 }
 
-// newRise makes a transaction of the members' promises, whose signatures were verified; nil if they are not enough.
+// newRise builds the command that raises the level from verified promises. It returns nil if there are too few.
 func newRise(next uint64, words []*event.Word) *replica.Rise {
 	rise, latest := &replica.Rise{Level: next}, int64(0)
 	for _, w := range words {
@@ -206,7 +207,7 @@ func (v *levels) wordOf(ctx context.Context, member int, next uint64, now int64)
 	return w
 }
 
-// freshen advances the consensus time, which the promises contain: in an idle cluster it stands still.
+// freshen has a transaction ordered. Promises contain the consensus time, which stands still in an idle cluster.
 func (v *levels) freshen(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
@@ -220,14 +221,14 @@ func (v *levels) freshen(ctx context.Context) bool {
 	return true
 }
 
-// leaveOut records that this node's operator agrees to a rise without these members.
+// leaveOut records that this node's operator agrees to raise the level without these members.
 func (v *levels) leaveOut(members []int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.roster.LeaveOut(members, v.node.cfg.Now())
 }
 
-// tell logs how far the cluster is on the way to the next level, whenever that changes.
+// tell logs the progress towards the next level whenever it changes.
 func (v *levels) tell() {
 	s := v.status()
 	v.mu.Lock()
@@ -249,14 +250,14 @@ func (v *levels) tell() {
 	v.told = words
 }
 
-// LevelStatus describes the level of the replicated machine and the way to the next one.
+// LevelStatus describes the state machine's level and the progress towards the next one.
 type LevelStatus struct {
-	Level    uint64        `json:"level"`               // of the machine, the same on every node at the same index
-	Speaks   uint64        `json:"speaks"`              // the highest that this program knows
-	Held     bool          `json:"held"`                // this node prevents the rise
-	Next     uint64        `json:"next,omitempty"`      // the level that all members speak, if it is a higher one
-	RisesIn  time.Duration `json:"rises_in,omitempty"`  // in how many ns the cluster can rise to it
-	WaitsFor []int         `json:"waits_for,omitempty"` // the members that are not known to speak a higher level
+	Level    uint64        `json:"level"`               // the current level, the same on every node at the same index
+	Speaks   uint64        `json:"speaks"`              // the highest level that this program supports
+	Held     bool          `json:"held"`                // this node keeps the level from being raised
+	Next     uint64        `json:"next,omitempty"`      // the level that all members support, if it is a higher one
+	RisesIn  time.Duration `json:"rises_in,omitempty"`  // ns until the cluster can be raised to Next
+	WaitsFor []int         `json:"waits_for,omitempty"` // the members that are not known to support a higher level
 	Without  []int         `json:"without,omitempty"`   // the members that a supermajority of operators leaves out
 }
 
@@ -281,24 +282,25 @@ func (v *levels) clock(member int) *time.Duration {
 	return v.clocks[member]
 }
 
-// speaks returns the highest machine level that a member's program knows, 0 if it does not say.
+// speaks returns the highest machine level that a member's program supports, or 0 if that is unknown.
 func (v *levels) speaks(member int) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.roster.Speaks(member, v.node.cfg.Now())
 }
 
-// others is clock for all members.
+// others returns, by slot, how far each member's clock is ahead of this node's.
 func (v *levels) others() []*time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Clone(v.clocks)
 }
 
-// Level returns the level of the replicated machine.
+// Level returns the level of the state machine.
 func (b *boot) Level() uint64 { return b.level.Load() }
 
-// LeaveOut records for an hour that the operator agrees to a rise without these members. It takes a supermajority of operators.
+// LeaveOut records for an hour that the operator agrees to raise the level without these members. It has an effect once the
+// operators of a supermajority of nodes have done the same.
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	for i, m := range members {

@@ -17,7 +17,7 @@ import (
 // Requests about machine levels; docs/wire.md describes them. The first release refuses them, so a peer that does supports only
 // the first level.
 
-// maxTalk bounds an answer, in bytes. A promise that leaves out hundreds of members is shorter.
+// maxTalk bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
 const maxTalk = 4 << 10
 
 // longestDelay bounds how long a peer can postpone its promise with one answer.
@@ -26,11 +26,11 @@ const longestDelay = 365 * 24 * time.Hour
 // speaker is a peer's answer about its machine levels and its clock.
 type speaker struct {
 	level.Speaker
-	level uint64         // of its machine
+	level uint64         // the level of the peer's state machine
 	clock *time.Duration // how far its system clock is ahead of this node's; nil: unknown
 }
 
-// appendSelf appends this node's answer.
+// appendSelf appends this node's answer to an askLevel request.
 func (v *levels) appendSelf(dst []byte) []byte {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -47,7 +47,8 @@ func (v *levels) appendSelf(dst []byte) []byte {
 	return dst
 }
 
-// decodeSpeaker decodes the answer of appendSelf, and the peer's clock. Later programs may append more.
+// decodeSpeaker decodes the answer to an askLevel request, with the peer's clock. It ignores extra bytes, which later programs may
+// append.
 func decodeSpeaker(b []byte, members int) (s speaker, clock int64, err error) {
 	in := bytes.NewReader(b)
 	next := func() uint64 {
@@ -75,7 +76,7 @@ type refusal interface {
 	Refusal() string
 }
 
-// unknown reports whether a peer's program does not support the request.
+// unknown reports whether the error means that the peer's program does not support the request.
 func unknown(err error) bool {
 	refused, ok := errors.AsType[refusal](err)
 	return ok && refused.Refusal() == codec.ErrMalformed.Error()
@@ -97,7 +98,7 @@ func (n *Node) askLevel(ctx context.Context, peer int) (speaker, error) {
 	return s, err
 }
 
-// askWord asks a peer for its promise, which it gives when it has reached that consensus time.
+// askWord asks a peer for its level promise. The peer answers once it has reached the consensus time now.
 func (n *Node) askWord(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{askWord}, next), uint64(now))
 	b, err := n.talk(ctx, peer, request, maxTalk)
@@ -121,7 +122,7 @@ func (n *Node) talk(ctx context.Context, peer int, request []byte, limit int64) 
 	return io.ReadAll(io.LimitReader(answer, limit))
 }
 
-// serveWord answers askWord.
+// serveWord answers a peer that asks for this node's level promise.
 func (n *Node) serveWord(ctx context.Context, request []byte, answer io.Writer) error {
 	in := bytes.NewReader(request[1:])
 	next, err1 := binary.ReadUvarint(in)

@@ -17,11 +17,12 @@ import (
 // errNotReady is the answer to a peer that asks too early for this node's promise.
 var errNotReady = errors.New("this node is not ready for that machine level")
 
-// renewEvery is the consensus time for which this node gives everybody the same promise, so that few have to be verified.
+// renewEvery is how long, in consensus time, this node hands out the same promise. That keeps the number of signatures to verify
+// low.
 const renewEvery = level.Lifetime / 4
 
-// give returns this node's signed promise to follow to a level, made at a consensus time not before now. Before that it locks
-// older programs out of the data directory, until the promise expires.
+// give returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
+// programs out of the data directory, until the promise expires.
 func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
@@ -50,7 +51,7 @@ func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word,
 	return w, nil
 }
 
-// ready reports whether this node may promise to follow to the level, and which members are left out.
+// ready reports whether this node may promise to move to the level, and which members it agrees to leave out.
 func (v *levels) ready(next uint64) (without []int, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -62,10 +63,10 @@ func (v *levels) ready(next uint64) (without []int, ok bool) {
 type promise struct {
 	mu     sync.Mutex
 	kept   uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
-	word   *event.Word // the latest since the start; guarded by mu
-	given  int64       // consensus time of the latest; 0: unknown; guarded by mu
+	word   *event.Word // the latest promise since the start; guarded by mu
+	given  int64       // consensus time of the latest promise; 0: unknown; guarded by mu
 	failed bool        // it has been logged that the data directory cannot be written; guarded by mu
-	since  uint64      // index at the start; set before it is read
+	since  uint64      // the applied index at the start; set before anybody reads it
 }
 
 // keep locks programs out of the data directory that do not support the level. The caller holds promise.mu.
@@ -76,8 +77,8 @@ func (v *levels) keep(least uint64) error {
 	return v.write(least)
 }
 
-// write sets the level that a program must support to open the data directory. Of several failures in a row it logs the first.
-// The caller holds promise.mu.
+// write stores the level that a program must support to open the data directory. It logs only the first of several failures in a
+// row. The caller holds promise.mu.
 func (v *levels) write(least uint64) error {
 	p := &v.promise
 	if v.node.cfg.Disk != nil {
@@ -94,9 +95,9 @@ func (v *levels) write(least uint64) error {
 	return nil
 }
 
-// release lets older programs into the data directory again when this node's promise has expired without a rise. After a start
-// it is unknown when the promise was made. It then counts from the first new transaction, since the disk may have lost the end
-// of the stream. If consensus time stands still, release advances it.
+// release lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
+// a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
+// first new transaction. If consensus time stands still, a tick is submitted to advance it.
 func (v *levels) release() {
 	n, p := v.node, &v.promise
 	p.mu.Lock()
@@ -116,32 +117,32 @@ func (v *levels) release() {
 	_ = v.write(is) // a failure is retried
 }
 
-// opened records the level that a program must support to open the data directory.
+// opened records the level that the data directory already requires of programs.
 func (v *levels) opened(least uint64) {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
 	v.promise.kept = max(v.promise.kept, least)
 }
 
-// secured returns that level.
+// secured returns the level that the data directory requires of programs.
 func (v *levels) secured() uint64 {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
 	return v.promise.kept
 }
 
-// secure is keep for callers that do not hold promise.mu. It must succeed before anything is written that only programs of that
-// level can read.
+// secure locks programs that do not support the level out of the data directory. It must succeed before anything is written that
+// only programs of that level can read.
 func (v *levels) secure(least uint64) error {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
 	return v.keep(least)
 }
 
-// signed reports whether a promise is signed by its creator. The machine calls it.
+// signed reports whether a level promise is signed by its creator. The state machine calls it.
 func (n *Node) signed(w *event.Word) bool { return n.verifier.Word(w, n.domain) }
 
-// rose records the level of the machine. The applier calls it after a start and after each batch.
+// rose records the level of the state machine. The applier calls it after a start and after each batch.
 func (n *Node) rose(to uint64) {
 	if n.level.Swap(to) == to {
 		return
@@ -152,7 +153,7 @@ func (n *Node) rose(to uint64) {
 	if to >= level.Queues {
 		n.pool.Split()
 	}
-	_ = n.levels.secure(to) // checkpoints call secure again
+	_ = n.levels.secure(to) // on failure, the next checkpoint tries again
 	n.levels.mu.Lock()
 	n.levels.roster.Speak(to)
 	n.levels.mu.Unlock()

@@ -8,27 +8,27 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new cluster has no data that an older program would have to read. So it rises at once to the highest level that all members
-// support, and its nodes are ready after that. A node that has lost its disk looks new, too, but the other members do not rise
-// at once.
+// A new cluster has no data that an older program might need to read. So it is raised at once to the highest level that all members
+// support, and its nodes become ready after that. A node that has lost its disk also looks new, but the other members keep their
+// usual delay.
 
 const (
-	// youthLasts is how long a node of a new cluster waits for the rise, in ns, once the cluster is founded.
+	// youthLasts is how long a node of a newly founded cluster waits for the level to be raised, in ns.
 	youthLasts = int64(5 * time.Second)
-	// youthConnects is how much of that time it waits for members that it has no connection to yet.
+	// youthConnects is how much of that time the node waits for members that are not connected yet.
 	youthConnects = int64(2 * time.Second)
-	// youthAsks is how often it asks its peers for their levels meanwhile.
+	// youthAsks is how often the node asks its peers for their levels meanwhile.
 	youthAsks = 100 * time.Millisecond
 )
 
 // youth tracks whether the cluster may be new.
 type youth struct {
 	young bool         // nothing was stored when the node started
-	met   atomic.Int64 // when it first had asked its peers in a founded cluster; 0: not yet
-	whole atomic.Bool  // it has asked while all were connected
+	met   atomic.Int64 // when the node first asked its peers after the cluster was founded; 0: not yet
+	whole atomic.Bool  // the node has asked its peers while all were connected
 }
 
-// meet asks all peers, and records how many could answer. Those that connect meanwhile do not count.
+// meet asks all peers for their levels. For a new cluster it also records whether all were connected when the asking began.
 func (v *levels) meet(ctx context.Context) error {
 	p := v.node.picture.Load()
 	whole := int(v.node.connected.Load())+1 >= len(v.node.peers)
@@ -41,7 +41,7 @@ func (v *levels) meet(ctx context.Context) error {
 	return err
 }
 
-// rising reports whether a new cluster is about to rise.
+// rising reports whether the level of a new cluster is about to be raised.
 func (v *levels) rising() bool {
 	if !v.young || v.node.Level() >= level.Highest {
 		return false
@@ -57,7 +57,7 @@ func (v *levels) rising() bool {
 	return next > v.node.Level() || awaited
 }
 
-// pause returns the time until the peers are asked again, normally as long as given.
+// pause returns the time until the peers are asked again: the usual pause, or less in a new cluster.
 func (v *levels) pause(otherwise time.Duration) time.Duration {
 	if v.rising() {
 		return min(otherwise, youthAsks)

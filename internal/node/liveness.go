@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Applied implements liveness.Node. A node whose oldest transaction was in an event that went stale follows the stream, but its
-// own events do not reach the others in time.
+// Applied implements liveness.Node. A node does not count as taking part if its oldest transaction was in an event that went stale:
+// it follows the stream, but its own events do not reach the others in time.
 func (h *Host) Applied() (index uint64, ok bool) {
 	p := h.Node().picture.Load()
 	oldest, waits := h.pool.Oldest()
@@ -21,7 +21,7 @@ func (h *Host) Applied() (index uint64, ok bool) {
 func (h *Host) Waits() time.Duration {
 	oldest, _ := h.pool.Oldest()
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
-		return 0 // or the members of a slow cluster would answer each other's probes for ever
+		return 0 // a probe does not count, or the members of a slow cluster would answer each other's probes for ever
 	}
 	return time.Duration(h.Node().waits())
 }
@@ -41,7 +41,7 @@ func (h *Host) Reaches(member int) bool {
 	return p != nil && place >= 0 && p.Peers[place].Connected
 }
 
-// Quorum is Node.Quorum.
+// Quorum implements liveness.Node.
 func (h *Host) Quorum() bool { return h.Node().Quorum() }
 
 // Judge implements liveness.Node. The loop suspects the unresponsive peers.
@@ -51,14 +51,14 @@ func (b *boot) Judge(v *liveness.Verdict) {
 	}
 }
 
-// Admits reports whether a new client is to be let in; embedded says that it belongs to the program that embeds the node. A member
-// that cannot write its log sends clients to its peers at once, before the verdict.
+// Admits reports whether a new client may connect. embedded is true for a client of the program that embeds the node. A member that
+// cannot write its log refuses network clients at once, without waiting for the liveness verdict, so that they try its peers.
 func (h *Host) Admits(embedded bool) bool {
 	n := h.Node()
 	return h.verdict.Load().Serves(embedded) && (embedded || n.disk.Load() == nil || len(n.peers) == 1)
 }
 
-// unresponsive reports whether the peer at that place does not keep up.
+// unresponsive reports whether the peer in that slot does not keep up.
 func (n *Node) unresponsive(place int) bool {
 	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[place].Number)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then does what
-// the driver returns: it logs events, sends them, and puts decided rounds into the backlog, from which package apply takes them.
+// loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then handles the
+// driver's output: it logs events, sends them, and puts decided rounds into the applier's backlog.
 type loop struct {
 	node      *Node
 	transport Transport
@@ -24,30 +24,30 @@ type loop struct {
 	due       int64    // when the timer fires; 0: it is not set
 	newest    uint64   // sequence number of the newest own event
 	ticked    int64    // when the last replica.Tick was submitted
-	absences  absences // of peers that may be dead
-	spared    []int64  // by member: until when it is not suspected for being unresponsive
+	absences  absences // how long peers have been unreachable
+	spared    []int64  // by slot: until when the member is not suspected for being unresponsive
 	founding  foundingLog
-	flown     uint64         // what newest was when Again was last called on the pool
-	records   []store.Record // the events that are written
+	flown     uint64         // the value of newest when the pool last resubmitted its transactions
+	records   []store.Record // reused buffer for the events being written
 	logged    int            // bytes written since the last checkpoint
-	segment   uint64         // of the log, begun for the checkpoint in Ready; 0: none
-	settled   bool           // the disk has everything from before the node was about to seal a state
-	stuck     bool           // what Ready lists cannot be written
-	silent    bool           // messages were not sent while the node was mute
-	orphans   bool           // the machine has connections of an earlier boot of this node, or of members that left
+	segment   uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
+	settled   bool           // the log was synced after recovery began to seal a state
+	stuck     bool           // the events in the driver's Ready cannot be written
+	silent    bool           // messages were dropped while the node was mute
+	orphans   bool           // the state machine has connections from before this node's restart, or of members that left
 	failed    bool           // it has been logged that ordering has stopped
 	doubled   bool           // it has been logged that another process uses this node's key
-	memory    driver.Memory  // as it was last shown
-	ready     bool           // likewise
+	memory    driver.Memory  // the driver's Memory in the last published status
+	ready     bool           // the driver's Ready in the last published status
 
 	checkpointed int64  // when the last checkpoint was asked for
-	watched      int64  // when watchCrowding last looked
-	joined       bool   // a peer was connected in this turn
-	doubt        bool   // a peer came or went since the last proof was submitted
-	few          bool   // too few peers took part in the last turn, as far as they say
-	lost         bool   // whether being lost was last logged
-	quorum       bool   // whether a quorum was last logged
-	forked       []bool // by member: a fork was logged
+	watched      int64  // when watchCrowding last ran
+	joined       bool   // a peer connected in this iteration
+	doubt        bool   // a peer connected or disconnected since the last proof was submitted
+	few          bool   // in the last iteration, too few peers reported that they take part
+	lost         bool   // the last log line said that the node is lost
+	quorum       bool   // the last log line said that there is a quorum
+	forked       []bool // by slot: a fork of this member was logged
 }
 
 func newLoop(n *Node, t Transport) *loop {
@@ -63,7 +63,7 @@ func (l *loop) config() driver.Config {
 	n := l.node
 	return driver.Config{
 		Members: len(n.cfg.Keys),
-		Self:    max(0, n.cfg.Self), // the driver of a node that is no member is held and mute for good
+		Self:    max(0, n.cfg.Self), // the driver of a non-member never makes or sends events
 		Domain:  n.domain,
 		Epoch:   n.epoch,
 		Source:  source{n},
@@ -89,7 +89,7 @@ func (n *Node) sign(e *event.Event) error {
 	return e.Sign(n.cfg.Key)
 }
 
-// coin returns a random byte for an own event, which counts in coin rounds.
+// coin returns the random byte of a new event. Consensus uses it in coin rounds.
 func coin() byte {
 	var b [1]byte
 	rand.Read(b[:]) // never fails
@@ -113,7 +113,7 @@ func (l *loop) run(ctx context.Context) error {
 	return nil
 }
 
-// hear gives the driver all input since the last turn.
+// hear gives the driver all input since the last iteration.
 func (l *loop) hear() {
 	now := l.node.cfg.Now()
 	l.tick(now)
@@ -135,14 +135,14 @@ func (l *loop) hear() {
 		}
 	}
 	if l.node.backlog.Bytes() < applier.SoftBacklog && l.node.pool.News() {
-		l.driver.Submitted(now) // it may make an event now, with a payload from Pool.Fill (source.go); act finds it in Ready
+		l.driver.Submitted(now) // the driver may now make an event from the pool; handleReady finds it in Ready
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
 		l.driver.Tick(now)
 	}
 }
 
-// hold keeps the driver from making events until it knows what the disk lacks, and for as long as the assembly forbids it.
+// hold keeps the driver from making events until it knows which of its own the disk has lost, and while recovery forbids it.
 func (l *loop) hold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.picture.Load()
@@ -150,8 +150,8 @@ func (l *loop) hold() {
 	}
 }
 
-// announce submits a transaction as soon as the node may make events, if the machine has connections of an earlier boot: the
-// first transaction of a new boot ends them.
+// announce submits a tick as soon as the node may make events, if the state machine still has connections from before the node's
+// restart. The first transaction after a restart ends them.
 func (l *loop) announce() {
 	p := l.node.picture.Load()
 	if !l.orphans || p == nil || p.State != driver.Active {
@@ -162,9 +162,9 @@ func (l *loop) announce() {
 
 func (l *loop) open(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
-	case m.message != nil && l.node.bare(): // its events build on a state that this node does not have
+	case m.message != nil && l.node.bare(): // dropped: the events build on a state that this node does not have
 	case m.message != nil:
-		if !box.heard && l.node.list.Number > 1 && l.node.member() { // what was sent before the peer switched is lost
+		if !box.heard && l.node.list.Number > 1 && l.node.member() { // the peer dropped what was sent before it switched lists
 			box.heard = true
 			l.repeat(peer, now)
 			l.node.links.asks[peer].raise()
@@ -187,7 +187,7 @@ func (l *loop) open(peer int, m mail, now int64) {
 	}
 }
 
-// receive gives a message to the driver, and charges the peer's throttle with the part of the work that was of no use.
+// receive gives a message to the driver, and charges the peer's throttle for requests and for useless events.
 func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
@@ -203,8 +203,7 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	l.node.peers[peer].throttle.asked.Add(cost)
 }
 
-// act does what the driver wants done. Everything must be on the disk first: if that fails, the node does nothing until it
-// succeeds.
+// act carries out the driver's output. Events must be on the disk first: while writing fails, the node does nothing else.
 func (l *loop) act() {
 	r := l.driver.Ready()
 	err := l.conclude()
@@ -231,8 +230,8 @@ func (l *loop) act() {
 	l.suspect(l.node.cfg.Now())
 }
 
-// starve tells the pool that the applier has nothing to do, and that what is in events is not on its way to the applier: it is
-// with the peers, or waits for a slow disk.
+// starve tells the pool if the applier has nothing to do. The transactions in flight are then with the peers or wait for a slow
+// disk, so the pool may put more into events.
 func (l *loop) starve() {
 	if l.node.backlog.Bytes() == 0 {
 		l.node.pool.Starved()
@@ -256,7 +255,7 @@ func (l *loop) send(messages []driver.Send) (lost []int) {
 	return lost
 }
 
-// makeUp repeats what was lost outside of send.
+// makeUp resynchronizes the peers for which the transport dropped votes.
 func (l *loop) makeUp(now int64) {
 	for peer, box := range l.node.peers {
 		if box.dropped.Swap(false) && box.connected {
@@ -265,15 +264,15 @@ func (l *loop) makeUp(now int64) {
 	}
 }
 
-// repeat sends a peer again what matters of the messages that it may have missed.
+// repeat has the driver catch up a peer that may have missed messages, and sends it this node's votes again.
 func (l *loop) repeat(peer int, now int64) {
 	l.driver.Lost(peer, now)
 	l.node.tellVotes(peer)
 }
 
-// again puts the transactions of stale events, and all later ones, into new events: the machine ignores the later ones until
-// the stale ones are applied. Events from before the last call do not matter, since their transactions are in newer events
-// already.
+// again puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones until
+// the stale ones are applied. Events from before the last resubmission do not matter, because their transactions are already in
+// newer events.
 func (l *loop) again(stale []*event.Event) {
 	l.node.stale.Add(uint64(len(stale)))
 	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.flown {

@@ -15,30 +15,31 @@ const mailboxSize = 8
 type mailbox struct {
 	mail      chan mail
 	connected bool        // owned by the loop
-	heard     bool        // a message of this epoch has come; owned by the loop
+	heard     bool        // a message of this epoch has arrived; owned by the loop
 	dropped   atomic.Bool // messages to the peer were lost, and the driver has not been told
 	throttle  throttle
-	bad       atomic.Uint64 // events and votes of the peer that were refused
+	bad       atomic.Uint64 // count of the peer's events and votes that were refused
 }
 
-// mail is a message, or without one a change of the connection.
+// mail is a message from a peer or, if message is nil, the news that the peer connected or disconnected.
 type mail struct {
 	message   *event.Message
-	fresh     int // events of the message that were neither known nor too old
+	fresh     int // how many events of the message were neither known nor too old
 	connected bool
 }
 
 func newMailbox() *mailbox { return &mailbox{mail: make(chan mail, mailboxSize)} }
 
-// Errors of messages that a correct peer does not send: it verifies what it passes on, and votes for itself alone.
+// Errors for messages that no correct peer sends. A correct peer verifies the events that it passes on, and sends only its own
+// votes.
 var (
 	errForgedEvent = errors.New("an event with a bad signature")
 	errForgedVote  = errors.New("a vote with a wrong sender, round or signature")
 )
 
-// Message verifies a message from a peer, and leaves it in the peer's mailbox for loop.hear. It blocks while that is full, and
-// while the peer has used too much processor time with events that are not new. A message with a forged event or vote is dropped
-// with an error. While a checkpoint is being fetched, only votes are used. The node keeps references to the message.
+// Message verifies a message from a peer, and puts it into the peer's mailbox for the loop. It blocks while the mailbox is full, and
+// while the peer is throttled. A message with a forged event or vote is dropped with an error. While a checkpoint is being fetched,
+// only votes are used. The node keeps references to the message.
 func (n *Node) Message(from int, m *event.Message) error {
 	if err := n.hearVotes(from, m.Votes); err != nil {
 		return err
@@ -66,10 +67,10 @@ func (n *Node) verify(from int, m *event.Message) bool {
 // Connected reports that messages can be sent to the peer from now on.
 func (n *Node) Connected(peer int) { n.deliver(peer, mail{connected: true}, n.stopped) }
 
-// Disconnected reports that they no longer can.
+// Disconnected reports that messages can no longer be sent to the peer.
 func (n *Node) Disconnected(peer int) { n.deliver(peer, mail{}, n.stopped) }
 
-// deliver waits until there is room in the mailbox, or gone is closed.
+// deliver puts mail into a peer's mailbox. It waits for room, and gives up when gone is closed.
 func (n *Node) deliver(from int, m mail, gone <-chan struct{}) {
 	select {
 	case n.peers[from].mail <- m:

@@ -13,19 +13,19 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Lists returns the members of all epochs, those of the present one last.
+// Lists returns the list of members of each epoch, the current one last.
 func (n *Node) Lists() []*membership.List { return n.lists }
 
-// List returns the present members.
+// List returns the current members.
 func (n *Node) List() *membership.List { return n.list }
 
 // member reports whether this node is in the list. Otherwise it is a learner, or has left.
 func (n *Node) member() bool { return n.cfg.Self >= 0 }
 
-// learner reports whether this node has never been a member.
+// learner reports whether this node is a newcomer: it follows the cluster, and has never been a member.
 func (n *Node) learner() bool { return !n.member() && !n.left }
 
-// number returns this node's number, or -1 if it is no member.
+// number returns this node's member number, or -1 if it is not a member.
 func (n *Node) number() int {
 	if !n.member() {
 		return -1
@@ -33,7 +33,7 @@ func (n *Node) number() int {
 	return n.list.Members[n.cfg.Self].Number
 }
 
-// early reports whether the node knows that the cluster has gone on to a later list.
+// early reports whether the address book says that the cluster has moved on to a later list than this node's.
 func (n *Node) early() bool {
 	e := n.cfg.Expected
 	return e != nil && (e.Number > n.list.Number+1 || e.Number > n.list.Number && !n.cfg.Proposed)
@@ -47,10 +47,12 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 // clusterTime returns what the consensus time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
 
-// livePoll returns the poll without what has lapsed, though the cluster may be idle.
+// livePoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
+// consensus time stands still in an idle cluster.
 func (n *Node) livePoll() *membership.Poll { return n.poll.Load().At(n.clusterTime()) }
 
-// watchPoll publishes the machine's poll. Once a list is decided it keeps rounds going up to the last one.
+// watchPoll publishes the state machine's approvals of the next list. Once a list is decided, it submits ticks, so that the graph
+// reaches its last round.
 func (n *Node) watchPoll(m *replica.Machine) {
 	p := m.Poll()
 	if n.poll.Swap(p) != p {
@@ -61,10 +63,10 @@ func (n *Node) watchPoll(m *replica.Machine) {
 	}
 }
 
-// ErrLevel means that the machine's level is too low for a change of members.
+// ErrLevel means that the state machine's level is too low for a change of members.
 var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", membership.Level)
 
-// mayApprove returns why this node cannot approve the list, or withdraw its approval if that is nil.
+// mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for withdrawing the approval.
 func (n *Node) mayApprove(l *membership.List) error {
 	switch {
 	case n.outside() != "" || !n.Restored():
@@ -82,8 +84,8 @@ func (n *Node) mayApprove(l *membership.List) error {
 	return l.Follows(n.list)
 }
 
-// Approve submits the operator's word for a list, which holds so long, and returns when that is ordered. Nil withdraws it. A
-// list that the others have decided on already counts as approved.
+// Approve submits the operator's approval of a list, valid for the duration lasts, and waits until it is ordered. A nil list
+// withdraws the approval. A list that is already decided counts as approved.
 func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
 	n := h.Node()
 	if l != nil && n.decided(l) {
@@ -104,16 +106,16 @@ func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Durat
 	return nil
 }
 
-// decided reports whether the list is the present one, or the next.
+// decided reports whether the list is the current one, or the next.
 func (n *Node) decided(l *membership.List) bool {
 	known := cmp.Or(n.poll.Load().Decided, n.list)
 	return known.Digest() == l.Digest()
 }
 
-// listStatus returns how the list stands.
+// listStatus describes the current list of members and the proposals for the next one.
 func (n *Node) listStatus() membership.Status { return n.livePoll().Status(n.list, n.notSwitched()) }
 
-// outside returns why a node takes no part in the present list whatever its driver says, or "".
+// outside returns why the list of members keeps this node from taking part, whatever its driver's state, or "".
 func (n *Node) outside() string {
 	switch {
 	case n.left:

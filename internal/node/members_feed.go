@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	// feedBytes bounds a feed, in which an event counts feedEach more than its payload.
+	// feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
 	feedBytes, feedEach = 64 << 20, 2 << 10
-	// remainsKept is how long the feed of the last graph is kept after a switch, in ns.
+	// remainsKept is how long the feed of the previous graph is kept after a change of members, in ns.
 	remainsKept = int64(time.Minute)
 )
 
-// feed holds the latest events of a graph, parents first, for nodes that do not gossip in it: learners, and members that have not
-// reached its end when the others switch.
+// feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: learners, and members
+// that had not reached its end when the others switched to the next list.
 //
 // Concurrency: safe for use by many goroutines.
 type feed struct {
 	mu      sync.Mutex
 	events  container.FIFO[*event.Event] // guarded by mu
-	dropped uint64                       // how many came before these; guarded by mu
+	dropped uint64                       // how many older events were dropped; guarded by mu
 	bytes   int                          // guarded by mu
-	over    bool                         // no more will come; guarded by mu
-	grown   chan struct{}                // closed when there is news; nil: nobody waits; guarded by mu
+	over    bool                         // no more events will be added; guarded by mu
+	grown   chan struct{}                // closed when events are added or the feed ends; nil: nobody waits; guarded by mu
 }
 
 func (f *feed) add(events []*event.Event) {
@@ -49,7 +49,7 @@ func (f *feed) add(events []*event.Event) {
 	f.announce()
 }
 
-// trim drops the oldest events beyond so many bytes. The caller holds mu.
+// trim drops the oldest events until the feed is within bytes. The caller holds mu.
 func (f *feed) trim(bytes int) {
 	for ; f.bytes > bytes; f.dropped++ {
 		f.bytes -= len((*f.events.First()).Payload) + feedEach
@@ -90,14 +90,15 @@ func (f *feed) announce() {
 	}
 }
 
-// start returns the position of the oldest event. It is false if that is too young for a node that decides the round.
+// start returns the offset of the oldest event. ok is false if that event is too new for a node that is deciding the round.
 func (f *feed) start(round uint64) (position uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dropped, f.events.Len() == 0 || (*f.events.First()).BirthRound <= round
 }
 
-// at returns the event at a position, or else what is closed when it may be there. Both are nil if it never will.
+// at returns the event at an offset or, if it is not there yet, a channel to wait on. Both are nil if the event was dropped or the
+// feed has ended.
 func (f *feed) at(position uint64) (*event.Event, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +113,7 @@ func (f *feed) at(position uint64) (*event.Event, <-chan struct{}) {
 	return nil, f.grown
 }
 
-// feedRequest asks for the events of an epoch that were born in a round or later, and for those to come.
+// feedRequest asks for an epoch's events that were born in round Birth or later, including future ones.
 type feedRequest struct {
 	Epoch, Birth uint64
 	Pending      uint64 // the round that the asking node decides
@@ -126,7 +127,7 @@ func (r *feedRequest) append(dst []byte) []byte {
 // errGone is what a peer is told that needs a log or a checkpoint first.
 var errGone = errors.New("these events are no longer in memory")
 
-// serveFeed answers a feedRequest as serveLog does, but ends only with the graph.
+// serveFeed answers a feedRequest. It writes the round that this node is deciding, and then events until the graph ends.
 func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) error {
 	var r feedRequest
 	if _, err := binary.Decode(request[1:], binary.BigEndian, &r); err != nil {
@@ -161,8 +162,8 @@ func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) 
 	return cmp.Or(w.Err(), ctx.Err())
 }
 
-// readFeed gives the driver the events of a peer's feed, until that ends or stalls. It reports whether the peer seems to be too
-// far ahead for that.
+// readFeed gives the driver the events of a peer's feed, until the feed ends or stalls. It reports whether the peer seems too far
+// ahead for its feed to help.
 func (n *Node) readFeed(ctx context.Context, peer int) (tooFar bool) {
 	p := n.picture.Load()
 	answer, err := n.ask(ctx, peer, &feedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// feedLimit is how long a node reads from one peer before it turns to the next, which may be more honest.
+	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty.
 	feedLimit = 30 * time.Second
-	// underWay is how long a node that is shown a link waits for the events that were sent before it.
+	// underWay is how long a node that learns of a link to a later epoch waits for events that were sent before the link.
 	underWay = 30 * time.Millisecond
-	// readyEvery is after how many looks a learner repeats that it is ready.
+	// readyEvery is the number of checks after which a learner repeats that it is ready.
 	readyEvery = int(membership.ReadyFor / 4 / int64(lookChange))
 )
 
-// catchUp brings the node to the end of its graph where gossip does not: a learner all the time, a member when the others have
-// switched. If no peer has the events, the node starts again in the last epoch and fetches its state.
+// catchUp gets the events that gossip does not bring: all of them for a learner, and the last ones for a member whose peers have
+// switched to the next list. If no peer has the events, the node restarts in the latest epoch and fetches its state.
 func (n *Node) catchUp(ctx context.Context) error {
 	for n.picture.Load() == nil && rest(ctx, nudgeEvery) {
 	}
@@ -53,7 +53,7 @@ func (n *Node) reachEnd(ctx context.Context) bool {
 		return false
 	}
 	decided := func() bool { return n.picture.Load().Pending > c.Round }
-	for range 2 { // the second time for peers that were slow to answer
+	for range 2 { // the second pass is for peers that were slow to answer
 		for peer := range n.peers {
 			if ahead, _ := n.links.of(peer); ahead && !decided() {
 				_ = within(ctx, answerWithin, func(ctx context.Context) error { n.readFeed(ctx, peer); return nil })
@@ -66,19 +66,19 @@ func (n *Node) reachEnd(ctx context.Context) bool {
 	return n.ended()
 }
 
-// busy reports whether events or rounds are on their way to the machine.
+// busy reports whether events or rounds are on their way to the state machine.
 func (n *Node) busy() bool {
 	return n.backlog.Bytes() > 0 || slices.ContainsFunc(n.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
-// learn reads the feed of one member after the other until ctx is done. If they are too far ahead, the node is lost until it
-// decides another round.
+// learn reads the feed of one member after another until ctx is done. If the members are too far ahead, the node counts as lost
+// until it decides another round.
 func (n *Node) learn(ctx context.Context) {
 	for pause := time.Duration(0); rest(ctx, pause); pause = fetchPause {
 		pending, tooFar := n.picture.Load().Pending, false
 		for _, peer := range rand.Perm(len(n.peers)) {
 			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = n.readFeed(ctx, peer) || tooFar; return nil })
-			n.links.asks[peer].raise() // a feed ends with its graph
+			n.links.asks[peer].raise() // the feed may have ended because the graph did
 		}
 		if tooFar {
 			n.adrift.Store(pending)
@@ -87,8 +87,8 @@ func (n *Node) learn(ctx context.Context) {
 	}
 }
 
-// sayReady tells the members how far this learner has come, for each list that would make it a member. The time
-// of an idle cluster is too old to count, but goes on by that very transaction.
+// sayReady tells a member how far this learner has come, for each proposed list that includes it. In an idle cluster the first
+// report carries a consensus time that is too old to count, but ordering that report advances the time.
 func (n *Node) sayReady(ctx context.Context) {
 	for turn := 0; rest(ctx, lookChange); turn++ {
 		for _, t := range n.poll.Load().At(n.applied.Time.Load()).Tallies() {
@@ -96,7 +96,7 @@ func (n *Node) sayReady(ctx context.Context) {
 			if place < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[place].Number) {
 				continue
 			}
-			_ = within(ctx, time.Second, func(ctx context.Context) error { // another member is told if this fails
+			_ = within(ctx, time.Second, func(ctx context.Context) error { // on failure, the next attempt picks a member again
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
 					_, err = n.talk(ctx, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
@@ -107,7 +107,7 @@ func (n *Node) sayReady(ctx context.Context) {
 	}
 }
 
-// serveReady submits a learner's word. The machine verifies it.
+// serveReady submits a learner's signed report that it is ready. The state machine verifies the signature.
 func (n *Node) serveReady(request []byte) error {
 	cmd, _ := replica.DecodeCommand(request[1:])
 	if _, ok := cmd.(*replica.Confirm); !ok {

@@ -14,23 +14,24 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// ErrTwoLinks ends Run if an epoch has ended in two ways, which takes the keys of more members than may be faulty.
+// ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more than f members are faulty.
 var ErrTwoLinks = errors.New("peers show two different changes of the same list; this node follows neither")
 
 // maxLinks bounds an answer with links, in bytes.
 const maxLinks = 16 << 20
 
-// links is what a node knows of the epochs after its own, and where its peers are.
+// links holds the links to later epochs that this node has learned of, and which epoch each peer has reached. A link (epoch.Link) is
+// the signed proof of how one epoch ended and the next began.
 //
 // Concurrency: safe for use by many goroutines.
 type links struct {
 	found chan struct{} // closed when there are later links
-	asks  []signal      // by peer: ask it now
+	asks  []signal      // by peer: raised to ask that peer at once
 
 	mu    sync.Mutex
-	later []epoch.Link // verified, from the present epoch on; guarded by mu
+	later []epoch.Link // verified, from the current epoch on; guarded by mu
 	ahead map[int]bool // peers that have shown such links; guarded by mu
-	holds map[int]bool // peers that have said that they have a state of this epoch or a later one; guarded by mu
+	holds map[int]bool // peers that reported a state of this epoch or a later one; guarded by mu
 }
 
 func newLinks(peers int) *links {
@@ -48,14 +49,14 @@ func (l *links) known() []epoch.Link {
 	return l.later
 }
 
-// of returns what is known of a peer.
+// of reports whether a peer has shown later links, and whether it has a state of this epoch or a later one.
 func (l *links) of(peer int) (ahead, holds bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ahead[peer], l.holds[peer]
 }
 
-// notSwitched returns the places of the members that are not known to have a state of this epoch.
+// notSwitched returns the slots of the members that are not known to have a state of this epoch.
 func (n *Node) notSwitched() (places []int) {
 	for place := range n.peers {
 		if _, holds := n.links.of(place); !holds && (place != n.cfg.Self || n.bare()) {
@@ -65,7 +66,7 @@ func (n *Node) notSwitched() (places []int) {
 	return places
 }
 
-// hearLinks takes links from the present epoch on that a peer has shown, if they hold.
+// hearLinks verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
 func (n *Node) hearLinks(peer int, shown []epoch.Link) {
 	if _, err := n.notes.Follow(shown, n.founders, n.cfg.Domain); err != nil || len(shown) == 0 {
 		return
@@ -77,14 +78,14 @@ func (n *Node) hearLinks(peer int, shown []epoch.Link) {
 	n.change.news.raise()
 }
 
-// learnLinks takes verified links from the present epoch on.
+// learnLinks records verified links, which begin at the current epoch.
 func (n *Node) learnLinks(shown []epoch.Link) {
 	l := n.links
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range min(len(shown), len(l.later)) {
 		if shown[i].Next() != l.later[i].Next() {
-			if shown[i].Change != nil || l.later[i].Change != nil { // of two links of seals the first counts
+			if shown[i].Change != nil || l.later[i].Change != nil { // of two links made by recovery, the first one wins
 				n.fail(ErrTwoLinks)
 			}
 			return
@@ -98,7 +99,7 @@ func (n *Node) learnLinks(shown []epoch.Link) {
 	}
 }
 
-// watchPeer asks a peer for links until ctx is done: often while the node waits for one, or for the peer to switch.
+// watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a link, or for the peer to switch.
 func (n *Node) watchPeer(ctx context.Context, peer int) {
 	for pause := time.Duration(0); n.links.asks[peer].await(ctx, pause); {
 		later := n.list.Number > 1
@@ -130,7 +131,8 @@ func (n *Node) askLinks(ctx context.Context, peer int) {
 	}
 }
 
-// serveLinks answers askLinks: whether this node has a state of the peer's epoch or a later one, and the links from there on.
+// serveLinks answers an askLinks request: whether this node has a state of the peer's epoch or a later one, and the links from that
+// epoch on.
 func (n *Node) serveLinks(request []byte, answer io.Writer) error {
 	at, size := binary.Uvarint(request[1:])
 	if size <= 0 {

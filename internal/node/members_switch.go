@@ -21,25 +21,25 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// errSwitch ends the goroutines of a node that has the link to the next list, and its state.
+// errSwitch ends the node's goroutines once it has both the link to the next list and the state with which that list begins.
 var errSwitch = errors.New("the members change")
 
-// lookChange is how often a node looks at a change of members that is under way, unless there is news.
+// lookChange is how often a node checks a change of members that is under way.
 const lookChange = 250 * time.Millisecond
 
-// change is a node's way to the next list (docs/decisions/0009-members.md).
+// change moves a node from its list of members to the next one (docs/decisions/0009-members.md).
 type change struct {
 	news   signal
 	end    atomic.Pointer[ending] // nil: the last round has not been applied
-	synced atomic.Bool            // the log up to it is on the disk
-	told   []membership.Proposal  // as they were last logged; awaitSwitch's own
-	since  time.Time              // when it began to wait for the votes on the end; likewise
+	synced atomic.Bool            // the log up to the last round is synced
+	told   []membership.Proposal  // the proposals that were last logged; only awaitSwitch uses it
+	since  time.Time              // when the wait for votes on the end began; only awaitSwitch uses it
 }
 
-// ending is how the graph ends, by this node's own state.
+// ending describes the end of the graph, as computed from this node's own state.
 type ending struct {
 	membership.Change
-	votes bool // this node may vote for it
+	votes bool // this node may vote for this end
 }
 
 // signal has capacity 1, and says that something is to be looked at.
@@ -76,8 +76,8 @@ func (n *Node) end(a *applier.Applier, next *membership.List) {
 	n.wake()
 }
 
-// conclude syncs the log of a graph that has ended, and then votes for that end: after a power loss the node must come to the
-// same one.
+// conclude syncs the log of a graph that has ended, and only then votes for that end: after a power loss the node must reach the
+// same end.
 func (l *loop) conclude() error {
 	n := l.node
 	e := n.change.end.Load()
@@ -92,7 +92,7 @@ func (l *loop) conclude() error {
 	}
 	n.change.synced.Store(true)
 	n.change.news.raise()
-	if n.learner() { // it is sent no votes
+	if n.learner() { // a learner gets no votes, so it asks for the link
 		for _, ask := range n.links.asks {
 			ask.raise()
 		}
@@ -100,7 +100,7 @@ func (l *loop) conclude() error {
 	return nil
 }
 
-// awaitSwitch follows the poll until the node can switch, or has to stop.
+// awaitSwitch watches the proposals for the next list until the node can switch, or has to stop.
 func (n *Node) awaitSwitch(ctx context.Context) error {
 	for pause := time.Duration(0); n.change.news.await(ctx, pause); {
 		n.tellProposals()
@@ -118,7 +118,7 @@ func (n *Node) awaitSwitch(ctx context.Context) error {
 	return nil
 }
 
-// switchDue returns errSwitch if the node has the link for its end of the graph.
+// switchDue returns errSwitch if the node has a link that matches its own end of the graph.
 func (n *Node) switchDue() error {
 	if !n.change.synced.Load() {
 		return nil
@@ -136,7 +136,7 @@ func (n *Node) switchDue() error {
 	return errSwitch
 }
 
-// released returns membership.ErrRemoved if this node has left, and has no state that the new members may still need.
+// released returns membership.ErrRemoved if this node has been removed, and the new members no longer need its state.
 func (n *Node) released() error {
 	if n.left && (n.bare() || len(n.links.known()) > 0 || len(n.peers)-len(n.notSwitched()) >= n.quorum) {
 		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
@@ -144,11 +144,11 @@ func (n *Node) released() error {
 	return nil
 }
 
-// tellProposals logs those that have changed.
+// tellProposals logs the proposals that have changed.
 func (n *Node) tellProposals() {
 	all := n.listStatus().Proposals
 	for _, p := range all {
-		// A list that only faulty members approve is not worth a line each time that they change it.
+		// Skip lists that may be approved only by faulty members, who could flood the log by changing them.
 		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.faults && !slices.Contains(p.Approved, n.number()) ||
 			slices.ContainsFunc(n.change.told, func(told membership.Proposal) bool { return reflect.DeepEqual(told, p) }) {
 			continue
@@ -165,7 +165,7 @@ func (n *Node) tellProposals() {
 	n.change.told = all
 }
 
-// switchOver puts the link and the state on the disk, and makes the node of the next list. No other goroutine of Run is left.
+// switchOver writes the link and the state to disk, and makes the Node of the next list. All other goroutines of Run have ended.
 func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
 	began, link := n.cfg.Now(), n.links.known()[0]
 	ready, _ := n.Ready()
@@ -192,7 +192,7 @@ func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
 	return nil
 }
 
-// insist repeats a write for as long as the disk may take it later.
+// insist repeats a write until it succeeds or fails for good.
 func (n *Node) insist(ctx context.Context, write func() error) error {
 	for {
 		err := write()
@@ -211,13 +211,13 @@ func (n *Node) insist(ctx context.Context, write func() error) error {
 	}
 }
 
-// heritage is what a node begins with in place of the disk.
+// heritage is the state that a Node takes over from its predecessor, so that it need not read the disk.
 type heritage struct {
 	machine *replica.Machine
 	base    *driver.Snapshot
 }
 
-// inherit is restore for a node that follows another.
+// inherit sets up the driver and the applier from the predecessor's state.
 func (n *Node) inherit(l *loop, a *applier.Applier) (err error) {
 	base := n.heritage.base
 	a.Adopt(n.heritage.machine, base.Round, base.Time)
@@ -228,7 +228,7 @@ func (n *Node) inherit(l *loop, a *applier.Applier) (err error) {
 	return err
 }
 
-// switchPause is how long a member that was ready stays so after a switch, in ns, while the new graph begins.
+// switchPause is how long a member that was ready keeps reporting so after a switch, while the new graph starts, in ns.
 const switchPause = int64(time.Second)
 
 func (n *Node) switching() bool {

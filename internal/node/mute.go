@@ -2,7 +2,7 @@ package node
 
 import "github.com/foxmq/foxmq/internal/consensus/driver"
 
-// mute reports whether this node must not send messages: the answers would delay the checkpoint or log that it is reading.
+// mute reports whether this node must not send messages. The peers' answers would delay the checkpoint or log that it is reading.
 func (l *loop) mute() bool {
 	switch l.driver.State() {
 	case driver.Active:
@@ -13,7 +13,7 @@ func (l *loop) mute() bool {
 	return l.node.following.Load()
 }
 
-// speak resynchronizes every peer that this node stopped sending to.
+// speak resynchronizes all peers once the node is no longer mute.
 func (l *loop) speak(now int64) {
 	if !l.silent || l.node.fetching.Load() || l.node.following.Load() {
 		return
@@ -26,8 +26,8 @@ func (l *loop) speak(now int64) {
 	}
 }
 
-// unmute lets this node receive and send again after it has fetched records or read a log. It is muted only once an answer has
-// begun, since there may never be one, and the missing events may still arrive.
+// unmute lets this node receive and send again after it has fetched records or read a log. The node is only muted once a peer's
+// answer has begun: no peer may ever answer, and gossip may still bring the missing events.
 func (n *Node) unmute() {
 	n.fetching.Store(false)
 	n.following.Store(false)

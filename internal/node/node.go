@@ -32,8 +32,8 @@ import (
 
 // Transport carries messages to peers.
 type Transport interface {
-	// Send puts a message into the peer's queue and never blocks. It reports false if the message was dropped, and maybe others
-	// in the queue.
+	// Send puts a message into the peer's queue and never blocks. It reports false if the message was dropped; others in the queue
+	// may then be lost too.
 	Send(to int, m *event.Message) bool
 	// Request sends a request to a connected peer, whose node answers it with Serve. The caller closes the answer.
 	Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
@@ -41,7 +41,7 @@ type Transport interface {
 
 // Consumer receives the results of applied transactions.
 type Consumer interface {
-	// Restored is called first, with the state that the node starts with. The Consumer must not keep the machine.
+	// Restored is called first, with the state that the node starts with. The Consumer must not keep the state machine.
 	Restored(m *replica.Machine)
 	applier.Consumer
 }
@@ -62,27 +62,28 @@ var ErrStopped = txpool.ErrStopped
 type Config struct {
 	Syncs bool // each own event waits until the disk has it
 
-	Self   int                // this node's index in Keys; -1: it is found by its key, and need not be among them
-	Keys   []*ecdsa.PublicKey // of the founding members, in the order of their address book
-	Key    *ecdsa.PrivateKey  // of this node
-	Domain event.Domain       // of the address book: events of the first epoch are signed under it
+	Self   int                // this node's index in Keys; -1: look it up by Key, which need not be in Keys
+	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
+	Key    *ecdsa.PrivateKey  // this node's key
+	Domain event.Domain       // the founding address book's domain, under which events of the first epoch are signed
 
-	// Expected is the latest list of members that the address book knows, which may be only Proposed; nil: the founding one.
+	// Expected is the latest list of members in the address book; nil means the founding list. Proposed is true if the cluster may
+	// not have decided on that list yet.
 	Expected *membership.List
 	Proposed bool
 
 	Disk   Disk          // nil: everything is kept in memory only
 	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
 	Policy driver.Policy // zero: the driver's defaults
-	Limits driver.Limits // likewise
+	Limits driver.Limits // zero: the driver's defaults
 	// History records what is applied; nil: nothing does.
 	History History
 	// NodeTimeout is how long a peer with clients may be unreachable before this node suspects it to be dead; 0: never.
 	NodeTimeout time.Duration
-	// RiseAfter is how long the cluster waits, once all members support a higher machine level, before it rises to it; 0: this
-	// node prevents the rise.
+	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. With 0,
+	// this node keeps the level from being raised.
 	RiseAfter time.Duration
-	// Risen is called with the machine's level if that is above the first: after a start, and after each rise. It must not
+	// Risen is called with the state machine's level if that is above the first: after a start, and after each rise. It must not
 	// block.
 	Risen func(level uint64)
 	// Prove submits a replica.Tick after the start and whenever a peer connects or disconnects, so that Ready knows that the
@@ -93,9 +94,10 @@ type Config struct {
 	// PoolBytes bounds what was submitted here and is not applied yet, each transaction counting its bytes and 256
 	// more; default 64 MiB, which is at most 262,144 transactions.
 	PoolBytes int
-	// Clock tells the time; nil: one that starts with the system's, and keeps nothing over a restart.
+	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and stores nothing.
 	Clock *clock.Clock
-	// Now is Clock.Now. Without a Clock it may be set, to ns since 1970 without steps, and is all that the clock goes by.
+	// Now is overwritten with Clock.Now. If Clock is nil, Now may be set to the clock's only time source: ns since 1970, without
+	// jumps.
 	Now    func() int64
 	Logger *zap.Logger // nil: silent
 }
@@ -113,37 +115,38 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Node is one member of a list, or a node that follows its graph. Fields that are neither atomic nor marked otherwise are immutable.
+// Node is a member of one list of members, or a non-member that follows that list's graph. Fields are immutable unless they are
+// atomic or their comment says otherwise.
 type Node struct {
 	*boot
-	cfg      Config // with Self and Keys by the places of the present list; Self is -1 if this node has none
+	cfg      Config // Self and Keys are slots of the current list; Self is -1 for a non-member
 	founders []*ecdsa.PublicKey
-	lists    []*membership.List // by epoch, up to the present one
-	list     *membership.List   // the present one
-	left     bool               // this node is in an earlier list only
-	found    store.Recovered    // on the disk at the start; zero after a switch
-	behind   bool               // the data on the disk are of an earlier list, and do not lead to this one
-	notes    epoch.Notes        // about epochs, as the disk had them at the start
+	lists    []*membership.List // by epoch, up to the current one
+	list     *membership.List   // the current one
+	left     bool               // this node was a member of an earlier list, and is not in this one
+	found    store.Recovered    // what the disk had at the start; zero after a change of members
+	behind   bool               // the data on disk belongs to an earlier list, and does not lead to this one
+	notes    epoch.Notes        // the epoch notes, as they were on disk at the start
 	epoch    uint64             // the current epoch
-	domain   event.Domain       // under which its events are signed
-	begun    [sha256.Size]byte  // digest of the state with which the epoch began, which is certified by the link to the epoch; zero in the first
+	domain   event.Domain       // the domain under which the epoch's events are signed
+	begun    [sha256.Size]byte  // digest of the epoch's first state, which its link certifies; zero in the first epoch
 	quorum   int                // size of a supermajority
 	backlog  *applier.Backlog
-	peers    []*mailbox    // by member; this node's is unused
+	peers    []*mailbox    // by slot; this node's own is unused
 	stopped  chan struct{} // closed when Run returns
 
 	change   change
 	links    *links
 	feed     *feed
-	remains  atomic.Pointer[feed] // of the graph before; nil: none any more
+	remains  atomic.Pointer[feed] // the feed of the previous graph; nil once it is dropped
 	roster   atomic.Pointer[Roster]
-	poll     atomic.Pointer[membership.Poll] // after the applier's last batch
-	adrift   atomic.Uint64                   // a round for which no feed had the events
+	poll     atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch
+	adrift   atomic.Uint64                   // a round for which no peer's feed had the events
 	seated   chan struct{}                   // closed when transport is set
-	heritage *heritage                       // nil: the node begins with the disk
-	switched int64                           // when it took over; 0: it did not
-	wasReady bool                            // the node before it was ready
-	next     *Node                           // takes over; set by Run
+	heritage *heritage                       // nil: the node starts from the disk
+	switched int64                           // when this Node took over from its predecessor; 0: it has none
+	wasReady bool                            // the predecessor was ready
+	next     *Node                           // the successor; set by Run
 
 	verifier  *verify.Verifier
 	ballots   *ballots
@@ -152,35 +155,35 @@ type Node struct {
 	assembly  *recovery.Assembly
 	transport Transport          // set by Run before anything uses it
 	fatal     chan error         // capacity 1: the error with which Run ends
-	strays    chan struct{}      // capacity 1: the node lacks events that peers may have on their disks
+	strays    chan struct{}      // raised when the node lacks events that peers may have on disk
 	installs  chan *installation // fetched checkpoints, for the loop
 	served    shelf[*certified]  // checkpoints that peers are fetching
-	tails     shelf[*tail]       // the logs after them
+	tails     shelf[*tail]       // the logs that follow those checkpoints
 	disputed  sync.Once          // logs the first time that members disagree
-	turn      int                // which peer is asked first; only fetch uses it
+	turn      int                // rotates the order in which peers are asked; only run uses it
 
-	connected atomic.Int32                        // peers
-	picture   atomic.Pointer[driver.Status]       // after the loop's last turn; nil before the first
+	connected atomic.Int32                        // how many peers are connected
+	picture   atomic.Pointer[driver.Status]       // as of the loop's last iteration; nil before the first
 	waiting   atomic.Pointer[wait]                // since when the oldest transaction in the pool waits; nil: the pool is empty
-	lagging   atomic.Int64                        // since when the node is behind its peers, or the applier behind the loop; 0: neither
-	standings atomic.Pointer[[]standing]          // after the applier's last batch, by place; nil before the state is restored
+	lagging   atomic.Int64                        // since when the node lags behind its peers, or the applier behind the loop; 0: neither does
+	standings atomic.Pointer[[]standing]          // by slot, as of the applier's last batch; nil before the state is restored
 	last      atomic.Pointer[event.Event]         // the newest own event
 	disk      atomic.Pointer[string]              // why nothing can be written; nil: no problem
 	kept      atomic.Pointer[checkpoint.OwnVote]  // the vote on the last checkpoint on the disk; nil: none, or not read yet
 	unkept    atomic.Pointer[error]               // why the last checkpoint could not be written; nil: no problem
 	replayed  atomic.Uint64                       // last index that was replayed
 	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
-	fetched   atomic.Pointer[checkpoint.Progress] // of a checkpoint or log that is being fetched; nil: none
+	fetched   atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
 
-	// The records of a checkpoint are being fetched. Meanwhile a lost node cannot use what its peers send, and asking them for
-	// events that they do not have would only delay the answer.
+	// fetching is set while the records of a checkpoint are being fetched. A lost node cannot use what its peers gossip, and asking
+	// them for events that they do not have would only delay the transfer.
 	fetching  atomic.Bool
 	following atomic.Bool // a peer's log is being read
-	shared    atomic.Bool // a connected peer runs on this machine
+	shared    atomic.Bool // a connected peer runs on the same computer
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
 	unwritten      atomic.Bool  // the changes that wait for a checkpoint have reached unwrittenBytes; set by the applier
-	checkpointTook atomic.Int64 // how long the last one took to write, in ns
+	checkpointTook atomic.Int64 // how long the last checkpoint took to write, in ns
 
 	purged atomic.Uint64 // the round up to which the driver is to drop events; set by the purger, reset by the loop
 }
@@ -199,7 +202,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// init makes what belongs to the node's epoch.
+// init sets up the fields that depend on the node's epoch.
 func (n *Node) init() {
 	n.lists, n.domain = n.notes.Lists(n.founders)[:n.epoch+1], n.notes.Domains(n.cfg.Domain)[n.epoch]
 	if n.list = n.lists[n.epoch]; n.epoch > 0 {
@@ -241,8 +244,8 @@ func (c *Config) defaults() {
 	c.Now = c.Clock.Now
 }
 
-// Run runs the node until ctx is done, which is no error, or the node cannot continue. First it restores the data on disk. It
-// is called once, and returns after all its goroutines have ended. The node of a Host gets its transport from the Network.
+// Run restores the data on disk, and then runs the node until ctx is done, which is not an error, or until the node cannot continue.
+// It is called once, and returns after all its goroutines have ended. Under a Host, the Network provides the transport.
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
 	if n.transport = transport; n.network != nil {
@@ -306,7 +309,7 @@ func (n *Node) work(ctx context.Context, l *loop, a *applier.Applier, c *checkpo
 	return group.Wait()
 }
 
-// awaitFatal returns the error with which fail ends Run.
+// awaitFatal waits for the error that is passed to fail.
 func (n *Node) awaitFatal(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -332,7 +335,7 @@ func (n *Node) stop() {
 	}
 }
 
-// wake makes the loop take another turn.
+// wake makes the loop run another iteration.
 func (b *boot) wake() {
 	select {
 	case b.wakes <- struct{}{}:

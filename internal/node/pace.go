@@ -8,12 +8,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// extraShare limits the verification of events that decide no round to one part in so many of this machine's time. If several
-// nodes share a machine, each takes that part, and more of such events would delay the important ones.
+// extraShare limits the time spent on verifying events that decide no round to 1/extraShare of the computer's processor time.
+// Several nodes on one computer each take that share, and more such events would delay the important ones.
 const extraShare = 50
 
-// pace measures how long it takes to verify an event, and tells the driver how far apart events that decide no round must be if
-// all members make as many.
+// pace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that decide no
+// round, assuming that all members make them equally often.
 func (l *loop) pace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := e.Seal(l.node.domain); err != nil {
@@ -34,17 +34,19 @@ func (l *loop) pace() error {
 }
 
 const (
-	// turn is how long a member waits for another's turn, in ns: longer than the system usually keeps a process waiting.
+	// turn is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than the
+	// operating system usually keeps a process waiting.
 	turn = int64(8 * time.Millisecond)
-	// crowdingEvery is how often the loop checks whether members are to take turns, in ns.
+	// crowdingEvery is how often the loop checks whether members should make events in rotation, in ns.
 	crowdingEvery = int64(100 * time.Millisecond)
 )
 
-// locator is a Transport that knows which peers run on this machine.
+// locator is a Transport that knows which peers run on the same computer.
 type locator interface{ Local(peer int) bool }
 
-// watchCrowding records whether the node shares its machine. It has the driver take turns if all connected members run there and
-// outnumber the processors. But members that wait for their disks can do that at the same time.
+// watchCrowding records whether a peer runs on the same computer. If all connected members do, and they outnumber the processors,
+// the driver makes events in rotation with them. That is not done if events are synced to disk, because members can wait for their
+// disks in parallel.
 func (l *loop) watchCrowding(now int64) {
 	peers, ok := l.transport.(locator)
 	if !ok || now >= l.watched && now < l.watched+crowdingEvery {

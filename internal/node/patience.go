@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// A peer's answer must not fall behind fetchPace, in bytes per second, by more than fetchPatience. That covers the time until
-// the answer begins, and pauses of the peer, its machine or the network. A link of 1 Mbit/s is twice as fast.
+// A peer's answer must arrive at fetchPace, in bytes per second, and may fall behind that by at most fetchPatience. The slack covers
+// the time until the answer begins, and pauses of the peer or the network. A link of 1 Mbit/s is twice as fast as needed.
 const (
 	fetchPace     = 64 << 10
 	fetchPatience = 10 * time.Second
 )
 
-// fetchLimit is how long the first peer that is asked may take in total. A malicious one could otherwise go on for days at that
-// pace.
+// fetchLimit is the total time allowed to the first peer that is asked. A malicious peer could otherwise send at the lowest pace for
+// days.
 const fetchLimit = 30 * time.Minute
 
 // Errors of a transfer after which the next peer is asked.
@@ -43,11 +43,11 @@ func (n *Node) ask(ctx context.Context, peer int, r request) (*patientReader, er
 // patientReader reads a peer's answer with a time budget. Waiting for the peer uses it up, each byte received refills it, and it
 // never exceeds fetchPatience.
 type patientReader struct {
-	answer io.ReadCloser // nil: none has begun
+	answer io.ReadCloser // nil until the answer begins
 	cancel context.CancelFunc
 	timer  *time.Timer   // runs only while this node waits for the peer
 	late   atomic.Bool   // the timer has cancelled the answer
-	left   time.Duration // of the peer's time
+	left   time.Duration // the remaining time budget
 }
 
 // Read implements io.Reader.

@@ -9,18 +9,18 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A checkpoint is due at a round with a snapshot, if the last one was long enough ago or enough was written to the log since. Long
-// enough is a multiple of the time that the last one took, so that checkpoints leave the disk and the processor to the stream.
+// A checkpoint is due at a round with a snapshot if the last one is old enough, or if enough has been written to the log since. The
+// interval is a multiple of the time that the last checkpoint took, so that checkpoints use little of the disk and the processor.
 const (
-	checkpointInterval = int64(time.Second)      // at least, in ns
-	checkpointLongest  = int64(10 * time.Second) // at most, in ns
-	checkpointShare    = 10                      // checkpoints take at most one part in so many of the time
+	checkpointInterval = int64(time.Second)      // shortest interval, in ns
+	checkpointLongest  = int64(10 * time.Second) // longest interval, in ns
+	checkpointShare    = 10                      // checkpoints take at most 1/checkpointShare of the time
 	checkpointBytes    = 64 << 20
-	unkeptBytes        = 4 * checkpointBytes // may be written to the log while a checkpoint fails
+	unkeptBytes        = 4 * checkpointBytes // how much may be logged while checkpoints fail
 )
 
-// unwrittenBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state, and writing
-// them takes more.
+// unwrittenBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state in memory,
+// and writing them needs yet more memory.
 const unwrittenBytes = 32 << 20
 
 // persist writes the events in Ready to the log, in a new segment if a checkpoint is due.
@@ -46,11 +46,10 @@ func (l *loop) persist(r *driver.Ready) error {
 	return nil
 }
 
-// write appends the events to the log. Own events must be safe at once, because nobody else has them, and with them all earlier
-// events, to which they refer. What was received since may be lost: it is as if it had not arrived. Rounds that it decided are
-// decided again by the events of the peers, in the same way, and what they contain had to reach a supermajority first. If the
-// members are about to begin an epoch with a state, everything that leads to the state must be safe, since nobody will send it
-// again.
+// write appends events to the log. Own events must be durable at once, because nobody else has them, and so must all earlier events,
+// to which they refer. Events received later may be lost in a crash, as if they had never arrived: a supermajority has them, and the
+// same rounds are decided again. While recovery seals a state, everything that leads to that state must be durable, because nobody
+// will send it again.
 func (l *loop) write(events []*event.Event) error {
 	settled := l.node.assembly.Settled()
 	if l.node.cfg.Disk == nil || len(events) == 0 && settled == l.settled {
@@ -79,8 +78,8 @@ func (l *loop) write(events []*event.Event) error {
 	return nil
 }
 
-// urgent reports whether events must be safe at once. Own events that a peer has returned after a start need not be, but the
-// notes must say first that this node had forgotten them.
+// urgent reports whether the events must be durable at once. That is not needed for own events that a peer has returned after a
+// start. But before those are written, the epoch notes must record that this node had forgotten them.
 func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	own := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == l.node.cfg.Self })
 	if own && !l.driver.Started() && l.driver.Status().Memory == driver.Forgotten {
@@ -89,13 +88,13 @@ func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	return own && l.driver.Started() || l.node.assembly.Settled(), err
 }
 
-// slowWrite is the duration of a write, in ns, from which on the disk counts as slow. More transactions at a time then have a
-// higher throughput.
+// slowWrite is the duration of a write from which the disk counts as slow, in ns. More transactions per write then raise the
+// throughput.
 const slowWrite = int64(5 * time.Millisecond)
 
-// rotate begins a segment of the log if a checkpoint is due, and returns its number, or 0. The events in Ready go into the new
-// segment, although the snapshot has some of them already. A segment must not stay empty: the next one would have the same
-// number, and its base would replace this one's before the checkpoint is complete.
+// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in Ready go into the new segment,
+// although the snapshot already has some of them. A segment must not stay empty: the next one would get the same number, and its
+// snapshot would replace this one's before the checkpoint is complete.
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
@@ -116,8 +115,8 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	return segment, nil
 }
 
-// baseShare is how many times the payload of a heavy base is written to the log between two checkpoints. A base repeats the events
-// of the latest rounds, so with large messages nearly all would be written twice otherwise.
+// baseShare spaces out checkpoints with large snapshots: between two of them, the log must grow by this many times the snapshot's
+// payload. A snapshot repeats the events of the latest rounds, so nearly all large messages would otherwise be written twice.
 const baseShare = 8
 
 // heavyBase returns the bytes of payload in the latest snapshot, rounded down to whole MiB.

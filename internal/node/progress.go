@@ -11,8 +11,8 @@ type wait struct {
 	since  int64
 }
 
-// waits returns for how long none of the transactions in the pool has been applied, in ns. The time counts from the first call
-// that finds the oldest one, so that it does not depend on the loop, which may hang in a write.
+// waits returns how long the oldest transaction in the pool has been the oldest, in ns. The time counts from the first call that
+// sees that transaction, so it does not depend on the loop, which may hang in a write.
 func (n *Node) waits() int64 {
 	w := n.waiting.Load()
 	switch number, ok := n.pool.Oldest(); {
@@ -34,9 +34,9 @@ func (n *Node) lags() int64 {
 	return 0
 }
 
-// showProgress records since when the node makes no progress. It revokes the proof when the node does not take part, has been
-// lagging for long, or when too many peers have begun to observe. The last condition counts only when it begins: peers report
-// late that they take part again, and a new proof shows it sooner.
+// showProgress records since when the node has made no progress. It revokes the proof if the node has no quorum, has lagged for
+// long, or too many peers have just begun to only observe. The last condition counts only at its start: peers report late that they
+// take part again, and a new proof shows that sooner.
 func (l *loop) showProgress(s *driver.Status) {
 	n := l.node
 	n.waits()

@@ -7,20 +7,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// proof records whether the cluster has ordered a transaction of this node since the node last joined. Connections do not prove
-// that it would: peers may lack events or only observe. So the node submits a replica.Tick when it joins, and whenever a peer
-// connects or disconnects. Once that is applied, so is everything that was ordered before. An idle cluster whose connections do
-// not change stays idle.
+// proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not
+// prove that, because peers may lack events or only observe. So the node submits a replica.Tick when it joins, and whenever a peer
+// connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An idle cluster with stable
+// connections stays idle.
 type proof struct {
-	submitted atomic.Uint32 // ticks; at most one of them is not applied
+	submitted atomic.Uint32 // count of ticks; at most one of them is not applied yet
 	applied   atomic.Uint32
-	revoked   atomic.Uint32 // how many of the first ones prove nothing any more
+	revoked   atomic.Uint32 // the first this many ticks no longer count as proof
 }
 
 func (p *proof) holds() bool   { return p.applied.Load() > p.revoked.Load() }
 func (p *proof) pending() bool { return p.submitted.Load() > p.applied.Load() }
 
-// revoke makes what was submitted so far prove nothing.
+// revoke discards the ticks submitted so far as proof.
 func (p *proof) revoke() { p.revoked.Store(p.submitted.Load()) }
 
 // prove submits a tick if a proof is due. If the pool is full it is submitted later.

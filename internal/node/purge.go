@@ -15,16 +15,17 @@ import (
 const (
 	// purgeWithin is the time that docs/history.md promises. A purge that takes longer is logged.
 	purgeWithin = time.Minute
-	// purgeMargin is how many rounds after an erasure are purged too. A lasting session that reads the history may just have submitted
-	// a copy of the message.
+	// purgeMargin is how many rounds after an erasure are purged too. A persistent session that reads the history may just have
+	// submitted a copy of the message.
 	purgeMargin = 8
 	// purgeGrace is how long slow peers can still ask for the events, so that they need no checkpoint.
 	purgeGrace = 5 * time.Second
-	// purgePatience is how long the log is kept for peers that are fetching it. Frequent erasures would otherwise keep them out.
+	// purgePatience is how long a purge waits for peers that are fetching the log. Frequent erasures would otherwise keep them from
+	// catching up.
 	purgePatience = 10 * time.Minute
 )
 
-// What a purge waits for.
+// Reasons why a purge has to wait.
 var (
 	errNoRounds = errors.New("the cluster has no quorum, or orders slowly")
 	errGrace    = errors.New("slow members may still need the events")
@@ -32,22 +33,22 @@ var (
 	errLending  = errors.New("a member is fetching a checkpoint or the log")
 )
 
-// purger removes erased payloads from all but the history, which does that itself. Events are signed and cannot be changed, so it
-// removes all events up to the erasure: it has the cluster decide rounds until a checkpoint no longer needs them, and then drops
-// them from memory and disk. Each node does this by itself. Only the checkpointer uses it.
+// purger removes erased payloads from the log and from memory; the history removes its own copies. Events are signed and cannot be
+// edited, so the purger removes all events up to the erasure. It has the cluster decide rounds until a checkpoint no longer needs
+// those events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
 type purger struct {
 	node *Node
 	done uint64 // the last erasure that was purged
 
 	// The purge under way.
-	erasure uint64 // its index; 0: there is none
-	round   uint64 // events that were born in it or earlier must go
+	erasure uint64 // index of the erasure; 0: no purge is under way
+	round   uint64 // events born in this round or earlier must be removed
 	began   time.Time
-	clean   time.Time // since when the last checkpoint has none of them; zero: it still has
-	late    bool      // that it takes too long has been logged
+	clean   time.Time // since when the last checkpoint has been free of those events; zero: it is not yet
+	late    bool      // the delay has been logged
 }
 
-// step does what is due, and returns when to call it again.
+// step advances the purge, and returns the time until the next step.
 func (p *purger) step(ctx context.Context) time.Duration {
 	if p.erasure == 0 && !p.begin() {
 		return lookEvery
@@ -82,14 +83,14 @@ func (p *purger) begin() bool {
 	return true
 }
 
-// committed takes the base of a checkpoint that was written.
+// committed checks whether the snapshot of a newly written checkpoint is free of the events to purge.
 func (p *purger) committed(base *driver.Snapshot) {
 	old := func(e *event.Event) bool { return e.BirthRound <= p.round }
 	if p.erasure == 0 || !p.clean.IsZero() || base.Round <= p.round || slices.ContainsFunc(base.Events, old) {
 		return
 	}
 	p.clean = time.Now()
-	for _, e := range base.Last { // kept for its creator, who would fork without it if it had lost its disk
+	for _, e := range base.Last { // a member's last event is kept: after losing its disk, the member would fork without it
 		if old(e) && e.Transactions() > 0 {
 			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.named(e.Creator))
 		}
@@ -104,7 +105,7 @@ func (p *purger) purge(ctx context.Context) error {
 		return errNoRounds
 	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
 		return errGrace
-	case n.member() && !n.keptIsCertified(): // a member that is behind could get neither the events nor the checkpoint
+	case n.member() && !n.keptIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
 		return errNoVotes
 	case (n.served.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
 		return errLending
@@ -116,7 +117,7 @@ func (p *purger) purge(ctx context.Context) error {
 	return n.cfg.Disk.Purge(ctx, p.erasure)
 }
 
-// keptIsCertified reports whether a peer would accept the last checkpoint. There must be one.
+// keptIsCertified reports whether a peer would accept the last checkpoint, which must exist.
 func (n *Node) keptIsCertified() bool {
 	kept := n.kept.Load()
 	return n.ballots.atLeast(n.vouching(), kept.Round, kept.Digest) != nil

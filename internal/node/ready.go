@@ -11,8 +11,8 @@ import (
 // full load both happen briefly, on all nodes at once.
 const readyPatience = int64(3 * time.Second)
 
-// Ready reports whether the node serves clients in full, and if not, why not. With Config.Prove, a node that is ready has
-// what was ordered before it last joined the others, and these order what it submits.
+// Ready reports whether the node serves clients in full, and if not, why not. With Config.Prove, a ready node has applied everything
+// that was ordered before it last joined, and the cluster orders what it submits.
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.picture.Load()
 	switch disk, fetched := n.disk.Load(), n.fetched.Load(); {
@@ -42,7 +42,7 @@ func (n *Node) Ready() (ready bool, reason string) {
 	return n.orders(p.State)
 }
 
-// orders is Ready for a node that takes part.
+// orders checks the remaining conditions of Ready for a node that takes part: it keeps up, and its transactions are ordered.
 func (n *Node) orders(s driver.State) (ready bool, reason string) {
 	proved := n.proof.holds() || !n.cfg.Prove
 	switch waits := n.waits(); {

@@ -11,12 +11,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// lookVotes is how often a request for a certificate looks at the votes, and submits a tick if the node is idle.
+// lookVotes is how often a request for a certificate checks the votes, and submits a tick if the node is idle.
 const lookVotes = 5 * time.Millisecond
 
 // Reach implements receipt.Cluster.
 func (h *Host) Reach(ctx context.Context, index uint64) error {
-	if index > h.applied.Index.Load() { // the client may have it from a faster node
+	if index > h.applied.Index.Load() { // the client may have got the index from a faster node
 		reached, err := h.Node().barrier(ctx)
 		if err != nil {
 			return err
@@ -45,7 +45,8 @@ func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate,
 	}
 }
 
-// certificateOver returns the oldest certificate whose tree reaches the index, or nil. The oldest needs the least history.
+// certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. A proof for the oldest one needs the
+// least history.
 func (n *Node) certificateOver(index uint64) *receipt.Certificate {
 	for _, p := range n.positions() {
 		if p.Tree.Last < index {
@@ -79,17 +80,18 @@ func (n *Node) positions() []*checkpoint.Position {
 	return nil
 }
 
-// keepPosition adds to them. Only the applier calls it.
+// keepPosition records a position on which this node votes. Only the applier calls it.
 func (n *Node) keepPosition(p *checkpoint.Position) {
 	list := append(slices.Clone(n.positions()), p)
 	n.ballots.positions.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
 }
 
-// lastVoteWithin is how long a change of two or three members waits for the last one's vote.
+// lastVoteWithin is how long a change of members waits for the last vote in a cluster of two or three.
 const lastVoteWithin = 10 * time.Second
 
-// votesForLink returns how many votes this node waits for before it switches to the next list. Of two or three members it needs
-// one less than a supermajority. But a receipt can only be verified across a link that has a supermajority.
+// votesForLink returns how many votes this node waits for before it switches to the next list. In a cluster of two or three, one
+// vote less than a supermajority is enough to switch. But receipts can only be verified across a link with a supermajority, so the
+// node waits a while for that.
 func (n *Node) votesForLink() int {
 	if n.change.since.IsZero() {
 		n.change.since = time.Now()

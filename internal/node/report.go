@@ -10,7 +10,7 @@ import (
 func (l *loop) show() {
 	s := l.driver.Status()
 	if l.node.outside() != "" {
-		s.Absent = nil // it founds no cluster
+		s.Absent = nil // a node outside the list does not found the cluster
 	}
 	l.node.picture.Store(&s)
 	l.showProgress(&s)
@@ -23,7 +23,7 @@ func (l *loop) show() {
 		l.node.cfg.Logger.Error("ordering has stopped for good", zap.Error(s.Err))
 	}
 	lost := l.node.lost()
-	l.showLost(lost && !l.node.following.Load()) // else a peer's log has what it missed
+	l.showLost(lost && !l.node.following.Load()) // while a peer's log is being read, the missing events are not gone
 	l.callFetcher(lost)
 	l.showForks(&s)
 	quorum := l.node.Quorum()
@@ -36,7 +36,7 @@ func (l *loop) show() {
 	l.quorum = quorum
 }
 
-// showMemory has the assembly and the next turn look at what the driver has found out about its memory.
+// showMemory wakes recovery and the loop when the driver has learned more about whether this node has forgotten its own events.
 func (l *loop) showMemory(s *driver.Status) {
 	if s.Memory != l.memory || s.Ready != l.ready {
 		l.memory, l.ready = s.Memory, s.Ready
@@ -45,7 +45,7 @@ func (l *loop) showMemory(s *driver.Status) {
 	}
 }
 
-// showLost logs that the node is lost, and that it is no longer.
+// showLost logs when the node becomes lost, and when that ends.
 func (l *loop) showLost(lost bool) {
 	switch {
 	case lost && !l.lost && l.node.outside() != "":
@@ -59,8 +59,7 @@ func (l *loop) showLost(lost bool) {
 	l.lost = lost
 }
 
-// callFetcher has what this node lacks looked for on the disks of its peers: as long as it is lost, and after an install
-// of each peer that is connected.
+// callFetcher wakes the fetcher while the node is lost, and whenever a peer connects after a checkpoint was installed.
 func (l *loop) callFetcher(lost bool) {
 	if lost || l.joined && l.node.installed.Load() {
 		select {
@@ -71,7 +70,7 @@ func (l *loop) callFetcher(lost bool) {
 	l.joined = false
 }
 
-// showForks logs once of each member that it has forked.
+// showForks logs the first fork of each member.
 func (l *loop) showForks(s *driver.Status) {
 	for i, p := range s.Peers {
 		if p.Forks > 0 && !l.forked[i] {
@@ -93,7 +92,7 @@ func (l *loop) missing() []int {
 	return l.node.list.Numbers(members)
 }
 
-// showDisk publishes whether the disk takes what is written, and logs when that changes.
+// showDisk publishes whether the log can be written, and logs when that changes.
 func (l *loop) showDisk(err error) {
 	switch {
 	case err != nil && !l.stuck:

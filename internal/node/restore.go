@@ -16,44 +16,43 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Disk stores events and checkpoints; *store.Store is one.
+// Disk stores events and checkpoints. *store.Store implements it.
 type Disk interface {
 	// SetLevel locks out programs that do not support the machine level, before it returns.
 	SetLevel(level uint64) error
-	// SetEpoch locks out programs that do not support epochs. SetNotes stores what the node must remember beside checkpoints.
-	// Both are on the disk before they return.
+	// SetEpoch locks out programs that do not support epochs. SetNotes stores the node's epoch notes. Both are durable when they
+	// return.
 	SetEpoch(later bool) error
 	SetNotes(notes []byte) error
-	// Append writes records to the log. After an error none of them counts, and the same may be appended again. Records that
-	// are not urgent may be lost in a power failure until the next urgent ones are written.
+	// Append writes records to the log. After an error none of them is stored, and they may be appended again. Records that are not
+	// urgent can be lost in a power failure until the next urgent ones are written.
 	Append(records []store.Record, urgent bool) error
-	// Sync returns when all that was appended is safe.
+	// Sync returns when everything appended is durable.
 	Sync() error
 	// Rotate begins a new segment of the log.
 	Rotate() (segment uint64, err error)
-	// Commit writes a checkpoint: all changes of the state, and a base after which the log continues with the segment.
+	// Commit writes a checkpoint: the changes of the state, a consensus snapshot, and the segment with which the log continues.
 	Commit(store.Checkpoint) error
-	// Trim removes the log that an untrimmed checkpoint has left.
+	// Trim removes the old log that a checkpoint marked Untrimmed has left behind.
 	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
-	// Purge removes all that is older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
-	// that it leaves.
+	// Purge removes everything older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
+	// that were set aside; Purge does not touch them.
 	Purge(ctx context.Context, mark uint64) error
 	Purged() uint64
 	Aside() []string
-	// A Disk is also what the node starts from, and what its peers are served from.
 	Archive
 }
 
-// Archive is the data on a disk.
+// Archive is the part of a Disk from which the node starts, serves its peers, and installs their checkpoints.
 type Archive interface {
 	Recovered() store.Recovered
 	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
 	View() (*store.View, error)
 	NewImport(identity []byte) (*store.Import, error)
-	// State calls f with the records of the last checkpoint, Replay with those of the log since then, and Old with those that
-	// are left of the log before it. The oldest come first.
+	// State calls f with the records of the last checkpoint. Replay calls it with the log after that checkpoint, and Old with what
+	// is left of the log before it. The oldest records come first.
 	State(f func(key, value []byte) error) error
 	Replay(f func(record []byte) error) error
 	Old(f func(record []byte) error) error
@@ -66,7 +65,7 @@ var ErrCorrupt = errors.New("the data directory is corrupt")
 // replayPiece is how many events are replayed at once.
 const replayPiece = 256
 
-// restore restores the driver and the machine from the disk.
+// restore restores the driver and the state machine from the disk.
 func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.cfg.Disk == nil {
 		return nil
@@ -98,7 +97,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.outdated() {
 		return n.cross(a)
 	}
-	n.installed.Store(r.Base != nil && events == 0 && n.member()) // an own checkpoint is followed by the events that came with it
+	n.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
 	if err := n.recollect(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
@@ -133,7 +132,7 @@ func (n *Node) report(r *store.Recovered) error {
 	return nil
 }
 
-// restoreCheckpoint restores the driver and the machine from the last checkpoint, whose parts must belong together.
+// restoreCheckpoint restores the driver and the state machine from the last checkpoint, whose parts must belong together.
 func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applier, r *store.Recovered) error {
 	m, err := checkpoint.DecodeMeta(r.Meta)
 	if err != nil {
@@ -179,8 +178,8 @@ func (n *Node) recall(proof []byte) {
 	}
 }
 
-// corrupt marks an error of data that was read and makes no sense. Errors of reading are not marked: they may be temporary, and
-// the store reports damage itself.
+// corrupt wraps the error of data that was read but is invalid in ErrCorrupt. I/O errors must not be passed here: they may be
+// temporary, and the store reports damage itself.
 func corrupt(err error) error {
 	if errors.Is(err, store.ErrVersion) || errors.Is(err, driver.ErrVersion) {
 		return err
@@ -188,7 +187,7 @@ func corrupt(err error) error {
 	return fmt.Errorf("%w: %w", ErrCorrupt, err)
 }
 
-// load loads the machine from the disk.
+// load loads the state machine from the disk.
 func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 	m, err := checkpoint.Records(func(f func(key, value []byte) error) error {
 		return n.cfg.Disk.State(func(key, value []byte) error { return errors.Join(f(key, value), ctx.Err()) })
@@ -210,7 +209,7 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 		l.driver.Replay(piece, n.cfg.Now())
 		r := l.driver.Ready()
 		for _, s := range applier.Stages(&r, 0) {
-			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later ones are not in the next epoch
+			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later rounds are not carried into the next epoch
 				a.Replay(&s)
 			}
 		}
@@ -225,7 +224,7 @@ func (n *Node) recollect(ctx context.Context, l *loop) error {
 	return n.pieces(ctx, n.cfg.Disk.Old, l.driver.Recollect)
 }
 
-// pieces reads events with read and passes them to f in pieces, the last of which may be empty, until ctx is done.
+// pieces decodes the events that read yields and passes them to f in batches, until ctx is done. The last batch may be empty.
 func (n *Node) pieces(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
 	piece := make([]*event.Event, 0, replayPiece)
 	err := read(func(record []byte) error {
@@ -245,7 +244,7 @@ func (n *Node) pieces(ctx context.Context, read func(func(record []byte) error) 
 	return err
 }
 
-// note records the newest own event.
+// note records the event if it is this node's newest.
 func (n *Node) note(e *event.Event) {
 	if last := n.last.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
 		n.last.Store(e)

@@ -14,27 +14,27 @@ import (
 
 // Network connects a Host with the peers of its nodes.
 type Network interface {
-	// Seat puts a roster in force, and returns the transport to its peers. Calls do not overlap.
+	// SetPeers replaces the set of peers, and returns the transport to them. Calls do not overlap.
 	Seat(r *Roster) Transport
 }
 
-// Roster says whom a node talks to. Transport and Serve name peers by their indexes in it, which stay the same in all
-// rosters of a node but for those of learners.
+// PeerSet lists the nodes that a Node talks to. Transport and Serve identify peers by their index in it. All sets of one Node use
+// the same indexes, except for learners.
 type Roster struct {
-	Node *Node // takes the messages of the members
-	// Peers are the members by place, then former members, the latest first, then those of Config.Expected, then learners. This
-	// node is one of them.
+	Node *Node // receives the members' messages
+	// Peers has, in this order: the members by slot, former members (latest first), the members of Config.Expected, and learners. It
+	// includes this node.
 	Peers   []membership.Member
 	Members int
 	Former  int
 
-	admitted []*membership.List // their newcomers are the learners
+	admitted []*membership.List // the approved lists whose newcomers are let in as learners
 }
 
-// maxFormer is how many former members can still ask why they are not let in.
+// maxFormer is how many former members may still connect, to learn that they were removed.
 const maxFormer = event.MaxMembers
 
-// newRoster returns the roster with the newcomers of the admitted lists.
+// newRoster returns the node's peers, with the newcomers of the admitted lists as learners.
 func (n *Node) newRoster(admitted []*membership.List) *Roster {
 	all := &membership.List{Members: slices.Clone(n.list.Members)}
 	for i := len(n.lists) - 2; i >= 0 && len(all.Members) < len(n.peers)+maxFormer; i-- {
@@ -47,14 +47,14 @@ func (n *Node) newRoster(admitted []*membership.List) *Roster {
 	for _, l := range admitted {
 		all.Members = append(all.Members, l.Without(all)...)
 		if own := l.Find(&n.cfg.Key.PublicKey); own >= 0 && n.member() && n.list.Members[n.cfg.Self].Addr == "" {
-			all.Members[n.cfg.Self] = l.Members[own] // a node that was alone has no other address
+			all.Members[n.cfg.Self] = l.Members[own] // a node that ran alone has no address in the current list
 		}
 	}
 	r.Peers = all.Members
 	return r
 }
 
-// Dials reports whether the peer is worth dialling. Former members are not, nor those that are known to have left since.
+// Dials reports whether the peer should be dialled. Former members are not, nor are members that the address book says have left.
 func (r *Roster) Dials(peer int) bool {
 	if peer < r.Members {
 		return !r.Node.early() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
@@ -62,10 +62,10 @@ func (r *Roster) Dials(peer int) bool {
 	return peer >= r.Members+r.Former
 }
 
-// errNotAllowed is what a peer is told that may not send a request.
+// errNotAllowed is the answer to a request that the peer is not allowed to send.
 var errNotAllowed = errors.New("the asking node may not ask that here")
 
-// Serve is Node.Serve for those who may ask.
+// Serve answers a peer's request if that peer is allowed to send it.
 func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
 	switch kind := request[0]; {
@@ -83,7 +83,7 @@ func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.
 	}
 }
 
-// admit lets the newcomers of approved lists in, and those of other lists out.
+// admit lets the newcomers of approved lists connect as learners, and drops other learners.
 func (n *Node) admit() {
 	if !n.member() {
 		return
@@ -95,12 +95,12 @@ func (n *Node) admit() {
 	}
 }
 
-// named returns the log field with a peer's number.
+// named returns a log field with the peer's member number.
 func (n *Node) named(peer int) zap.Field {
 	if peers := n.roster.Load().Peers; peer < len(peers) {
 		return zap.Int("member", peers[peer].Number)
 	}
-	return zap.Skip() // a learner that has just been let out
+	return zap.Skip() // a learner that has just been dropped
 }
 
 // Request sends a request to the member with that number.

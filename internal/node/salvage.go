@@ -10,15 +10,15 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Salvage is the furthest state that the disk of a stopped node leads to.
+// Salvage is the latest state that can be rebuilt from the disk of a stopped node.
 type Salvage struct {
 	List     *membership.List
 	Machine  *replica.Machine
-	Position checkpoint.Position // with which another graph would begin
+	Position checkpoint.Position // the position at which a new graph would begin
 	Time     int64               // consensus time of the last transaction, in ns
 }
 
-// ReadSalvage reads the disk as a start does, and talks to nobody.
+// ReadSalvage restores the state from the disk as a starting node would, without contacting any peer.
 func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	n, err := New(cfg)
 	if err != nil {

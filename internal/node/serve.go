@@ -23,8 +23,8 @@ const (
 	// servedFor is how long a checkpoint stays open for the peer that was offered it. Meanwhile the state file cannot reuse old
 	// pages, and the next checkpoint has to wait if the file must be mapped again.
 	servedFor = 30 * time.Second
-	// nudgeEvery is how often an idle cluster gets another transaction meanwhile: the members compare their states only after a
-	// number of rounds.
+	// nudgeEvery is how often an idle cluster is given a tick while somebody waits for votes: members vote only every snapshotEvery
+	// rounds.
 	nudgeEvery = 20 * time.Millisecond
 )
 
@@ -79,7 +79,7 @@ func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer
 	start := time.Now()
 	c, err := n.await(ctx, r.round)
 	if errors.Is(err, errNothing) && n.vouching() < n.ballots.enough {
-		if c, _ = n.certified(r.round, n.vouching()); c != nil { // an error has been logged
+		if c, _ = n.certified(r.round, n.vouching()); c != nil { // an error is already logged
 			err = nil
 		}
 	}
@@ -96,8 +96,9 @@ func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer
 	return err
 }
 
-// vouching returns how many votes let a node take a checkpoint if no certificate comes about. After a change of members one
-// of a correct member will do: liars could else keep out a newcomer, whose vote is missing, by making events and casting no votes.
+// vouching returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
+// f+1 votes are enough, since one of them is from a correct member. The newcomer cannot vote yet, so faulty members could otherwise
+// keep it out by making events but not voting.
 func (n *Node) vouching() int {
 	if n.list.Number > 1 {
 		return n.ballots.faults + 1
@@ -125,13 +126,13 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 	return w.End()
 }
 
-// await returns the last checkpoint when it is certified and of that round or a later one. If there is none, because votes were
-// lost or the cluster is idle, it repeats this node's votes and submits transactions, so that there will be a new one.
+// await waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been lost, or
+// the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
 func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 	if c, err := n.certified(round, n.ballots.enough); c != nil || err != nil {
 		return c, err
 	}
-	if votes := n.ballots.signed(); len(votes) > 0 { // else Run may not have begun
+	if votes := n.ballots.signed(); len(votes) > 0 { // without votes, Run may not have set the transport yet
 		n.tellAll(votes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
@@ -154,8 +155,8 @@ func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 	}
 }
 
-// nudge submits a transaction without effect, unless others are pending. So a peer that keeps asking causes no more load than
-// one client.
+// nudge submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
+// client.
 func (n *Node) nudge() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
@@ -177,10 +178,10 @@ func (c *certified) offer() *checkpoint.Offer {
 // each calls f with each record.
 func (c *certified) each(f func(key, value []byte) error) error { return c.Records(nil, f) }
 
-// certified returns the last checkpoint if it is of that round or later, and has so many votes, or nil.
+// certified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
 func (n *Node) certified(round uint64, votes int) (*certified, error) {
-	// This runs fifty times a second while a peer waits, and the peer may ask for something that never comes. So first it is
-	// checked without reading the disk.
+	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never comes. So check first without reading
+	// the disk.
 	if k := n.kept.Load(); k != nil && (k.Round < round || k.Digest != n.begun && n.ballots.atLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// tailKept is how long the log after a checkpoint is kept for a peer that was offered the checkpoint, since the last read.
+// tailKept is how long the log after an offered checkpoint is kept for the peer, counted from the last read.
 const tailKept = 10 * time.Minute
 
-// tail is the log after a checkpoint that a peer was offered. While the peer fetches a large state, more events are ordered
-// than are kept in memory.
+// tail is the log after a checkpoint that a peer was offered. It is needed because, while the peer fetches a large state, more
+// events are ordered than fit in memory.
 type tail struct {
 	*store.Tail
-	birth uint64 // the base or the log has all events born in this round or later
+	birth uint64 // the snapshot and the log together have all events born in this round or later
 }
 
 // keepLog keeps the log after a checkpoint for the peer that is offered it.
@@ -41,14 +41,14 @@ func (n *Node) keepLog(peer int, v *store.View) error {
 	return nil
 }
 
-// serveLog writes the round that this node is deciding, and the events of its log that were born in that round or later,
-// parents first, including those that are added meanwhile.
+// serveLog writes the round that this node is deciding, and then the logged events born in round birth or later, parents first. It
+// includes events that are logged while it writes.
 func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 	p := n.picture.Load()
 	if p == nil {
 		return errNothing // the node is still restoring its data
 	}
-	t := n.tails.get(func(t *tail) int64 { // the shortest that has all
+	t := n.tails.get(func(t *tail) int64 { // picks the shortest log that has all events asked for
 		if t.birth > birth {
 			return -1
 		}

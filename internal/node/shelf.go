@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// shelf keeps what each peer was offered last, so that the peer can resume after its connection broke, whatever others ask for. An
-// item is closed when it is neither kept nor used.
+// shelf keeps the item that each peer was offered last, so that the peer can resume after a broken connection, whatever other peers
+// ask for. An item is closed once it is neither kept nor in use.
 //
 // Concurrency: safe for use by many goroutines.
 type shelf[T interface{ Close() }] struct {
-	keep time.Duration // after the last use
+	keep time.Duration // how long an item is kept after its last use
 
 	mu     sync.Mutex
 	last   map[int]*loan[T] // by member; guarded by mu
 	closed bool             // nothing is kept any more; guarded by mu
 }
 
-// loan is an item that is kept or used.
+// loan is a reference-counted item of a shelf.
 type loan[T interface{ Close() }] struct {
 	item  T
-	users int       // and one more while it is kept; guarded by the mu of the shelf
-	until time.Time // kept without users; guarded by the mu of the shelf
+	users int       // the shelf counts as one user while it keeps the item; guarded by the shelf's mu
+	until time.Time // when the shelf drops the item if nobody uses it; guarded by the shelf's mu
 }
 
-// put keeps an item for a peer in place of its last one. The caller uses it until release.
+// put keeps an item for a peer, replacing the peer's last one. The caller must release the loan.
 func (s *shelf[T]) put(peer int, item T) *loan[T] {
 	l := &loan[T]{item: item, users: 1}
 	s.mu.Lock()
@@ -40,7 +40,7 @@ func (s *shelf[T]) put(peer int, item T) *loan[T] {
 	return l
 }
 
-// get returns the item with the highest rank, or nil if all ranks are negative. The caller uses it until release.
+// get returns the item with the highest rank, or nil if all ranks are negative. The caller must release the loan.
 func (s *shelf[T]) get(rank func(T) int64) (best *loan[T]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +56,7 @@ func (s *shelf[T]) get(rank func(T) int64) (best *loan[T]) {
 	return best
 }
 
-// release ends a use; nil is none.
+// release ends one use of an item. It does nothing for nil.
 func (s *shelf[T]) release(l *loan[T]) {
 	if l == nil {
 		return
@@ -69,12 +69,12 @@ func (s *shelf[T]) release(l *loan[T]) {
 	switch left {
 	case 0:
 		l.item.Close()
-	case 1: // it may be the shelf itself
+	case 1: // the last user may be the shelf itself
 		time.AfterFunc(s.keep, func() { s.expire(time.Now()) })
 	}
 }
 
-// expire removes the items that were not used for long.
+// expire removes the items whose time has run out.
 func (s *shelf[T]) expire(now time.Time) {
 	s.mu.Lock()
 	var old []*loan[T]
@@ -90,7 +90,7 @@ func (s *shelf[T]) expire(now time.Time) {
 	}
 }
 
-// holds reports whether an item has more than so many users, of whom the shelf is one.
+// holds reports whether any item has more than that many users. The shelf counts as one.
 func (s *shelf[T]) holds(users int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +102,7 @@ func (s *shelf[T]) holds(users int) bool {
 	return false
 }
 
-// close keeps nothing any more.
+// close drops all items, and keeps no new ones.
 func (s *shelf[T]) close() {
 	s.mu.Lock()
 	all := s.last

@@ -37,7 +37,7 @@ func (l *loop) arm() {
 	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
 }
 
-// next returns when something is due: a tick of the driver or the machine, a check of absent peers, or a log line. 0 is never.
+// next returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is never.
 func (l *loop) next() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk

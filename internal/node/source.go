@@ -2,11 +2,12 @@ package node
 
 import "github.com/foxmq/foxmq/internal/node/applier"
 
-// source is the pool for the driver. It is empty while the applier lags, and when the graph has ended.
+// source gives the driver the pool's transactions. It appears empty while the applier lags, and after the graph has ended.
 type source struct{ node *Node }
 
-// slowPayload limits an event while many changes wait for a checkpoint. Otherwise clients could change the state faster than the disk
-// takes it, and each checkpoint would be larger than the last. The pool is fair, so those who send little go on as before.
+// slowPayload limits an event's payload while many changes wait for a checkpoint. Otherwise clients could change the state faster
+// than the disk can write it, and each checkpoint would be larger than the last. The pool is fair, so clients that send little are
+// not slowed.
 const slowPayload = 2 << 10
 
 // Waiting implements driver.Source.

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Do runs f on the goroutine that owns the machine, between two transactions: every result up to Machine.Index has
-// been given to the Consumer, and none after. It returns when f has; ErrStopped if f is never run.
+// Do runs f on the goroutine that owns the state machine, between two transactions: every result up to Machine.Index has been given
+// to the Consumer, and no later one. It waits for f to return. If the node stops before f runs, it returns ErrStopped.
 func (b *boot) Do(f func(*replica.Machine)) error {
 	if !b.calls.Do(context.Background(), b.over, func(a *applier.Applier) { f(a.Machine()) }) {
 		return ErrStopped
@@ -18,10 +18,10 @@ func (b *boot) Do(f func(*replica.Machine)) error {
 	return nil
 }
 
-// watcher is the node as its Applier sees it. Its methods run on the applier's goroutine.
+// watcher adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
 type watcher struct {
 	*Node
-	jobs chan<- job // to the checkpointer, which is idle when one is due
+	jobs chan<- job // to the checkpointer, which is idle whenever a checkpoint is due
 }
 
 func (n *Node) newApplier(c Consumer, jobs chan<- job) *applier.Applier {
@@ -34,7 +34,8 @@ func (n *Node) newApplier(c Consumer, jobs chan<- job) *applier.Applier {
 
 func (n watcher) Ended() bool { return n.ended() }
 
-// Watch publishes what the loop needs to know of the machine. Then the results of the node's own commands allow further ones.
+// Watch publishes what the loop needs to know about the state machine. It handles the results of the node's own commands last,
+// because those let the loop submit new ones.
 func (n watcher) Watch(m *replica.Machine, results []replica.Result) {
 	n.rose(m.Level())
 	if n.cfg.Clock.Agreed(m.Time()) {
@@ -72,8 +73,8 @@ func (n watcher) Vote(a *applier.Applier, s *applier.Stage) {
 	n.jobs <- j
 }
 
-// beginning returns the position with which the next epoch would begin if it began now, and its consensus snapshot. The round
-// is the next one at which members compare their states, so that they can certify it.
+// beginning returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is the
+// next one at which members vote, so that they can certify it.
 func (n *Node) beginning(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()

@@ -13,12 +13,12 @@ import (
 
 // Status describes the node. Its parts are read one after the other, not atomically. Counters start at 0 with the node.
 type Status struct {
-	Members   int    `json:"members"`   // in the address book
+	Members   int    `json:"members"`   // size of the current list
 	Connected int    `json:"connected"` // peers that messages can be sent to
-	Quorum    bool   `json:"quorum"`    // as Node.Quorum tells
+	Quorum    bool   `json:"quorum"`    // see Node.Quorum
 	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled, learning or leaving
 	Round     uint64 `json:"round"`     // the round that is being decided
-	Epoch     uint64 `json:"epoch"`     // how often the members have begun anew from copies of different times
+	Epoch     uint64 `json:"epoch"`     // how often the cluster has gone through recovery
 	Index     uint64 `json:"index"`     // of the last applied transaction
 	Stream    Mark   `json:"stream"`    // the stream so far, to be compared with another node's
 	Own       uint64 `json:"own"`       // sequence number of the last own event
@@ -26,28 +26,28 @@ type Status struct {
 	Waiting   int    `json:"waiting"`   // events that wait for a parent or a round
 	Missing   int    `json:"missing"`   // events that peers are asked for
 
-	List membership.Status `json:"list"` // of members
+	List membership.Status `json:"list"` // the members, and proposals for the next list
 
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
-	PoolBytes    int `json:"pool_bytes"`    // and what they count
+	PoolBytes    int `json:"pool_bytes"`    // their size, with overhead
 	BacklogBytes int `json:"backlog_bytes"` // ordered and not applied yet
 
 	OrderLatency histogram.Histogram `json:"order_latency"` // of transactions submitted here, until they were applied
 
-	StaleEvents   uint64         `json:"stale_events"`          // own events that were never ordered
+	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
-	Dropped       uint64         `json:"dropped"`               // events that the driver refused or forgot at a limit
-	Disputes      uint64         `json:"disputes"`              // votes on the state by which members disagreed
+	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped because of a limit
+	Disputes      uint64         `json:"disputes"`              // votes on which members disagreed about the state
 	Double        uint64         `json:"double"`                // sequence number of an event that another process signed with this node's key; 0: none
 	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem
-	Withdrawn     string         `json:"withdrawn"`             // why it has closed its clients and admits none; empty: it serves them
+	Withdrawn     string         `json:"withdrawn"`             // why the node has closed its clients and admits none; empty: it serves them
 	Deaths        uint64         `json:"deaths"`                // how often this node was declared dead
-	Catchup       int            `json:"catchup"`               // per cent of a checkpoint that is being fetched, 100 without one
-	Level         LevelStatus    `json:"level"`                 // what the replicated machine does, and what it will do
+	Catchup       int            `json:"catchup"`               // percentage fetched of a checkpoint or log; 100 if none is being fetched
+	Level         LevelStatus    `json:"level"`                 // the state machine's level, and the progress towards the next
 	ClockAhead    *time.Duration `json:"clock_ahead,omitempty"` // how far the system clock is ahead of the members' median, in ns; nil: unknown
 	Machine       replica.Counts `json:"machine"`
 
-	Peers []PeerStatus `json:"peers"` // all other members, in the order of the address book; empty before the first turn
+	Peers []PeerStatus `json:"peers"` // all other members, by slot; empty until the loop has run
 }
 
 // Mark identifies a stream up to an index. If two nodes have the same index but different hashes, their streams or the effects
@@ -65,7 +65,7 @@ func markOf(c *checkpoint.Chain) Mark {
 type PeerStatus struct {
 	Member    int           `json:"member"`
 	Connected bool          `json:"connected"` // messages can be sent to it
-	Lag       uint64        `json:"lag"`       // events of this node since the last one that it has answered with one of its own
+	Lag       uint64        `json:"lag"`       // how many events this node has made since the last one that the peer has built on
 	Delay     time.Duration `json:"delay"`     // estimated time that a message takes to it
 	Deaths    uint64        `json:"deaths"`    // how often it was declared dead
 
@@ -74,11 +74,11 @@ type PeerStatus struct {
 	Speaks     uint64         `json:"speaks"`                // the highest machine level that its program supports; 0: unknown
 	ClockAhead *time.Duration `json:"clock_ahead,omitempty"` // how far its system clock is ahead of this node's, in ns; nil: unknown
 
-	Forks         uint64        `json:"forks"`          // additional branches of its chain of events: a correct member has none
+	Forks         uint64        `json:"forks"`          // how often it has signed two events with one sequence number; 0 for a correct member
 	BadSignatures uint64        `json:"bad_signatures"` // events and votes from it that were refused for their signature
-	Slowed        time.Duration `json:"slowed"`         // how long it was not read because it sends too much that is not new, or asks for too much
+	Slowed        time.Duration `json:"slowed"`         // how long it was throttled for sending useless messages or too many requests
 	Handed        uint64        `json:"handed"`         // approximate number of bytes that it was sent because it asked
-	Again         uint64        `json:"again"`          // those of them that it had been sent before
+	Again         uint64        `json:"again"`          // how many of those bytes it had been sent before
 }
 
 // Status returns the current status.
@@ -150,16 +150,16 @@ func (n *Node) Quorum() bool {
 		int(n.connected.Load())+1 >= n.quorum
 }
 
-// Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped for good. A
-// node that observes after its start is not stalled, since it may lack much that has been ordered already. Nor is one whose
-// key another process uses: the other members continue.
+// Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped for good. A node that
+// only observes after its start is not stalled: it may still have to apply much that is already ordered. A node whose key another
+// process uses is not stalled either, because the other members continue.
 func (n *Node) Stalled() bool {
 	p := n.picture.Load()
 	return p != nil && takesPart(p.State) && !n.Quorum()
 }
 
-// Idle reports whether the node has applied all transactions that it knows of. One that shares its machine with other members is
-// never idle: they need the same processors, and know of their messages sooner.
+// Idle reports whether the node has applied all transactions that it knows of. A node that shares its computer with other members is
+// never idle: they need the same processors, and may have work that this node has not seen yet.
 func (n *Node) Idle() bool {
 	p := n.picture.Load()
 	_, own := n.pool.Oldest()

@@ -8,20 +8,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// standing is what the machine knows about whether a member is alive.
+// standing is what the state machine knows about whether a member is alive.
 type standing struct {
 	incarnation uint64
-	connections bool   // it has some, or bridges
-	suspected   bool   // by anybody
-	mine        bool   // by this node
+	connections bool   // it has client connections or bridges
+	suspected   bool   // some member suspects it to be dead
+	mine        bool   // this node suspects it
 	deaths      uint64 // how often it was declared dead
 }
 
-// watchMembers publishes the standings of the members, and logs who was declared dead since the last call. The applier calls it
-// before ownDone, so that a suspicion is not submitted twice.
+// watchMembers publishes the members' states, and logs who was declared dead since the last call. The applier calls it before
+// handleOwnResults, so that a suspicion is not submitted twice.
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.standings.Load()
-	now := make([]standing, 0, 16) // on the stack, since they seldom change
+	now := make([]standing, 0, 16) // on the stack, because the states seldom change
 	for place := range n.peers {
 		member := n.list.Members[place].Number
 		by := m.Suspected(member)
@@ -56,8 +56,9 @@ func (n *Node) logDeaths(last, next []standing) {
 	}
 }
 
-// suspect submits a suspicion of each peer with connections that has been away for the time-out or is unresponsive, and withdraws
-// it when the peer is back. Each must be applied before the next one is submitted. If the pool is full, it is submitted later.
+// suspect submits a suspicion of each peer that has client connections and has been absent for the timeout, and of each unresponsive
+// peer. It withdraws the suspicion when the peer is back. Nothing is submitted while earlier suspicions are not applied yet, or the
+// pool is full.
 func (l *loop) suspect(now int64) {
 	members := l.node.standings.Load()
 	if l.absences.timeout == 0 || members == nil {
@@ -68,7 +69,7 @@ func (l *loop) suspect(now int64) {
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
-		if !s.connections { // one that recovers admits clients a little before this node learns that it has
+		if !s.connections { // a recovering member admits clients a little before this node learns of its recovery
 			l.spared[member] = now + l.absences.timeout/2
 		}
 	}
@@ -85,8 +86,9 @@ func (l *loop) suspect(now int64) {
 	}
 }
 
-// say submits a suspicion. The next one of the same member needs another time-out, since it may be well for all others. If it is
-// connected, a part of that is enough: each of its transactions ends the suspicions, and one that falls behind still submits some.
+// say submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all others may
+// reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the suspicions, and a
+// lagging member still submits some.
 func (l *loop) say(place int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.boot, Kind: tokenSuspect}) != nil {

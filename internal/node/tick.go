@@ -8,17 +8,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// tickInterval is the shortest time between two ticks of a node, and the time that each node gives the one before it in the
-// address book to submit a tick, in ns.
+// tickInterval is the shortest time between two ticks of a node, in ns. It is also how long each node waits for the one in the slot
+// before it to submit a tick.
 const tickInterval = int64(time.Second)
 
-// deadline is the consensus time at which the machine has something to do, and the node that is responsible for it.
+// deadline is the consensus time at which the state machine has something to do, and the node that is responsible for it.
 type deadline struct {
 	at   int64
 	node int
 }
 
-// watchDeadline publishes the machine's deadline. The applier calls it before ownDone, so that a tick is not submitted twice.
+// watchDeadline publishes the state machine's deadline. The applier calls it before ownDone, so that a tick is not submitted twice.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -32,7 +32,7 @@ func (n *Node) watchDeadline(m *replica.Machine) {
 	n.wake()
 }
 
-// Kinds of tokens whose owner is a boot.
+// Kinds of replica.Token for the node's own commands.
 const (
 	tokenTick = iota
 	tokenSuspect
@@ -65,11 +65,15 @@ func (n *Node) ownDone(results []replica.Result) {
 	}
 }
 
-// nextTick returns when this node should submit a tick, by Config.Now, or 0. Without transactions consensus time stands still,
-// and nothing falls due in the machine. So when a node's clock passes the deadline, it submits one: first the responsible node,
-// then the next in the address book, since the first may be down or late. If the consensus time of the tick is too early,
-// another one follows, but only after the first is applied, or ticks would pile up without a quorum. A node that is suspected
-// to be dead also submits a tick, which proves that it is not. One that does not keep up submits none, so that it loses its work.
+// nextTick returns when this node should submit a tick, by Config.Now, or 0 for never.
+//
+// Without transactions consensus time stands still, and the state machine's deadlines never pass. So a node submits a tick when its
+// own clock passes a deadline: first the responsible node, then the one in the next slot, in case the first is down or late. If the
+// tick's consensus time is too early, another follows, but only after the first is applied; otherwise ticks would pile up without a
+// quorum.
+//
+// A node that is suspected to be dead also submits a tick, to prove that it is alive. A node that does not keep up submits none, so
+// that the others take over its work.
 func (l *loop) nextTick() int64 {
 	d, p := l.node.deadline.Load(), l.node.picture.Load()
 	if p == nil || p.State != driver.Active || l.node.ticking.Load() || l.node.verdict.Load().Behind {

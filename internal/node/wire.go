@@ -7,27 +7,27 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Requests of a node that is lost; docs/wire.md describes them and the answers.
+// The requests that nodes send each other. docs/wire.md describes them and their answers.
 
 // The first byte of a request.
 const (
 	askCheckpoint = 1 // a fetchRequest
 	askLog        = 2 // a logRequest
 	askLevel      = 3 // which machine levels the peer supports; nothing follows
-	askWord       = 4 // the peer's promise to follow to a level
-	askStand      = 5 // how the peer stands in this epoch, with the same about this node
+	askWord       = 4 // the peer's level promise
+	askStand      = 5 // the peer's recovery report; this node's own follows
 	askLinks      = 6 // the links from an epoch on
 	askFeed       = 7 // a feedRequest
-	askReady      = 8 // to submit a replica.Confirm
+	askReady      = 8 // asks a member to submit the replica.Confirm that follows
 )
 
-// request encodes itself.
+// request is a request whose answer may be long.
 type request interface{ append(dst []byte) []byte }
 
 // fetchRequest asks for an offer of a checkpoint, or for the records of one that was offered.
 type fetchRequest struct {
-	digest [sha256.Size]byte // of the position that was offered; zero: for an offer
-	round  uint64            // the lowest round of the offer
+	digest [sha256.Size]byte // digest of the offered checkpoint; zero: the request is for an offer
+	round  uint64            // the lowest round that may be offered
 	after  []byte            // only the records after this key; empty: all
 }
 

@@ -27,13 +27,14 @@ const (
 	leastCost = 250 * time.Microsecond
 )
 
-// olderFor is how long a peer that knows no questions is left alone. It counts them as requests for checkpoints, and would delay those.
+// olderFor is how long no questions are sent to a peer whose program does not support them. Such a program counts them as requests
+// for checkpoints, and would delay real ones.
 const olderFor = 5 * time.Second
 
 // ErrOlder means that the member's program does not know the question.
 var ErrOlder = errors.New("the node runs an older release")
 
-// lane is the questions to and from one member that wait for each other.
+// lane identifies a queue of questions to and from one member. Questions in one lane wait for each other.
 type lane struct {
 	member int
 	urgent bool
@@ -42,10 +43,10 @@ type lane struct {
 // peer is the state of a lane.
 type peer struct {
 	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave the link's other stream for catching up
-	older  time.Time     // when it last turned out to know no questions; guarded by asking
+	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
 	serving sync.Mutex
-	paid    time.Time // until when its questions have used up its share of the time; guarded by serving
+	paid    time.Time // how far the peer's questions are over their share of the time; guarded by serving
 }
 
 // peer returns the state of the lane that a request takes.
@@ -125,7 +126,7 @@ func (m *Members) request(ctx context.Context, member int, request []byte) ([]by
 		return nil, ErrOlder
 	}
 	answer, err := m.cfg.Request(ctx, member, request)
-	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) { // Serve refuses nothing
+	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) { // only older programs refuse a question
 		p.older = time.Now()
 		return nil, ErrOlder
 	}
@@ -154,7 +155,7 @@ func (m *Members) Serve(ctx context.Context, member int, request []byte, answer 
 	if p.paid.Before(start) {
 		p.paid = start
 	}
-	// A node that was suspended meanwhile must not hold that against the peer.
+	// The cost is capped, so that the peer is not charged for time in which this node was suspended.
 	p.paid = p.paid.Add(timeShare * min(max(time.Since(start), leastCost), Timeout))
 	if err == nil {
 		_, err = answer.Write(encoded)

@@ -1,11 +1,11 @@
-// Package rpc lets a node ask the members of its cluster for what only they know, such as the addresses of their clients. Questions and
-// answers are JSON, and travel as requests over the members' own links (docs/wire.md). They never touch the ordered stream.
+// Package rpc lets a node ask the members of its cluster for what only they know, such as the addresses of their clients. Questions
+// and answers are JSON, and travel as gossip requests (docs/wire.md). They never touch the ordered stream.
 //
-// An answer is one member's word: it may be false, and whoever uses it checks what it relies on.
+// An answer comes from a single member and may be false, so the caller must check what it relies on.
 //
 // # Concurrency
 //
-// Questions are defined before the first one is asked or served. After that everything may be called from any goroutine.
+// All questions must be defined before the first one is asked or served. After that everything may be called from any goroutine.
 package rpc
 
 import (
@@ -32,7 +32,7 @@ type Config struct {
 type Members struct {
 	cfg     Config
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
-	urgent  map[string]bool                                                    // likewise
+	urgent  map[string]bool                                                    // the names of the urgent questions
 
 	mu    sync.Mutex
 	peers map[lane]*peer // guarded by mu
@@ -70,7 +70,7 @@ func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) 
 	return &Question[Q, A]{m, name, answer}
 }
 
-// DefineUrgent is Define for a question that does not wait behind the others. Its answer must be short and come at once.
+// DefineUrgent defines a question that does not wait behind ordinary ones. Its answer must be short and come at once.
 func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
 	m.urgent[name] = true
 	return Define(m, name, answer)
@@ -118,7 +118,8 @@ func (q *Question[Q, A]) All(ctx context.Context, args *Q) (answers []Answer[A],
 	return q.Each(ctx, q.members.Numbers(), func(int) *Q { return args })
 }
 
-// Each is All for some members, each with arguments of its own.
+// Each asks the given members at once, each with its own arguments. The results are in the order of members, and silent is never
+// nil.
 func (q *Question[Q, A]) Each(ctx context.Context, members []int, args func(member int) *Q) (answers []Answer[A], silent []Silent) {
 	values, errs := make([]A, len(members)), make([]error, len(members))
 	var asking sync.WaitGroup

@@ -1,12 +1,12 @@
-// Package applier runs the rounds that consensus has decided through the replicated machine, and passes the results to the broker.
+// Package applier runs the rounds that consensus has decided through the state machine, and passes the results to the broker.
 //
 // The node's loop puts rounds into the Backlog. The Applier takes them from there, applies each transaction and appends it to the
 // history. After a batch of transactions it tells the pool which of its own are done, and calls the Consumer.
 //
 // # Concurrency
 //
-// The goroutine that calls Run owns the machine. Others reach it through Calls, and read how far it has come from Progress. Before
-// and after Run, the Applier belongs to the goroutine that starts and stops the node.
+// The goroutine that calls Run owns the state machine. Others reach it through Calls, and read how far it has come from Progress.
+// Before and after Run, the Applier belongs to the goroutine that starts and stops the node.
 package applier
 
 import (
@@ -24,7 +24,7 @@ import (
 // Bounds on one call of Consumer.Applied.
 const (
 	batchResults = 256
-	batchBytes   = 1 << 20 // of transactions, and up to one transaction more
+	batchBytes   = 1 << 20 // bytes of transactions; the last one may exceed it
 )
 
 // spacing is the consensus time between two transactions of one event, in ns.
@@ -33,7 +33,7 @@ const spacing = 1000
 // keptEffects is the largest capacity of a result's Effects that is kept for reuse.
 const keptEffects = 64
 
-// Consumer receives the results of applied transactions; *broker.Broker is one.
+// Consumer receives the results of applied transactions. *broker.Broker implements it.
 type Consumer interface {
 	// Applied is called with consecutive results of the stream, on one goroutine, and must not block. The slice
 	// and its Effects are valid until it returns, and so are messages unless they are kept (replica.Message.Keep).
@@ -46,7 +46,7 @@ type History interface {
 	Append(m *replica.Machine, r *replica.Result)
 }
 
-// Node is what the node does about the state as it changes. No message passes through it.
+// Node lets the node react to changes of the state. Clients' messages do not pass through it.
 type Node interface {
 	// Ended reports whether the graph has ended. Later rounds are dropped.
 	Ended() bool
@@ -59,9 +59,9 @@ type Node interface {
 // Config configures an Applier. All fields must be set; the Consumer only for Run.
 type Config struct {
 	List    *membership.List       // the members whose events are applied
-	Self    int                    // this node's number; -1: it is no member
-	Signed  func(*event.Word) bool // see replica.Machine.Trust
-	Durable bool                   // there are checkpoints, which need the Changes
+	Self    int                    // this node's member number; -1: it is not a member
+	Signed  func(*event.Word) bool // verifies a level promise; see replica.Machine.Trust
+	Durable bool                   // the node writes checkpoints, so Changes must be collected
 
 	Backlog  *Backlog
 	Calls    Calls
@@ -78,19 +78,19 @@ type Config struct {
 type Applier struct {
 	cfg     Config
 	machine *replica.Machine
-	round   uint64            // the last one that was applied
-	time    int64             // consensus time of the last transaction up to there; an event without any counts as one
+	round   uint64            // the last round that was applied
+	time    int64             // consensus time of that round's last transaction; an event without any counts as one
 	changes map[string][]byte // see Changes
 	changed int               // see ChangedBytes
 
-	results []replica.Result              // the batch so far, with the Effects' memory kept beyond its length
-	loans   [batchResults]replica.Publish // space for its messages
+	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
+	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages
 	bytes   int                           // of the transactions in the batch
 	done    int                           // weight of the events that were applied since the last batch
-	effects []byte                        // of the event so far, in canonical form
+	effects []byte                        // the effects of the current event so far, in canonical form
 }
 
-// New returns an Applier that begins with the machine, before the first round.
+// New returns an Applier that starts with the given state machine, before the first round.
 func New(cfg Config, m *replica.Machine) *Applier {
 	a := &Applier{cfg: cfg, results: make([]replica.Result, 0, batchResults), changes: map[string][]byte{}}
 	a.Adopt(m, 0, 0)
@@ -135,7 +135,7 @@ func (a *Applier) rounds(ctx context.Context) {
 	}
 }
 
-// event applies an event's transactions, and adds it to the hash of the stream. It calls full whenever the batch is.
+// event applies an event's transactions, and adds the event to the hash of the stream. It calls full whenever the batch is full.
 func (a *Applier) event(o *consensus.Ordered, full func()) {
 	if o.Event.Transactions() == 0 {
 		return
@@ -171,7 +171,7 @@ func (a *Applier) flush() {
 		a.cfg.Progress.Show(a.machine)
 		a.release()
 	}
-	a.cfg.Backlog.Done(a.done) // when the pool knows: what it has in events is in the backlog, or elsewhere
+	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that no flying transaction is here
 	a.done = 0
 	a.cfg.Calls.serveSome(a)
 }
@@ -191,7 +191,7 @@ func (a *Applier) release() {
 	a.results, a.bytes = a.results[:0], 0
 }
 
-// pass records that a round has been applied.
+// pass records that a round has been applied, and votes on it if it has a snapshot.
 func (a *Applier) pass(s *Stage) {
 	a.round = s.Number
 	if last := len(s.Events) - 1; last >= 0 {
@@ -211,5 +211,6 @@ func (a *Applier) Replay(s *Stage) {
 	a.pass(s)
 }
 
-// Beyond reports whether the machine is at a higher level than this program supports. Then nothing more is applied or voted on.
+// Beyond reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or voted
+// on.
 func (a *Applier) Beyond() bool { return a.machine.Level() > level.Highest }

@@ -7,18 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// Bounds on the backlog in bytes of payload and EventOverhead for each event.
+// Bounds on the backlog, in bytes. Each event counts as its payload plus EventOverhead.
 const (
-	SoftBacklog   = 8 << 20  // from here on no own payload goes into events
-	HardBacklog   = 64 << 20 // from here on nothing is taken from the peers' mailboxes
+	SoftBacklog   = 8 << 20  // at this size, the node stops putting its transactions into events
+	HardBacklog   = 64 << 20 // at this size, the node stops reading its peers' mailboxes
 	EventOverhead = 512
 )
 
-// Stage is a decided round on its way to the machine.
+// Stage is a decided round on its way to the state machine.
 type Stage struct {
 	consensus.Round
-	Snapshot *driver.Snapshot // after the round; nil except where members vote
-	Segment  uint64           // of the log that begins after the snapshot; 0: none
+	Snapshot *driver.Snapshot // the consensus snapshot after the round; nil unless members vote on this round
+	Segment  uint64           // the log segment that begins after the snapshot; 0: none
 }
 
 // Stages combines the rounds and snapshots of Ready. The segment, unless it is 0, begins after the last snapshot.
@@ -30,7 +30,7 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 		if len(snapshots) == 0 || snapshots[0].Round != list[i].Number {
 			continue
 		}
-		snapshot := snapshots[0] // the slice is the driver's
+		snapshot := snapshots[0] // copied, because the driver reuses the slice
 		list[i].Snapshot = &snapshot
 		if snapshots = snapshots[1:]; len(snapshots) == 0 {
 			list[i].Segment = segment
@@ -39,17 +39,17 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 	return list
 }
 
-// Backlog holds the decided rounds that are not applied yet. The loop never blocks on it: the larger it is, the less input
-// the loop accepts.
+// Backlog holds the decided rounds that are not applied yet. Adding to it never blocks; instead, the loop accepts less input as it
+// grows.
 //
-// Concurrency: put by the loop, taken by the applier; Bytes from anywhere.
+// Concurrency: the loop puts, the applier takes, and any goroutine may call Bytes.
 type Backlog struct {
-	ready chan struct{} // capacity 1: there are rounds to take
+	ready chan struct{} // raised when there are rounds to take
 	wake  func()        // called without mu held when Bytes has fallen below a bound
 
 	mu     sync.Mutex
 	stages []Stage // guarded by mu
-	bytes  int     // of the rounds put and not done; guarded by mu
+	bytes  int     // weight of the rounds that are not applied yet; guarded by mu
 }
 
 // NewBacklog returns an empty backlog. It calls wake when it has fallen below one of its bounds.
@@ -106,7 +106,7 @@ func (b *Backlog) Bytes() int {
 	return b.bytes
 }
 
-// weight is the size at which an event counts in the backlog.
+// weight returns how many bytes an event counts for in the backlog.
 func weight(o *consensus.Ordered) int { return len(o.Event.Payload) + EventOverhead }
 
 func (s *Stage) weight() (sum int) {

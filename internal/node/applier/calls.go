@@ -2,10 +2,10 @@ package applier
 
 import "context"
 
-// batchCalls is how many calls are served between two batches: one may take as long as a batch.
+// batchCalls limits the calls served between two batches, because one call may take as long as a batch.
 const batchCalls = 4
 
-// Calls takes functions to the goroutine that owns the machine. It has no buffer, and goes on from one Applier to the next.
+// Calls passes functions to the goroutine that owns the state machine. It is unbuffered, and is handed from one Applier to the next.
 type Calls chan call
 
 // call is a function to run; done is closed when it has returned.
@@ -14,8 +14,8 @@ type call struct {
 	done chan struct{}
 }
 
-// Do runs f between two transactions: every result up to Machine.Index has been given to the Consumer, and none after. It returns
-// when f has, or false if ctx is done or over is closed before f begins. The applier's own goroutine must not call it.
+// Do runs f between two transactions: every result up to Machine.Index has been given to the Consumer, and no later one. It waits
+// for f to return. It reports false if ctx is done or over is closed before f begins. The applier's own goroutine must not call it.
 func (c Calls) Do(ctx context.Context, over <-chan struct{}, f func(*Applier)) bool {
 	next := call{f: f, done: make(chan struct{})}
 	select {
@@ -28,7 +28,7 @@ func (c Calls) Do(ctx context.Context, over <-chan struct{}, f func(*Applier)) b
 	return false
 }
 
-// serveSome serves calls that wait already.
+// serveSome serves up to batchCalls calls that are already waiting.
 func (c Calls) serveSome(a *Applier) {
 	for range batchCalls {
 		select {

@@ -7,16 +7,16 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Progress is how far the stream has been applied. It goes on from one Applier to the next, and any goroutine may read it.
+// Progress says how far the stream has been applied. It is handed from one Applier to the next, and any goroutine may read it.
 type Progress struct {
 	Chain  atomic.Pointer[checkpoint.Chain] // after the last applied event
 	Index  atomic.Uint64                    // of the last transaction that the Consumer has seen
 	Time   atomic.Int64                     // its consensus time
 	Gaps   atomic.Int64                     // Machine.Gaps at that time
-	Counts atomic.Pointer[replica.Counts]   // likewise
+	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
 }
 
-// NewProgress returns that of an empty stream.
+// NewProgress returns the Progress of an empty stream.
 func NewProgress() *Progress {
 	p := &Progress{}
 	p.Chain.Store(&checkpoint.Chain{})
@@ -24,7 +24,7 @@ func NewProgress() *Progress {
 	return p
 }
 
-// Show sets all but the Chain to what the machine says.
+// Show updates all fields except Chain from the state machine.
 func (p *Progress) Show(m *replica.Machine) {
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())

@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Adopt replaces the machine by one that has applied a round, whose last transaction had that consensus time.
+// Adopt replaces the state machine. round is the last round that m has applied, and time the consensus time of that round's last
+// transaction.
 func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 	a.machine, a.round, a.time = m, round, time
 	m.Trust(a.cfg.Signed)
@@ -23,7 +24,7 @@ func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
 // changeOverhead is the memory that one of the Changes takes beside its key and value, in bytes.
 const changeOverhead = 96
 
-// Collect brings the machine's hash and the Changes up to date.
+// Collect brings the state machine's hash and the Changes up to date.
 func (a *Applier) Collect() {
 	a.machine.Flush(func(key, value []byte) {
 		if a.cfg.Durable {
@@ -36,7 +37,8 @@ func (a *Applier) Collect() {
 	})
 }
 
-// Position returns what members vote on after the round of a consensus snapshot. The machine must be freshly loaded or collected.
+// Position returns what members vote on after the round of a consensus snapshot. Call Collect first, unless the state machine has
+// just been loaded.
 func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
 		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
@@ -44,7 +46,7 @@ func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Posi
 	}
 }
 
-// Changes returns the records of the machine that have changed between the last TakeChanges and the last Collect. A nil value
+// Changes returns the records of the state machine that have changed between the last TakeChanges and the last Collect. A nil value
 // means that the record is gone. The caller may add to them.
 func (a *Applier) Changes() map[string][]byte { return a.changes }
 

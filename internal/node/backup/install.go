@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Install puts the backup into an empty store, for a member of the cluster that it is of. The member then knows that it may
-// have signed events since. After an error the store must be deleted; otherwise it has the backup when it is opened again.
+// Install puts the backup into the empty store of a member of the same cluster. It records that the member may have signed later
+// events. After an error the store must be deleted. After success it must be opened again to see the backup.
 func (f *File) Install(s *store.Store) error {
 	if err := note(s, f.links, len(f.List.Members)); err != nil {
 		return err
@@ -22,14 +22,15 @@ func (f *File) Install(s *store.Store) error {
 	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.certified)
 }
 
-// note stores the epoch for one of so many members, and that it may have signed events in it that others know.
+// note stores the links to the backup's epoch. In a cluster of several members it also records that this member may have forgotten
+// events that it signed.
 func note(s *store.Store, links []epoch.Link, members int) error {
 	notes := epoch.Notes{Links: links, Forgotten: members > 1}
 	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))
 }
 
-// InstallAnew is Install for a member of another cluster, of so many members. That cluster continues from the same state, in
-// which all connections have ended, and signs what follows itself.
+// InstallAnew puts the backup into the empty store of a member of a new cluster with that many members. The new cluster continues
+// from the same state, with all connections ended, and signs everything after it with its own keys.
 func (f *File) InstallAnew(s *store.Store, members int) error {
 	machine, err := checkpoint.Records(f.each).Machine(len(f.Founding.Members))
 	if err != nil {
@@ -41,7 +42,8 @@ func (f *File) InstallAnew(s *store.Store, members int) error {
 	return Resettle(s, machine, *f.position, f.base.Time, members)
 }
 
-// Resettle puts a machine, which is at that position and consensus time, into an empty store as InstallAnew does.
+// Resettle puts a state machine into the empty store of a member of a new cluster with that many members. p and time are the state
+// machine's position and consensus time.
 func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
 	machine.Resettle(members)
 	machine.Flush(func(_, _ []byte) {})
@@ -51,7 +53,7 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	base := driver.Beginning(p.Round, time)
 	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
-	if err := note(s, nil, members); err != nil { // the same backup may have been put there before
+	if err := note(s, nil, members); err != nil { // the same backup may have been restored before
 		return err
 	}
 	return install(s, &p, &base, nil, func(add func(key, value []byte) error) error {
@@ -64,7 +66,7 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	})
 }
 
-// install has the store begin with a position.
+// install writes the records into the store as its first checkpoint.
 func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proof []byte, records checkpoint.Records) (err error) {
 	digest := p.Digest()
 	i, err := s.NewImport(digest[:])

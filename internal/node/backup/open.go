@@ -21,18 +21,18 @@ import (
 )
 
 // File reads a backup. Open has verified everything before the records: the members of the named cluster have certified it. The
-// caller then calls one of Skip, Check, Install and InstallAnew, once, and after the last two InstallHistory.
+// caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it calls InstallHistory.
 //
 // Concurrency: one goroutine at a time, except for Progress.
 type File struct {
-	Founding *addressbook.Book // of the cluster
-	List     *membership.List  // its members at the time
+	Founding *addressbook.Book // the address book that the cluster was founded with
+	List     *membership.List  // the members when the backup was taken
 	Index    uint64            // of the last transaction in the backup
-	Time     time.Time         // when the cluster ordered that
-	Records  uint64            // how many there are
+	Time     time.Time         // when the cluster ordered that transaction
+	Records  uint64            // how many records the state has
 	// HasHistory is false if the file has the format of earlier releases, which holds neither history nor backlog.
 	HasHistory bool
-	// History describes the history once the backup is read: that in the file, or that which InstallHistory has made.
+	// History is set once the backup is read. It describes the history in the file, or the one that InstallHistory has made.
 	History *history.Contents
 
 	links    []epoch.Link
@@ -111,10 +111,11 @@ func (f *File) Progress() string {
 	return fmt.Sprintf("%d %%", f.progress.Percent())
 }
 
-// Skip reads the rest and reports whether the backup is as it was written.
+// Skip reads the rest of the backup, and returns an error if the file is damaged.
 func (f *File) Skip() error { return f.discard(f.each) }
 
-// Check is Skip that also reports whether the records are those that the members have certified.
+// Check reads the rest of the backup. It returns an error if the file is damaged, or the records are not those that the members
+// certified.
 func (f *File) Check() error { return f.discard(f.certified) }
 
 func (f *File) discard(records checkpoint.Records) error {
@@ -136,8 +137,8 @@ func (f *File) each(use func(key, value []byte) error) error {
 	return err
 }
 
-// InstallHistory reads the rest of the backup. It makes a history in dir from the backup's and from the one in old, as far as
-// that is provably part of the same stream. Without directories it only verifies.
+// InstallHistory reads the rest of the backup, and writes its history to dir. It adds the history in the directory old, as far as
+// that is provably part of the same stream. With empty directory names it only verifies.
 func (f *File) InstallHistory(old, dir string) error {
 	m, err := f.outline.Machine(len(f.Founding.Members))
 	if err != nil {
@@ -156,7 +157,7 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// certified is each that fails at the end if the records are not the certified ones.
+// certified calls use with each record, and fails at the end if the records do not match the certificate.
 func (f *File) certified(use func(key, value []byte) error) error {
 	hash, err := checkpoint.Records(func(add func(key, value []byte) error) error {
 		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })

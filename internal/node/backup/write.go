@@ -26,12 +26,12 @@ const (
 
 // Source is what a backup is made of, beside the checkpoint.
 type Source struct {
-	Founding *addressbook.Book // of the cluster
+	Founding *addressbook.Book // the address book that the cluster was founded with
 	History  *history.Export   // nil: none
 }
 
-// Write writes a backup of a checkpoint of the epoch that the links lead to. After an error the backup has no end, and Open or
-// whatever reads it refuses it.
+// Write writes a backup of a checkpoint. links lead from the first epoch to the checkpoint's. After an error the backup lacks its
+// end marker, so readers refuse it.
 func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
 	version := uint32(versionHistory)
 	if s.History == nil || s.History.Empty() {
@@ -67,10 +67,10 @@ func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *
 	return chunks.Close()
 }
 
-// rate is how many bytes are written in a second at most, so that a backup hardly slows the node down.
+// rate limits the bytes written per second, so that a backup hardly slows the node down.
 const rate = 48 << 20
 
-// pacedWriter writes at rate.
+// pacedWriter writes no faster than writeRate.
 type pacedWriter struct {
 	to   io.Writer
 	next time.Time // when the next write may begin

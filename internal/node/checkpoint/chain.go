@@ -16,8 +16,8 @@ type Chain struct {
 // chainSize is the length in bytes of an encoded Chain.
 const chainSize = 8 + sha256.Size
 
-// Next returns the chain with one more event, whose last transaction has the index. The event's identity stands for its
-// transactions; effects are what they came to, in canonical form.
+// Next returns the chain extended by one event, whose last transaction has the index. The event's ID covers its transactions;
+// effects are their results, in canonical form.
 func (c *Chain) Next(o *consensus.Ordered, index uint64, effects []byte) *Chain {
 	id := o.Event.ID()
 	h := sha256.New()

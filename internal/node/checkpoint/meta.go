@@ -18,9 +18,9 @@ type Meta struct {
 	Round  uint64
 	Chain  Chain
 	State  [sha256.Size]byte
-	Tree   leaf.Head         // from ledger.Level on
+	Tree   leaf.Head         // only at levels that have receipts
 	Digest [sha256.Size]byte // of the position
-	Votes  []OwnVote         // the latest of this node, not the one on this checkpoint
+	Votes  []OwnVote         // this node's votes before the one on this checkpoint
 }
 
 // OwnVote is this node's vote on a round.
@@ -29,11 +29,11 @@ type OwnVote struct {
 	Digest [sha256.Size]byte
 }
 
-// VotesKept is how many rounds' votes of each member are remembered.
+// VotesKept is how many of each member's latest votes are kept.
 const VotesKept = 64
 
-// The first byte of an encoded Meta is its version. The first version is for the first level, the second one contains the level,
-// and the third one the epoch too, if that is not the first.
+// The first byte of an encoded Meta is its version. Version 1 is for the first machine level. Version 2 adds the level. Version 3
+// also adds the epoch, and is used after the first epoch.
 const (
 	metaFirst = iota + 1
 	metaLevel
@@ -67,7 +67,7 @@ func (m *Meta) Append(dst []byte) []byte {
 
 var errMeta = errors.New("malformed checkpoint metadata")
 
-// DecodeMeta reads what Append wrote. The error wraps store.ErrVersion if that takes another program.
+// DecodeMeta reads what Append wrote. The error wraps store.ErrVersion if a newer program is needed.
 func DecodeMeta(b []byte) (*Meta, error) {
 	m := &Meta{Level: level.First}
 	switch {

@@ -12,7 +12,7 @@ import (
 // Offer describes a checkpoint to somebody who does not have it.
 type Offer struct {
 	Meta    []byte
-	Records uint64       // how many there are
+	Records uint64       // how many records the state has
 	Votes   []event.Vote // the certificate
 	Base    []byte       // the consensus snapshot
 }
@@ -35,7 +35,7 @@ func (o *Offer) Append(dst []byte) []byte {
 // EncodeVotes returns the encoding of votes in which a certificate is stored and sent.
 func EncodeVotes(votes []event.Vote) []byte { return (&event.Message{Votes: votes}).Append(nil) }
 
-// ReadOffer reads what Append wrote. The events in it are of the domain.
+// ReadOffer reads what Append wrote. The events in it are signed under domain.
 func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	o := &Offer{}
 	var err error

@@ -8,15 +8,15 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// Position identifies the state of a machine after a round. Members sign its digest.
+// Position identifies the state of a state machine after a round. Members sign its digest.
 type Position struct {
 	Epoch uint64            // not part of the digest, because votes are signed for an epoch
-	Level uint64            // of the machine
-	Round uint64            // the last one applied
-	Chain Chain             // the stream up to it
-	State [sha256.Size]byte // the machine's hash
+	Level uint64            // the state machine's level
+	Round uint64            // the last round applied
+	Chain Chain             // the stream up to that round
+	State [sha256.Size]byte // the state machine's hash
 	Base  [sha256.Size]byte // the anchor of the consensus snapshot of the round
-	Tree  leaf.Head         // of the machine's tree over the stream
+	Tree  leaf.Head         // the head of the Merkle tree over the stream
 }
 
 // Digest returns what members vote on.

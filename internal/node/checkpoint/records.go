@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Records calls its argument with each record of a machine, until that fails.
+// Records calls f with each record of a state machine, and stops at the first error.
 type Records func(f func(key, value []byte) error) error
 
 // ErrUncertified means that records are not those that the members certified.
@@ -28,13 +28,13 @@ type Progress struct {
 // Percent returns the part that has been read.
 func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total)) }
 
-// maxRecord bounds a key or a value, and maxRecords all records together, in bytes. The limits of the machine are far lower.
+// maxRecord bounds a key or a value, and maxRecords all records together, in bytes. The limits of the state machine are far lower.
 const (
 	maxRecord        = 64 << 20
 	maxRecords int64 = 16 << 30
 )
 
-// ReadRecords calls f with records up to an empty block. It fails if there are more than the progress says.
+// ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are more than progress.Total.
 func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte) error) error {
 	for bytes := int64(0); bytes < maxRecords; progress.Done.Add(1) {
 		key, err := codec.ReadBlock(in, maxRecord)
@@ -56,7 +56,7 @@ func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte)
 	return fmt.Errorf("%w: more than %d bytes", codec.ErrMalformed, maxRecords)
 }
 
-// Hash returns the hash of a machine with these records.
+// Hash returns the hash of a state machine with these records.
 func (each Records) Hash() ([sha256.Size]byte, error) {
 	var sum lthash.Hash
 	err := each(func(key, value []byte) error {
@@ -67,7 +67,7 @@ func (each Records) Hash() ([sha256.Size]byte, error) {
 	return sum.Sum(), err
 }
 
-// Machine makes the machine of a cluster of so many members that has these records.
+// Machine loads a state machine from the records, for a cluster that was founded with that many members.
 func (each Records) Machine(members int) (*replica.Machine, error) {
 	var failed error
 	records := iter.Seq2[[]byte, []byte](func(yield func(key, value []byte) bool) {

@@ -15,13 +15,14 @@ import (
 // Voters are the members whose signatures certify a state.
 type Voters struct {
 	Keys   []*ecdsa.PublicKey
-	Domain event.Domain      // under which they sign
-	Begun  [sha256.Size]byte // digest of the state with which their epoch began, which needs no votes; zero: there is none
-	Least  int               // votes that are enough; 0: those of a certificate
-	Events *verify.Verifier  // with the same keys
+	Domain event.Domain      // the domain under which they sign
+	Begun  [sha256.Size]byte // digest of their epoch's first state, which needs no votes; zero: there is none
+	Least  int               // how many votes are enough; 0: as many as a certificate has
+	Events *verify.Verifier  // verifies events with the same keys
 }
 
-// Check returns what an offer is, if the voters have certified it. The events of the consensus snapshot prove themselves.
+// Check verifies that the voters have certified an offer, and returns its position and consensus snapshot. It also verifies the
+// signatures of the snapshot's events.
 func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	m, err := DecodeMeta(o.Meta)
 	if err != nil {
@@ -35,7 +36,7 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 		return nil, nil, err
 	}
 	p := &Position{Epoch: m.Epoch, Level: m.Level, Round: m.Round, Chain: m.Chain, State: m.State, Base: base.Anchor(), Tree: m.Tree}
-	if base.Round != p.Round || !v.certify(o.Votes, p) { // whose signatures are of one epoch
+	if base.Round != p.Round || !v.certify(o.Votes, p) { // the signatures also bind the epoch
 		return nil, nil, errors.New("checkpoint is not signed by a supermajority")
 	}
 	if base, err = base.Adopt(len(v.Keys), p.Base); err != nil {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// timeline remembers when the cluster reached which index, in order to tell for how long a member has been behind.
+// timeline records when the cluster reached which index, to tell how long a member has been behind.
 //
-// It measures in ordering time, which passes only when the cluster advances, and then by half the timeout at most. Time in which
-// nothing could be ordered therefore counts against nobody, and neither does time in which this node was suspended.
+// It measures in ordering time, which passes only when the cluster advances, and by at most half the timeout per step. So no member
+// is blamed for time in which nothing could be ordered, or in which this node was suspended.
 type timeline struct {
 	timeout time.Duration
 	marks   []mark // ascending; only the first may be older than the timeout
@@ -27,7 +27,7 @@ func (t *timeline) observe(index uint64, now time.Time) {
 	next := mark{index: index, at: now}
 	if len(t.marks) > 0 {
 		last := t.marks[len(t.marks)-1]
-		if index <= last.index { // lower while members start again
+		if index <= last.index { // the index can drop while members restart
 			return
 		}
 		next.ordering = last.ordering + min(now.Sub(last.at), t.timeout/2)
@@ -38,7 +38,7 @@ func (t *timeline) observe(index uint64, now time.Time) {
 	}
 }
 
-// lag returns for how long the cluster has been beyond an index: in ordering time, and by the clock.
+// lag returns how long ago the cluster passed an index, in ordering time and in clock time.
 func (t *timeline) lag(index uint64, now time.Time) (ordering, elapsed time.Duration) {
 	first := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].index > index })
 	if first == len(t.marks) {
@@ -47,14 +47,15 @@ func (t *timeline) lag(index uint64, now time.Time) (ordering, elapsed time.Dura
 	return t.marks[len(t.marks)-1].ordering - t.marks[first].ordering, now.Sub(t.marks[first].at)
 }
 
-// A member that was unresponsive recovers when its lag is below this fraction of the timeout. With the timeout itself, one near the
-// limit would close and admit its clients over and over. A node is stricter with itself, so that its peers have cleared it by then.
+// An unresponsive member recovers when its lag falls below the timeout divided by these. With the full timeout as the limit, a
+// member near it would close and admit its clients over and over. A node is stricter with itself, so that its peers have cleared it
+// before it admits clients.
 const (
 	peerRecovery = 2
 	ownRecovery  = 4
 )
 
-// unresponsive reports whether a member at that index is, given whether it was.
+// unresponsive reports whether a member at that index is unresponsive. was is the result of the previous check.
 func (t *timeline) unresponsive(index uint64, was bool, recovery time.Duration) bool {
 	lag, _ := t.lag(index, time.Time{})
 	return lag >= t.timeout || was && lag >= t.timeout/recovery

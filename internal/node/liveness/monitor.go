@@ -16,13 +16,13 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
-// The monitor looks looksPerTimeout times in a timeout, and at least once in longestPause.
+// The monitor checks checksPerTimeout times per timeout, and at least once per longestPause.
 const (
 	looksPerTimeout = 10
 	longestPause    = time.Second
 )
 
-// Node is this node. None of its methods may block.
+// Node is what a Monitor needs from the node that it runs on. None of its methods may block.
 type Node interface {
 	// Applied returns how far the stream is applied, and whether the node gets its own commands ordered.
 	Applied() (index uint64, takesPart bool)
@@ -34,7 +34,7 @@ type Node interface {
 	Reaches(member int) bool
 	Quorum() bool
 	Level() uint64
-	// Judge takes the verdict after each look.
+	// Judge receives the verdict after each check.
 	Judge(*Verdict)
 }
 
@@ -45,27 +45,27 @@ type Config struct {
 
 	Node    Node
 	Members *rpc.Members
-	Dismiss func(embedded bool) // closes the clients, those of an embedding program too if that is true; it must not block
+	Dismiss func(embedded bool) // closes the clients, including in-process ones if embedded is true; it must not block
 	Log     *zap.Logger
 }
 
 // report is what a member says about itself. Asking and answering both send one.
 type report struct {
-	Index uint64 `json:"index"`           // up to which it has done its part
+	Index uint64 `json:"index"`           // how far it has applied the stream while taking part
 	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
 }
 
 // peer is what is known about another member.
 type peer struct {
 	report
-	told   report // the last one of this node that it has got
-	heard  bool   // it has asked since the last look, so both sides are up to date
+	told   report // the last report of this node that the peer has received
+	heard  bool   // the peer has asked since the last check, so both sides are up to date
 	asking bool
 	older  bool // its program sends no reports
 }
 
-// exchanged records that both sides have each other's report. A member that starts again has no index until it takes part; its last
-// one stands meanwhile, or it would seem to have been behind for ever.
+// exchanged records that both sides have each other's report. A restarting member reports index 0 until it takes part. Its last
+// index is kept meanwhile, or it would seem to have been behind for ever.
 func (p *peer) exchanged(own, theirs report) {
 	theirs.Index = cmp.Or(theirs.Index, p.Index)
 	p.report, p.told, p.older = theirs, own, false
@@ -76,10 +76,10 @@ type Monitor struct {
 	cfg      Config
 	question *rpc.Question[report, report]
 
-	// These belong to Run.
+	// Only Run uses these.
 	timeline timeline
 	verdict  *Verdict
-	noQuorum time.Duration // for how long there has been none
+	noQuorum time.Duration // how long the node has had no quorum
 
 	mu    sync.Mutex
 	index uint64        // of this node's last report; guarded by mu
@@ -125,7 +125,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// pause returns the time between two looks.
+// pause returns the time between two checks.
 func (m *Monitor) pause() time.Duration {
 	pause := longestPause
 	for _, timeout := range []time.Duration{m.cfg.NodeTimeout, m.cfg.QuorumTimeout} {
@@ -136,8 +136,8 @@ func (m *Monitor) pause() time.Duration {
 	return pause
 }
 
-// report returns this node's. One that applies the stream but cannot answer with commands of its own has not done its part, so
-// its index stands still. The caller holds mu.
+// report returns this node's report. Its index only advances while the node gets its own commands ordered; applying the stream is
+// not enough. The caller holds mu.
 func (m *Monitor) report() report {
 	if index, takesPart := m.cfg.Node.Applied(); takesPart {
 		m.index = index
@@ -145,8 +145,8 @@ func (m *Monitor) report() report {
 	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
 }
 
-// peer returns what is known about a member. A newcomer starts one index behind this node: it is in doubt, and has the whole timeout
-// for its first report. The caller holds mu.
+// peer returns what is known about a member. A new member starts one index behind this node, so it counts as lagging and has the
+// whole timeout to send its first report. The caller holds mu.
 func (m *Monitor) peer(member int) *peer {
 	if m.peers[member] == nil {
 		m.peers[member] = &peer{report: report{Index: max(m.index, 1) - 1}}
@@ -154,8 +154,8 @@ func (m *Monitor) peer(member int) *peer {
 	return m.peers[member]
 }
 
-// due returns this node's report, and the peers with which to exchange it. When all agree there is none, so that an idle cluster
-// stays silent.
+// due returns this node's report, and the peers to exchange reports with. When all reports are equal there are no such peers, so an
+// idle cluster stays silent.
 func (m *Monitor) due(members []int) (own report, due []int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -174,7 +174,7 @@ func (m *Monitor) due(members []int) (own report, due []int) {
 	return own, due
 }
 
-// exchange gives a peer this node's report, and takes the peer's. Without an answer the last report stands.
+// exchange sends a peer this node's report, and stores the peer's. Without an answer, the peer's last report is kept.
 func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	theirs, err := m.question.One(ctx, member, &own)
 	m.mu.Lock()
@@ -189,8 +189,8 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	}
 }
 
-// reports returns those of the peers, by number. Older programs send none and are not judged; at a level that they do not
-// support, a peer that claims to be one is lying.
+// reports returns the peers' reports by member number. Older programs send none and are not judged. But at a level that those
+// programs do not support, a peer that claims to be one is lying, and is judged.
 func (m *Monitor) reports(members []int) map[int]report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -203,7 +203,8 @@ func (m *Monitor) reports(members []int) map[int]report {
 	return reports
 }
 
-// judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it probes while a peer is in doubt.
+// judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it submits a probe while a peer seems to
+// lag.
 func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	reports := m.reports(members)
 	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
@@ -223,8 +224,8 @@ func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 }
 
 // reached returns the highest index that a supermajority has reported, or all members but one if a supermajority is everybody.
-// Faulty members alone can neither raise it nor hold it back. While older programs send no reports, it takes a supermajority of the
-// rest, and still more than may be faulty.
+// Faulty members alone can neither raise that index nor hold it back. While older programs send no reports, a supermajority of the
+// others is needed, and at least f+1 members.
 func reached(own report, reports map[int]report, all event.Members) uint64 {
 	indexes := []uint64{own.Index}
 	for _, r := range reports {
@@ -238,8 +239,8 @@ func reached(own report, reports map[int]report, all event.Members) uint64 {
 	return indexes[len(indexes)-needed]
 }
 
-// lacksQuorum reports whether the node has had no quorum for the quorum timeout. Peers that are connected and order nothing
-// make no quorum.
+// lacksQuorum reports whether the node has had no quorum for the quorum timeout. Connected peers do not count as a quorum if nothing
+// is ordered.
 func (m *Monitor) lacksQuorum() bool {
 	if m.cfg.Node.Quorum() {
 		m.noQuorum = 0
@@ -249,7 +250,7 @@ func (m *Monitor) lacksQuorum() bool {
 	return m.cfg.QuorumTimeout > 0 && (m.noQuorum > m.cfg.QuorumTimeout || m.cfg.Node.Waits() > m.cfg.QuorumTimeout)
 }
 
-// announce puts a verdict in force.
+// announce gives the verdict to the node, and closes the clients if the node withdraws.
 func (m *Monitor) announce(next *Verdict) {
 	last := m.verdict
 	m.verdict = next
@@ -257,7 +258,7 @@ func (m *Monitor) announce(next *Verdict) {
 	if next.Behind && !last.Behind || next.NoQuorum && !last.NoQuorum {
 		m.cfg.Dismiss(!next.Serves(true))
 	}
-	// The log comes last, since it may be on a disk that hangs.
+	// Log last, because the log may be on a disk that hangs.
 	switch reason := next.Withdrawn(); {
 	case reason == last.Withdrawn():
 	case reason == "":

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// Why an operator's command to go on without missing members is refused.
+// Reasons to refuse an operator's command to go on without missing members.
 var (
 	// ErrNotFounding means that the node waits for nobody.
 	ErrNotFounding = errors.New("this node does not wait to found a cluster")
@@ -19,8 +19,8 @@ var (
 	errUnheard = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
 )
 
-// Found lets the node go on without the members that it waits for, and returns these: to found a cluster, or to continue one whose
-// members have lost events that they signed. Data that only the missing members have is lost.
+// Found lets the node go on without the members that it waits for, and returns them. The node may be waiting to found a cluster, or
+// to recover one whose members have lost events that they signed. Data that only the missing members have is lost.
 func (a *Assembly) Found() (without []int, err error) {
 	p := a.cfg.Node.Picture()
 	if p == nil || a.cfg.Self < 0 {
@@ -44,8 +44,8 @@ func (a *Assembly) Found() (without []int, err error) {
 // Founded reports, once, that the driver is to found the cluster without the missing members.
 func (a *Assembly) Founded() bool { return a.founded.Swap(false) }
 
-// giveUp lets this node continue without the members that are not connected or were restored from another backup, as soon as the
-// others have given them up, too; and without data, if no connected member has any.
+// giveUp lets this node continue without the members that are not connected or were restored from another backup. It takes effect
+// once the operator has done the same on the other nodes. If no connected member has data, the cluster continues empty.
 func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

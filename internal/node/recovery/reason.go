@@ -11,19 +11,19 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// HowToFound ends the reason while the node waits for members that are not connected.
+// HowToFound is the end of the Reason while the node waits for members that are not connected.
 const HowToFound = "; start every member, or see foxmq found --help"
 
-// AllLost is how the reason begins when the cluster had data and no member has any left.
+// AllLost is the start of the Reason when the cluster had data and no member has any left.
 const AllLost = "all members have lost their data"
 
-// AwaitsFound is how the reason begins when the operator has given up members at this node, but not yet at all others.
+// AwaitsFound is the start of the Reason when the operator has given up members on this node, but not yet on all others.
 const AwaitsFound = "waiting for foxmq found on "
 
-// askOthers ends the reason of a node that cannot tell why the members' states differ.
+// askOthers is the end of the Reason when this node cannot tell why the members' states differ.
 const askOthers = "; if this lasts, see foxmq health on the others"
 
-// Reason returns why a node with that status makes no events though it could, or nothing.
+// Reason returns what keeps a node with that driver status from making events, or "".
 func (a *Assembly) Reason(p *driver.Status) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -33,7 +33,7 @@ func (a *Assembly) Reason(p *driver.Status) string {
 	return a.reason()
 }
 
-// reason returns why the members have to agree first, or nothing. The caller holds mu.
+// reason returns why the node waits for recovery, or "". The caller holds mu.
 func (a *Assembly) reason() string {
 	switch p := a.cfg.Node.Picture(); {
 	case !a.stand.Waits:
@@ -56,8 +56,8 @@ func (a *Assembly) reason() string {
 	return fmt.Sprintf(why+askOthers, "all members to catch up")
 }
 
-// lostAll returns the reason of a node that knows of no member with data, or nothing until all members have reported that they have
-// none. An operator may be able to restore some.
+// lostAll returns the reason for a node that knows of no member with data; an operator may be able to restore some. It returns ""
+// until all members have reported that they have none.
 func (a *Assembly) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""
@@ -98,7 +98,7 @@ func (a *Assembly) away() (members []int) {
 	return members
 }
 
-// name lists members in words.
+// name returns text such as "members 1, 2" for the members in these slots.
 func (a *Assembly) name(places []int) string {
 	members := a.cfg.List.Numbers(places)
 	names := make([]string, len(members))

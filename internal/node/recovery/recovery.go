@@ -1,7 +1,8 @@
 // Package recovery brings the members of a cluster to one state when too many of them have forgotten events that they signed. They
-// tell each other how they stand, agree on a state, and begin the next epoch with it. Package epoch has the rules; this package talks
-// to the peers, signs, and writes down what binds the node. It also takes the operator's command to go on without members that do not
-// come, and says in words what the node waits for.
+// exchange recovery reports, agree on a state by sealing (signing) it, and begin the next epoch with it.
+//
+// Package epoch has the rules. This package talks to the peers, signs, and stores on disk what the node has committed to. It also
+// handles the operator's command to go on without missing members, and explains what the node waits for.
 package recovery
 
 import (
@@ -22,7 +23,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Errors with which the node ends.
+// Errors that stop the node.
 var (
 	// ErrEpoch: the members have begun another epoch. The node must start again, in the new epoch.
 	ErrEpoch = errors.New("the cluster has begun another epoch")
@@ -31,30 +32,30 @@ var (
 )
 
 const (
-	// standEvery is the pause between two reports to the peers while a member does not know whether it may make events, and lookEvery
-	// the pause between two looks whether that is so.
+	// standEvery is the pause between two reports to the peers during recovery. checkEvery is the pause between two checks whether
+	// recovery is needed.
 	standEvery, lookEvery = 400 * time.Millisecond, time.Second
 	// standWithin is how long a peer may take to answer a report.
 	standWithin = 2 * time.Second
 )
 
-// Node is what an Assembly needs of its node.
+// Node is what a Coordinator needs from its node.
 type Node interface {
 	// Picture returns the driver's latest status, nil before the first one.
 	Picture() *driver.Status
-	// Beginning returns the last round that was applied and the digest of the state with which an epoch would begin after it. It is
+	// Beginning returns the last round that was applied, and the digest of the state with which an epoch would begin after it. ok is
 	// false while rounds are being applied.
 	Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool)
-	// Level returns the machine's level.
+	// Level returns the state machine's level.
 	Level() uint64
-	// Note returns when the notes are on the disk.
+	// Note stores the epoch notes, and returns when they are durable.
 	Note(notes *epoch.Notes) error
-	// AskStand sends a peer this node's report and returns the answer of at most limit bytes. Old is set if the peer's program knows no
-	// epochs.
+	// AskStand sends a peer this node's report, and returns the answer of at most limit bytes. old is true if the peer's program
+	// does not support epochs.
 	AskStand(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
-	// Learn takes links from the present epoch on by which the members have changed. It must not call the Assembly.
+	// Learn receives links, beginning at the current epoch, that include a change of members. It must not call the Coordinator.
 	Learn(peer int, links []epoch.Link)
-	// Wake has the loop look at the Assembly again.
+	// Wake makes the node's loop consult the Coordinator again.
 	Wake()
 	// Fail ends the node with an error.
 	Fail(err error)
@@ -63,49 +64,49 @@ type Node interface {
 // Config describes a node and its situation at the start.
 type Config struct {
 	Node     Node
-	Self     int // place in List; negative: the node is no member, and only follows links
+	Self     int // slot in List; negative: the node is not a member, and only follows links
 	List     *membership.List
 	Founders []*ecdsa.PublicKey
 	Key      *ecdsa.PrivateKey
-	First    event.Domain // of the first epoch
-	Epoch    uint64       // the present one
-	Domain   event.Domain // of the present one
+	First    event.Domain // the domain of the first epoch
+	Epoch    uint64       // the current epoch
+	Domain   event.Domain // the domain of the current epoch
 	Notes    epoch.Notes  // as they are on the disk
 	Durable  bool         // there is a disk
-	Empty    bool         // it has no data
-	Bare     bool         // the node has nothing of an epoch that others have begun
-	Seeded   uint64       // the round of the state on the disk, if another cluster made that; otherwise 0
+	Empty    bool         // the disk has no data
+	Bare     bool         // the node lacks the state with which the current epoch began
+	Seeded   uint64       // the round of the state on disk if it was restored from another cluster's backup; otherwise 0
 	Past     string       // where the node's data was before; "": it never had any
 	Now      func() int64
 	Logger   *zap.Logger
 }
 
-// Assembly is a node's part in this.
+// Coordinator runs a node's part of recovery.
 //
 // Concurrency: safe for use by many goroutines.
 type Assembly struct {
 	cfg     Config
 	members event.Members
-	news    chan struct{} // capacity 1: something is to be looked at
+	news    chan struct{} // raised to make Run check at once
 	waits   atomic.Bool   // the node makes no events
-	begins  atomic.Bool   // it may make some though it has forgotten others
-	founds  atomic.Bool   // it may make some though nobody else has
-	settled atomic.Bool   // see Settled
-	barred  atomic.Bool   // see Barred
+	begins  atomic.Bool   // the node may make events although it has forgotten earlier ones
+	founds  atomic.Bool   // the node may make events although no member has made any
+	settled atomic.Bool   // see Sealing
+	barred  atomic.Bool   // see NeedsCheckpoint
 	founded atomic.Bool   // see Founded
 
 	mu      sync.Mutex
 	rules   *epoch.Assembly // guarded by mu
 	notes   epoch.Notes     // as they are on the disk; guarded by mu
-	left    bool            // the node has followed a link, and says nothing more in this epoch; guarded by mu
+	left    bool            // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
 	ended   bool            // see End; guarded by mu
-	stand   event.Stand     // this node's, signed; guarded by mu
-	heard   []event.Domain  // by member: that of the state that this node had sealed when the peer last heard it; guarded by mu
-	told    string          // what was last logged; guarded by mu
-	barring int64           // since when no event seems to lead to where a peer stands; 0: one may; guarded by mu
+	stand   event.Stand     // this node's signed report; guarded by mu
+	heard   []event.Domain  // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
+	told    string          // the reason that was last logged; guarded by mu
+	barring int64           // since when a peer has been ahead without any event arriving; 0: none is; guarded by mu
 }
 
-// New returns an Assembly. Run starts it.
+// New returns a Coordinator. Run starts it.
 func New(cfg Config) *Assembly {
 	a := &Assembly{
 		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: make(chan struct{}, 1), heard: make([]event.Domain, cfg.List.Size()),
@@ -120,13 +121,13 @@ func New(cfg Config) *Assembly {
 // Waits reports whether the node makes no events until the members have agreed.
 func (a *Assembly) Waits() bool { return a.waits.Load() }
 
-// Settled reports whether the node has sealed a state or is about to. Its disk must lead to that state.
+// Settled reports whether the node has sealed a state or is about to. Everything that leads to that state must then be durable.
 func (a *Assembly) Settled() bool { return a.settled.Load() }
 
-// Barred reports whether the node can get to where its peers stand only by fetching a checkpoint.
+// Barred reports whether the node can reach its peers' state only by fetching a checkpoint.
 func (a *Assembly) Barred() bool { return a.barred.Load() }
 
-// Run has this node and its peers tell each other how they stand, as long as that matters to one of them.
+// Run exchanges recovery reports with the peers whenever this node or one of them needs recovery, until ctx is done.
 func (a *Assembly) Run(ctx context.Context) error {
 	if !a.cfg.Durable {
 		return nil
@@ -150,7 +151,7 @@ func (a *Assembly) Run(ctx context.Context) error {
 	}
 }
 
-// Wake has Run look at once.
+// Wake makes Run check at once.
 func (a *Assembly) Wake() {
 	select {
 	case a.news <- struct{}{}:
@@ -158,8 +159,8 @@ func (a *Assembly) Wake() {
 	}
 }
 
-// look updates how this node stands, and returns that, signed, and whether it matters to anybody. What binds the node is on the disk
-// before.
+// look updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever the
+// report commits the node to is written to disk first.
 func (a *Assembly) look(ctx context.Context) (s event.Stand, concerned bool, err error) {
 	me := a.self(ctx)
 	a.mu.Lock()
@@ -192,7 +193,8 @@ func (a *Assembly) look(ctx context.Context) (s event.Stand, concerned bool, err
 	return s, a.rules.Concerned(now), nil
 }
 
-// self returns how this node stands. The state with which an epoch would begin matters only while the node waits for that.
+// self describes this node's state for the rules. The state with which an epoch would begin is only computed while the node waits
+// for recovery.
 func (a *Assembly) self(ctx context.Context) (me epoch.Self) {
 	a.mu.Lock()
 	waits, forgotten := a.stand.Waits, a.notes.Forgotten
@@ -218,8 +220,9 @@ func (a *Assembly) self(ctx context.Context) (me epoch.Self) {
 // hasNothing reports whether the node has no data, and knows of no member that has.
 func (a *Assembly) hasNothing(p *driver.Status) bool { return p.Founding && !a.cfg.Bare }
 
-// conclude ends the epoch if all members have sealed the state that this node has, and a correct one has heard that from it.
-// Otherwise, if this node did not come back, the others would go on without it, in another epoch than the one that it alone knew of.
+// conclude ends the epoch once all members have sealed this node's state, and a correct member has received this node's seal.
+// Without the second condition this node could be the only one to know of the new epoch. If it then went down, the others would
+// begin a different one.
 func (a *Assembly) conclude() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -237,8 +240,7 @@ func (a *Assembly) conclude() {
 	}
 }
 
-// leave notes that the members have gone on by these links, and ends the node. Only the first links that it is shown count. The caller
-// holds mu.
+// leave stores the links to a later epoch, and stops the node. Only the first links that it stores count. The caller holds mu.
 func (a *Assembly) leave(links []epoch.Link) error {
 	if a.left {
 		return nil
@@ -248,7 +250,7 @@ func (a *Assembly) leave(links []epoch.Link) error {
 		return err
 	}
 	next.Behind = epoch.Changes(links) || a.cfg.Bare && a.notes.Behind
-	if links[0].Round() == 0 { // the others have begun anew with nothing
+	if links[0].Round() == 0 { // the others have started over without data
 		if p := a.cfg.Node.Picture(); !a.cfg.Empty || p != nil && !p.Founding {
 			a.cfg.Node.Fail(ErrHistories)
 			return nil
@@ -263,15 +265,16 @@ func (a *Assembly) leave(links []epoch.Link) error {
 	return nil
 }
 
-// Leave has the node follow links to an epoch whose state it has to find on its disk, or to fetch. It ends the node.
+// Leave stores the links to a later epoch, and stops the node. After its restart the node finds that epoch's state on its disk, or
+// fetches it.
 func (a *Assembly) Leave(links []epoch.Link) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.leave(links)
 }
 
-// End reports whether the node may vote for a change of members, and then keeps it from sealing a state: an epoch must not end
-// in both ways.
+// End reports whether the node may vote for a change of members. If so, it keeps the node from sealing a state: an epoch must not
+// end by both a change and a recovery.
 func (a *Assembly) End() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -279,7 +282,7 @@ func (a *Assembly) End() bool {
 	return a.ended
 }
 
-// Switch notes the link of a change of members whose state the node has, and returns the notes of the next epoch.
+// Switch stores the link of a change of members whose state the node has, and returns the notes of the next epoch.
 func (a *Assembly) Switch(l epoch.Link) (epoch.Notes, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -299,15 +302,15 @@ func (a *Assembly) Forbids(p *driver.Status) bool {
 	return a.waits.Load() || p.Memory == driver.Forgotten && !a.begins.Load() || p.Founding && !a.founds.Load()
 }
 
-// Forgot notes that peers have handed out events which this node made and had forgotten. That must be on the disk before the events are:
-// after a start the node would seem to have had them all the time.
+// Forgot records that peers have returned events which this node made and had forgotten. That must be on disk before the events are;
+// otherwise, after a restart, the node would seem never to have lost them.
 func (a *Assembly) Forgot() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.note(true, a.notes.Sealed)
 }
 
-// note writes down what a start has to know. The caller holds mu.
+// note stores the two flags that the node needs after a restart, if they have changed. The caller holds mu.
 func (a *Assembly) note(forgotten, sealed bool) error {
 	if a.left || a.notes.Forgotten == forgotten && a.notes.Sealed == sealed {
 		return nil
@@ -320,11 +323,11 @@ func (a *Assembly) note(forgotten, sealed bool) error {
 	return err
 }
 
-// barredAfter is how long a node may have heard of no event while a peer stands further, in ns.
+// barredAfter is how long a node without events waits for one, while a peer is ahead, before it fetches a checkpoint, in ns.
 const barredAfter = int64(3 * time.Second)
 
-// bar finds out whether this node, which has nothing, can get to where a peer stands only by fetching a checkpoint. This is so if the
-// others were restored from the backup of another cluster: they begin with a state and without any event. The caller holds mu.
+// bar finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That is the case if
+// the others were restored from another cluster's backup: they begin with a state but without any event. The caller holds mu.
 func (a *Assembly) bar(peer *event.Stand, now int64) {
 	p := a.cfg.Node.Picture()
 	switch {
@@ -337,7 +340,7 @@ func (a *Assembly) bar(peer *event.Stand, now int64) {
 	}
 }
 
-// Came notes that a peer is connected.
+// Came records that a peer has connected.
 func (a *Assembly) Came(peer int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -346,7 +349,7 @@ func (a *Assembly) Came(peer int) {
 	a.Wake()
 }
 
-// Left notes that a peer is not connected any more.
+// Left records that a peer has disconnected.
 func (a *Assembly) Left(peer int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

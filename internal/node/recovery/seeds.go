@@ -10,30 +10,31 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Members that were restored with --new-cluster begin with another cluster's state. No events lead to it, so they cannot catch up
-// with each other if their backups differ, and a member without data can only fetch a state that enough others vote for. Nothing
-// tells which backup the operator meant. So the members wait, and say what is wrong.
+// Members that were restored with --new-cluster begin with another cluster's state. No events lead to that state. So they cannot
+// catch up with each other if their backups differ, and a member without data can only fetch a state that enough others vote for.
+// Nothing tells which backup the operator meant, so the members wait and say what is wrong.
 
 const sameBackup = "restore the same backup on all nodes"
 
-// unreported is the state of a member that is still starting, or does not wait.
+// unreported is the state digest in the report of a member that is still starting, or does not wait for recovery.
 var unreported [sha256.Size]byte
 
-// Resettled reports whether the node has another cluster's state, and has ordered nothing since.
+// Resettled reports whether the node was restored from another cluster's backup, and has ordered nothing since.
 func (a *Assembly) Resettled() bool {
 	p := a.cfg.Node.Picture()
 	return a.cfg.Seeded > 0 && a.members > 1 && p != nil && p.Pending == a.cfg.Seeded+1
 }
 
-// seeds sorts members by the state that they begin with.
+// seeds groups the members' slots by the state that they begin with.
 type seeds struct {
-	same    []int // have this node's backup; if it has no data, that of the first member with one
+	same    []int // have this node's backup or, if this node has no data, the backup of the first member that has one
 	other   []int // have other data
 	empty   []int // have no data
 	unknown int   // how many have not reported
 }
 
-// seeds returns the zero value unless this node is resettled, or knows of no event though a peer has a state. The caller holds mu.
+// seeds groups the members by their backups. The result is empty unless this node has just been restored from another cluster's
+// backup, or has no events although a peer has a state. The caller holds mu.
 func (a *Assembly) seeds(p *driver.Status) (s seeds) {
 	var chosen *event.Stand
 	if a.Resettled() {
@@ -64,7 +65,8 @@ func differ(a, b *event.Stand) bool {
 	return a.Round != b.Round || a.State != b.State && a.State != unreported && b.State != unreported
 }
 
-// mismatch returns why the members cannot begin with what they were restored from, and the remedy; or nothing. The caller holds mu.
+// mismatch returns why the members cannot begin with the backups that they were restored from, and the remedy. It returns "" if they
+// can. The caller holds mu.
 func (a *Assembly) mismatch(p *driver.Status) string {
 	s := a.seeds(p)
 	switch {
@@ -82,7 +84,7 @@ func (a *Assembly) mismatch(p *driver.Status) string {
 	return ""
 }
 
-// refuse returns why the operator's command at this node cannot start a cluster whose members were restored, or nil.
+// refuse returns why foxmq found on this node cannot start a cluster whose members were restored, or nil.
 func (a *Assembly) refuse(s *seeds) error {
 	switch {
 	case len(s.same) > 0 && len(s.same) < a.members.Quorum() && len(s.other)+len(s.empty) > 0:

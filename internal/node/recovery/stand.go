@@ -18,7 +18,7 @@ import (
 // maxLinks bounds the links in an answer, in bytes.
 const maxLinks = 16 << 20
 
-// askAll tells all peers how this node stands, and hears how they do.
+// askAll exchanges recovery reports with all peers.
 func (a *Assembly) askAll(ctx context.Context, s *event.Stand) {
 	ctx, cancel := context.WithTimeout(ctx, standWithin)
 	defer cancel()
@@ -31,7 +31,7 @@ func (a *Assembly) askAll(ctx context.Context, s *event.Stand) {
 	all.Wait()
 }
 
-// ask does so with one peer. One that is in a later epoch answers with the links to it.
+// ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to that epoch.
 func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
 	answer, old, err := a.cfg.Node.AskStand(ctx, peer, a.encode(own), maxLinks)
 	var s *event.Stand
@@ -42,9 +42,9 @@ func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case old && a.cfg.Node.Level() == level.First: // no program speaks a higher one that knows no epochs
+	case old && a.cfg.Node.Level() == level.First: // every program that supports a higher level also supports epochs
 		a.rules.Old(peer)
-	case err != nil: // what was heard before lapses
+	case err != nil: // the peer's earlier report expires by itself
 	case epoch.Changes(links):
 		a.cfg.Node.Learn(peer, links)
 	case len(links) > 0:
@@ -58,13 +58,13 @@ func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
 	}
 }
 
-// encode returns the epoch that the node is in and how it stands there: a report, and the answer to one (docs/wire.md).
+// encode encodes the node's epoch and its report. Requests and answers have this same form (docs/wire.md).
 func (a *Assembly) encode(s *event.Stand) []byte {
 	return s.Append(binary.AppendUvarint(nil, a.cfg.Epoch))
 }
 
-// decode reads a peer's report or answer. It returns the links to the peer's epoch if that is later than this node's, and nothing if it is
-// earlier.
+// decode reads a peer's answer. It returns the peer's report if the peer is in the same epoch, the links to the peer's epoch if that
+// is later, and nothing if it is earlier.
 func (a *Assembly) decode(peer int, b []byte) (*event.Stand, []epoch.Link, error) {
 	at, rest, err := cutEpoch(b)
 	switch {
@@ -88,7 +88,7 @@ func cutEpoch(b []byte) (number uint64, rest []byte, err error) {
 	return number, b[size:], nil
 }
 
-// decodeStand reads how a peer stands in the present epoch.
+// decodeStand decodes and verifies a peer's report for the current epoch.
 func (a *Assembly) decodeStand(peer int, b []byte) (*event.Stand, error) {
 	s, rest, err := event.DecodeStand(b)
 	if err != nil {
@@ -100,10 +100,10 @@ func (a *Assembly) decodeStand(peer int, b []byte) (*event.Stand, error) {
 	return &s, nil
 }
 
-// errNotNoted is what a peer is told while the disk takes no notes.
+// errNotNoted is the answer to a peer while this node cannot report, as when it cannot write its notes.
 var errNotNoted = errors.New("this node cannot report now")
 
-// Answer answers a peer's report. The peer may be told the error.
+// Answer answers a peer's report. The error may be sent to the peer.
 func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte, error) {
 	at, rest, err := cutEpoch(report)
 	switch {
@@ -137,7 +137,7 @@ func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte,
 	return a.encode(&s), nil
 }
 
-// ahead has a peer asked again that has gone on to a later epoch on the same connection.
+// ahead makes Run ask a peer again that has moved to a later epoch without reconnecting.
 func (a *Assembly) ahead(peer int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

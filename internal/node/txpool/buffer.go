@@ -11,12 +11,12 @@ const maxBlock = 8 << 10
 
 // buffer is a submitter's memory for encoding commands outside the lock.
 //
-// Consecutive commands of a client lie side by side in a block, which the loop reads far faster than memory of their own. Different
-// clients never share one: a command that waits long would keep the memory of all that pass it. Blocks double in size, so those of a
-// client take at most three times what it has submitted in a row.
+// Consecutive commands of a client lie side by side in one block, which the loop reads far faster than separate allocations.
+// Different clients never share a block: one command that waits long would keep the others' memory alive. Blocks double in size, so
+// a client's blocks take at most three times what it has submitted in a row.
 type buffer struct {
 	scratch []byte
-	owner   fair.Key // of block
+	owner   fair.Key // the client that block belongs to
 	block   []byte
 }
 

@@ -3,31 +3,33 @@ package txpool
 import "time"
 
 const (
-	// A window shrinks no further than to what floorRate, in bytes per second, gives in the shortest flight, within these bounds.
-	// A busy machine delays flights of any size, and a smaller window would only cost throughput.
+	// The smallest window is what floorRate, in bytes per second, transfers in the shortest flight, within these bounds. A busy
+	// computer delays flights of any size, so a smaller window would only cost throughput.
 	floorRate             = 1 << 30
 	leastFloor, mostFloor = 256 << 10, 2 << 20
-	// mostDelay bounds the delay that large transactions may add to a flight, beyond half of the shortest one.
+	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the shortest flight.
 	mostDelay = 40 * time.Millisecond
-	// delayFactor bounds the same as a multiple of the shortest flight. That matters for a lone node.
+	// delayFactor bounds that delay as a multiple of the shortest flight. It matters for a single node, whose flights are very
+	// short.
 	delayFactor = 20
-	// probeEvery is how old the shortest flight may be when the window shrinks.
+	// probeEvery is the age at which the shortest flight is measured again before the window shrinks.
 	probeEvery = 10 * time.Second
-	// firstRate, in bytes per second, and the shortest flight give the first size, up to firstBulk: distant members need not wait
-	// for the window to grow.
+	// The initial window is what firstRate, in bytes per second, transfers in the shortest flight, up to firstBulk. So distant
+	// members need not wait for the window to grow.
 	firstRate = 32 << 20
 	firstBulk = 8 << 20
 )
 
-// bulkWindow bounds how many bytes of large transactions fly. Nothing overtakes them once they are in events, so the window
-// follows the delay that they cause, as in LEDBAT (RFC 6817): it grows while a flight, the time from an event to the applier, is
-// not much longer than the shortest one, and shrinks otherwise. Since the network may have become slower, it sometimes drains and
-// lets one transaction fly alone, as in BBR.
+// bulkWindow bounds the bytes of large transactions in flight. A flight is the time from entering an event to being applied.
+//
+// Nothing overtakes a transaction that is in an event, so the window adapts to the delay that large ones cause, as in LEDBAT (RFC
+// 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network may have become
+// slower, so the window sometimes drains and measures one transaction alone (a probe), as in BBR.
 type bulkWindow struct {
 	size     int           // 0 before its first use
-	used     int           // by what flies
-	filled   time.Duration // when it was last full
-	shortest time.Duration // flight of any transaction since the last probe; 0: unknown
+	used     int           // bytes in flight
+	filled   time.Duration // when the window was last full
+	shortest time.Duration // the shortest flight of any transaction since the last probe; 0: unknown
 	probing  bool
 	probed   time.Duration // when the last probe began
 }
@@ -39,7 +41,7 @@ func (w *bulkWindow) floor() int {
 	return int(min(max(w.shortest.Seconds()*floorRate, leastFloor), mostFloor))
 }
 
-// take lets so many bytes fly.
+// take counts bytes that begin their flight.
 func (w *bulkWindow) take(bytes int, now time.Duration) {
 	if w.size == 0 {
 		w.size, w.probed = max(w.floor(), int(min(w.shortest.Seconds()*firstRate, firstBulk))), now
@@ -56,8 +58,8 @@ func (w *bulkWindow) observe(flight time.Duration) {
 	}
 }
 
-// give says that so many bytes, which have flown since start, were applied. Within one flight the window grows by half or shrinks
-// by a quarter at most.
+// give records that bytes in flight since start were applied, and adapts the size. Within one flight the window grows by at most
+// half, or shrinks by at most a quarter.
 func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	w.used -= bytes
 	flight := now - start
@@ -65,7 +67,7 @@ func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	switch {
 	case w.probing && start >= w.probed:
 		w.shortest, w.probing = flight, false
-	case w.probing, w.filled < start: // the size was not the limit
+	case w.probing, w.filled < start: // the window was not the bottleneck
 	case flight < allowed:
 		w.size += int(float64(bytes/2) * float64(allowed-flight) / float64(allowed-w.shortest))
 	case now >= w.probed+probeEvery:

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Split makes long publishes that are submitted from now on travel in pieces, between which other clients have their turns. The
-// machine must be at level.Queues or above.
+// Split makes the pool cut long publishes into pieces from now on, so that other clients' transactions can go between the pieces.
+// The state machine must be at a level that supports pieces.
 func (p *Pool) Split() { p.splits.Store(true) }
 
 // encodeLarge encodes a publish of at most size bytes. It copies the payload, which comes last, in steps: a copy cannot be
@@ -30,14 +30,14 @@ func encodeLarge(p replica.Publish, size int) []byte {
 // splitting is the transaction whose pieces are being put into events. It stays at the front of its client's queue until the
 // last piece, so that the client's later transactions follow it.
 type splitting struct {
-	next transaction // the next piece; its split is false if there is none
+	next transaction // the next piece; next.split is false if there is none
 	from fair.Key
 }
 
-// front returns the next transaction to fly. One must be waiting. The caller holds mu.
+// front returns the next transaction to put into an event. One must be waiting. The caller holds mu.
 //
-// The machine collects one command of a member at a time. So a client with another long one uses its turns for the pieces that it
-// has to wait for.
+// The state machine reassembles only one command per member at a time. So if another long command is next, the remaining pieces of
+// the current one are sent in its stead.
 func (p *Pool) front() *transaction {
 	t, _ := p.waiting.Front()
 	if t.split && p.splitting.next.split {
@@ -46,8 +46,8 @@ func (p *Pool) front() *transaction {
 	return t
 }
 
-// popPiece removes the piece t, which front has returned, and returns it as it flies. Only the last piece keeps the token and the
-// cost. The caller holds mu.
+// popPiece removes the piece t, which front has returned, and returns its entry for the flying queue. Only the last piece keeps the
+// token and the cost. The caller holds mu.
 func (p *Pool) popPiece(t transaction) transaction {
 	s, piece := &p.splitting, t.asPiece()
 	if from := p.waiting.Serve(int64(len(piece.Data))); piece.Number == 0 {

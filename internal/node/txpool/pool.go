@@ -1,5 +1,5 @@
-// Package txpool holds what was submitted on this node until it is applied: it limits and orders the clients, and gives events their
-// transactions.
+// Package txpool holds the transactions submitted on this node until they are applied. It bounds their memory, serves the clients
+// fairly, and fills the node's events.
 package txpool
 
 import (
@@ -15,37 +15,37 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// transactionOverhead is what a transaction counts in the pool beside its bytes. It stands for the memory that
-// tracking it takes, and so one bound in bytes bounds the number of transactions too.
+// transactionOverhead is added to each transaction's size in the pool. It stands for the memory needed to track the transaction, so
+// the bound in bytes also bounds the number of transactions.
 const transactionOverhead = 256
 
 // credit is how much a client that submits little may send ahead of clients that always have more, in bytes with overhead.
 const credit = 1 << 20
 
-// Pool holds the transactions that were submitted on this node and are not applied yet. They pass two queues: waiting, where
-// clients take turns, and flying, for those that have a number and are in an event. A flying transaction stays in the pool until
-// it is applied: if its event goes stale, another event carries it, with the same number.
+// Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. In waiting,
+// the clients are served fairly. In flying are the transactions in flight: they have a number and are in an event. A transaction
+// stays there until it is applied: if its event goes stale, another event carries it, with the same number.
 //
 // Concurrency: safe for use by many goroutines.
 type Pool struct {
 	room        *room  // taken by Submit, given back when the transaction is applied
-	wake        func() // called without mu held when there is news
+	wake        func() // called without mu held when there is something new for an event
 	incarnation atomic.Uint64
 	splits      atomic.Bool // see Split
 	stopped     atomic.Bool
-	epoch       time.Time // zero of transaction.since
+	epoch       time.Time // transaction.since and transaction.flown count from here
 	latency     histogram.Meter
-	filled      []Follower // of the last Fill; its caller's
+	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
 	mu        sync.Mutex
 	waiting   *fair.Queue[transaction]    // guarded by mu
 	flying    container.FIFO[transaction] // guarded by mu
 	first     uint64                      // number of the oldest flying transaction; guarded by mu
-	next      int                         // of flying, how many the newest events carry; the rest fly again; guarded by mu
-	news      bool                        // something came to wait since News was last called; guarded by mu
+	next      int                         // how many of flying are in live events; the rest must be sent again; guarded by mu
+	news      bool                        // a transaction began to wait since News was last called; guarded by mu
 	bytes     int                         // of all transactions here, with overhead; guarded by mu
-	window    window                      // of the small flying ones; guarded by mu
-	bulk      bulkWindow                  // of the large ones; guarded by mu
+	window    window                      // bounds the small transactions in flight; guarded by mu
+	bulk      bulkWindow                  // bounds the large ones; guarded by mu
 	splitting splitting                   // guarded by mu
 	salts     *rand.ChaCha8               // nil before Salt; guarded by mu
 }
@@ -55,8 +55,8 @@ type transaction struct {
 	command []byte
 	token   replica.Token
 	connect bool
-	split   bool          // it travels in pieces
-	piece   uint8         // which of them this is
+	split   bool          // it is sent in pieces
+	piece   uint8         // the number of this piece
 	cost    int32         // the room that it has taken
 	since   time.Duration // when it was submitted
 	flown   time.Duration // when it was first put into an event
@@ -64,7 +64,7 @@ type transaction struct {
 
 func (t *transaction) large() bool { return t.split || t.cost >= largeCost }
 
-// New returns an empty pool with room for so many bytes. It calls wake when there is news for the loop that makes events.
+// New returns an empty pool with room for that many bytes. It calls wake when there is something new for the loop that makes events.
 func New(bytes int, wake func()) *Pool {
 	return &Pool{
 		room:    newRoom(bytes),
@@ -107,20 +107,20 @@ func (p *Pool) Waiting() bool {
 	return p.waits()
 }
 
-// News reports whether something came to wait since it was last called.
+// News reports whether a transaction has become ready for an event since the last call.
 func (p *Pool) News() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.waiting.Len() > 0 && !p.waits() {
-		return false // it is news still when more may fly, and wake is called then
+		return false // news stays set, and wake is called when the window opens
 	}
 	news := p.news
 	p.news = false
 	return news && p.waits()
 }
 
-// Fill appends to payload what waits, as transactions of that incarnation, as long as the payload stays within
-// limit bytes; but at least one. The incarnation of the first call stays, also in the graphs of later lists of members.
+// Fill appends waiting transactions to payload, as long as it stays within limit bytes. An empty payload always gets at least one.
+// The transactions carry the incarnation of the first call, even after a change of members.
 func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	p.incarnation.CompareAndSwap(0, incarnation)
 	incarnation = p.incarnation.Load()
@@ -145,7 +145,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 		}
 		p.next++
 	}
-	payload = slices.Grow(payload, size-len(payload)) // the event keeps all of it
+	payload = slices.Grow(payload, size-len(payload)) // grown once to the size needed, because the event keeps the whole array
 	var number []byte
 	for i := first; i < p.next; i++ {
 		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
@@ -159,7 +159,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	return payload
 }
 
-// launch moves the transaction that front has returned to the flying ones. The caller holds mu.
+// launch moves the transaction that front has returned to the flying queue. The caller holds mu.
 func (p *Pool) launch(t *transaction, now time.Duration) {
 	if t.split {
 		p.flying.Push(p.popPiece(*t))
@@ -176,7 +176,7 @@ func (p *Pool) launch(t *transaction, now time.Duration) {
 	}
 }
 
-// Again makes all flying transactions wait for another event: one that carried some of them went stale.
+// Again queues all flying transactions for another event, because an event that carried some of them went stale.
 func (p *Pool) Again() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,15 +184,15 @@ func (p *Pool) Again() {
 	p.news = true
 }
 
-// Complete marks each of the results whose transaction was submitted here in this boot as Own, with its token,
-// and forgets the transaction.
+// Complete finds the results of transactions that this node submitted since its start. It marks them as Own, sets their tokens, and
+// removes the transactions from the pool.
 func (p *Pool) Complete(results []replica.Result, self int) {
 	if p.complete(results, self) {
 		p.wake()
 	}
 }
 
-// complete reports whether what waits need not be held any more.
+// complete does the work of Complete under the lock, and reports whether a window has opened.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	now, waits := time.Since(p.epoch), p.latency.Batch()
 	defer waits.Flush()
@@ -229,21 +229,22 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	return opened
 }
 
-// Idle says that the applier has nothing to do.
+// Idle tells the pool that the applier has nothing to do, so the window may grow.
 func (p *Pool) Idle() {
 	if p.grow((*window).idle) {
 		p.wake()
 	}
 }
 
-// Starved says that the applier waits for what flies.
+// Starved tells the pool that the applier is waiting for the transactions in flight, so the window may grow up to the size of the
+// pool.
 func (p *Pool) Starved() {
 	if p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) {
 		p.wake()
 	}
 }
 
-// grow reports whether what waits need not be held any more.
+// grow calls by under the lock, and reports whether the window has opened.
 func (p *Pool) grow(by func(*window) bool) (news bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -257,7 +258,7 @@ func (p *Pool) Oldest() (number uint64, ok bool) {
 	return p.first, p.waiting.Len()+p.flying.Len() > 0
 }
 
-// Incarnation returns that of this boot, 0 before its first event is made.
+// Incarnation returns the number that identifies this start of the node, or 0 before its first event is made.
 func (p *Pool) Incarnation() uint64 { return p.incarnation.Load() }
 
 // Latency returns how long transactions took from their submission until they were applied.

@@ -6,18 +6,18 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// largeCost is from what cost in bytes on a transaction is large.
+// largeCost is the cost in bytes from which a transaction counts as large.
 const largeCost = 64 << 10
 
-// room bounds the transactions that are not applied yet, in bytes, and serves waiting clients in turn. Large transactions may
-// take three quarters of it: otherwise a small one could wait for a large one of every other client.
+// room bounds the bytes of the transactions that are not applied yet, and serves waiting clients fairly. Large transactions may take
+// only three quarters of it: otherwise a small one might have to wait for a large one of every other client.
 //
 // Concurrency: safe for use by many goroutines.
 type room struct {
-	size  int64 // of all
-	most  int64 // of large; a transaction that is larger takes all of it
+	size  int64 // capacity of the semaphore all
+	most  int64 // capacity of the semaphore large; a transaction that exceeds it takes all of it
 	all   *fair.Semaphore
-	large *fair.Semaphore // taken by large transactions before all
+	large *fair.Semaphore // large transactions acquire this one first
 }
 
 func newRoom(bytes int) *room {
@@ -42,7 +42,7 @@ func (r *room) take(ctx context.Context, from fair.Key, cost int64) error {
 	return err
 }
 
-// tryTake reports whether there is room.
+// tryTake takes room without waiting, and reports whether there was enough.
 func (r *room) tryTake(from fair.Key, cost int64) bool {
 	if cost < largeCost {
 		return r.all.TryAcquire(from, cost)
@@ -58,7 +58,7 @@ func (r *room) tryTake(from fair.Key, cost int64) bool {
 	return ok
 }
 
-// share is what some transactions have taken of a room.
+// share is how much a group of transactions has taken of each semaphore.
 type share struct{ all, large int64 }
 
 // add counts a transaction of that cost.
@@ -68,14 +68,14 @@ func (s *share) add(r *room, cost int64) {
 	}
 }
 
-// give gives back what a transaction of that cost has taken.
+// give releases the room of one transaction.
 func (r *room) give(cost int64) {
 	var s share
 	s.add(r, cost)
 	r.giveAll(s)
 }
 
-// giveAll gives back a share.
+// giveAll releases the room of a group of transactions.
 func (r *room) giveAll(s share) {
 	if s.all > 0 {
 		r.all.Release(s.all)

@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Salt makes Fill add random bytes to each transaction from now on. The machine must be at ledger.Level or above.
+// Salt makes Fill add random bytes to each transaction from now on. The state machine must be at a level that has receipts.
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails

@@ -20,7 +20,7 @@ var (
 	ErrTooLarge = errors.New("command too large")
 )
 
-// submit adds a command; it takes its room by acquire.
+// submit encodes a command and adds it to the pool. It calls acquire to take room for it.
 func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
 	if p.stopped.Load() {
 		return ErrStopped
@@ -44,8 +44,8 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	return nil
 }
 
-// submitLarge encodes a publish of at most size bytes when there is room for it, so that of those that wait there is no
-// second copy.
+// submitLarge adds a publish of at most size bytes. It takes room before it encodes, so that a publish that waits for room is not
+// held in memory twice.
 func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
 	since := time.Since(p.epoch)
 	cost := size + transactionOverhead
@@ -67,7 +67,7 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 
 func tooLarge(size int) error { return fmt.Errorf("submit %d bytes: %w", size, ErrTooLarge) }
 
-// publishHead is more than what a publish takes in bytes beside its topic, properties and payload.
+// publishHead is an upper bound on a publish's encoded size without its topic, properties and payload, in bytes.
 const publishHead = 64
 
 // publishSize returns how many bytes a publish takes at most, 0 for other commands.
@@ -79,14 +79,14 @@ func publishSize(cmd replica.Command) int {
 	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
-// Submit submits a command of a client; the node's own have a zero Key. It waits until there is room or ctx is done, but not for
-// the order: the command comes back as an Own result with the token. Clients take turns. Commands that one goroutine submits for
-// a client take effect in that order.
+// Submit submits a client's command; the node's own commands have a zero Key. It waits until there is room or ctx is done, but not
+// until the command is ordered: the command comes back as an Own result with the token. Clients are served fairly. Commands that one
+// goroutine submits for a client take effect in that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
 }
 
-// TrySubmit is Submit that returns ErrFull where Submit would wait.
+// TrySubmit submits a command without waiting. It returns ErrFull if there is no room.
 func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error {
 		if !p.room.tryTake(from, cost) {
@@ -109,14 +109,14 @@ func (p *Pool) add(from fair.Key, t *transaction) {
 	}
 }
 
-// put reports whether the transaction is news.
+// put queues the transaction, and reports whether the loop must be woken.
 func (p *Pool) put(from fair.Key, t *transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
 	held := p.bulk.shut() && !p.waits()
 	p.waiting.Push(from, *t, int64(t.cost))
-	idle := !p.news || held && p.waits() // it may pass a large one
+	idle := !p.news || held && p.waits() // a small transaction may overtake a large one that is held back
 	p.news = true
 	return idle
 }
