@@ -1,5 +1,5 @@
-// Command simulate runs simulated clusters for a person: many of them, to look for a broken promise, or one, to
-// watch it step by step. It is not part of the daemon.
+// Command simulate runs simulated clusters: many of them, to search for a violated invariant, or a single one, to watch it
+// step by step. It is not part of the daemon.
 package main
 
 import (
@@ -12,11 +12,14 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"time"
 
+	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/sim"
+	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// options are what the command line says.
+// options are the command-line flags.
 type options struct {
 	seed    uint64
 	seeds   int
@@ -77,7 +80,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return o.single(s, out)
 }
 
-// scenario returns the one to run.
+// scenario returns the scenario that the flags select for a seed.
 func (o *options) scenario(seed uint64) (s sim.Scenario, err error) {
 	switch {
 	case o.replay != "":
@@ -87,8 +90,54 @@ func (o *options) scenario(seed uint64) (s sim.Scenario, err error) {
 	default:
 		s = sim.Random(seed)
 	}
+	if !consensus.MutationsBuilt && (s.Mutation != 0 || s.DriverMutation != 0) {
+		return s, errors.New("the scenario has a planted bug; build simulate with -tags mutations")
+	}
 	if err == nil && o.members > 0 {
 		s = s.Resized(o.members)
 	}
 	return s, err
+}
+
+// single runs one scenario. The steps and the picture that the flags ask for are written even if the run fails.
+func (o *options) single(s sim.Scenario, out io.Writer) error {
+	fmt.Fprintln(out, s)
+	w := sim.New(s)
+	if o.watch {
+		w.Watch(func(step int, at time.Duration, text string) {
+			if step >= o.from && step <= o.to {
+				fmt.Fprintf(out, "%6d %12v  %s\n", step, at.Round(time.Microsecond), text)
+			}
+		})
+	}
+	r, failure := w.Run()
+	if o.svg != "" {
+		if err := o.draw(w, s); err != nil {
+			return err
+		}
+	}
+	if failure != nil {
+		return failure
+	}
+	fmt.Fprintf(out, "%d rounds, %d events, %d steps, %v virtual\n", r.Rounds, r.Events, r.Steps,
+		r.Elapsed.Round(time.Millisecond))
+	return nil
+}
+
+// draw writes the picture.
+func (o *options) draw(w *sim.World, s sim.Scenario) error {
+	var from, to int64
+	if _, err := fmt.Sscanf(o.rounds, "%d..%d", &from, &to); err != nil {
+		return fmt.Errorf("rounds %q are not like 3..6", o.rounds)
+	}
+	node := o.node
+	if node < 0 {
+		node = s.Members - 1 - s.Dead
+	}
+	events := w.Events(node)
+	if events == nil {
+		return errors.New("that node is not a correct one, or has taken in nothing")
+	}
+	svg := picture.SVG(events, consensus.Config{Members: s.Members, Mutation: s.Mutation}, from, to)
+	return os.WriteFile(o.svg, []byte(svg), 0o644)
 }

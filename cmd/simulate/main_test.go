@@ -41,6 +41,9 @@ func TestSeeds(t *testing.T) {
 
 // TestFailures lets a planted bug break runs: the soak goes on, and lists them with what repeats them.
 func TestFailures(t *testing.T) {
+	if !consensus.MutationsBuilt {
+		t.Skip("needs -tags mutations")
+	}
 	s := newSoak(options{seed: 1, seeds: 8, workers: 2}, &strings.Builder{})
 	for seed := range uint64(4) {
 		sc := sim.Random(seed)

@@ -10,14 +10,14 @@ import (
 	"github.com/foxmq/foxmq/internal/sim"
 )
 
-// row is what came of the runs of one kind.
+// row has the statistics of all runs of one kind.
 type row struct {
 	runs, small int
 	rounds      uint64
 	events      int
 	virtual     time.Duration
-	took        time.Duration // by a worker, which may have had to wait for its core
-	decided     []int         // rounds, by how many rounds above the vote stood that decided the last candidate
+	took        time.Duration // wall time, including any wait for a processor
+	decided     []int         // number of rounds, by the distance of the vote that decided their last candidate
 	failures    int
 }
 
@@ -37,7 +37,7 @@ func (r *row) add(o *row) {
 	}
 }
 
-// note adds a run to the table. The first failures of their sort are shrunk.
+// note adds a run to the table. It shrinks the first few failures of each kind and invariant.
 func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Duration) {
 	one := row{
 		runs: 1, rounds: r.Rounds, events: r.Events, virtual: r.Elapsed, took: took, decided: r.Decided,
@@ -69,7 +69,7 @@ func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Dur
 	fmt.Fprintln(s.w, text)
 }
 
-// table tells what came of all runs, in Markdown.
+// table returns the results of all runs as a Markdown table.
 func (s *soak) table() string {
 	var b strings.Builder
 	b.WriteString("| kind | runs | n ≤ 7 | rounds | events | virtual hours | seeds/s/core | deepest election | failures |\n")

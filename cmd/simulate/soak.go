@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// smallMembers is the size of the clusters that most runs of a soak are about.
+	// smallMembers is the largest cluster size that counts as small. A timed soak keeps nine in ten runs small.
 	smallMembers = 7
-	// traceEvery says which runs are made twice, to compare their traces.
+	// traceEvery is the interval, in runs, at which a run is repeated to compare the two traces.
 	traceEvery = 50
 	// shrinkEach is how many failures of one kind and invariant are shrunk.
 	shrinkEach = 2
 	// progressEvery is how often a soak says how far it is.
 	progressEvery = 30 * time.Second
-	// drawTries bounds how many seeds are passed over to find a small cluster.
+	// drawTries bounds how many seeds are skipped to find a small cluster.
 	drawTries = 50
 )
 
-// soak is many runs, on all cores. Its workers share it under its lock.
+// soak runs many scenarios on all cores. Its workers share it, guarded by mu.
 type soak struct {
 	options
 	w     io.Writer
 	start time.Time
 
 	mu       sync.Mutex
-	kinds    []string          // in turn; empty if the seed says the kind
-	used     map[string]uint64 // seeds, by kind
+	kinds    []string          // used in rotation; empty if the seed determines the kind
+	used     map[string]uint64 // number of seeds used, by kind
 	jobs     int
-	large    int // of them, with more than smallMembers
+	large    int // jobs with more than smallMembers members
 	rows     map[string]*row
 	shrunk   map[string]int // by kind and invariant
 	failures []string
@@ -64,7 +64,7 @@ func newSoak(o options, w io.Writer) *soak {
 	return s
 }
 
-// run makes runs until the time or the seeds are over, and prints what came of them.
+// run runs scenarios until the time or the seeds are used up, and prints the results.
 func (s *soak) run(ctx context.Context) error {
 	if s.minutes > 0 {
 		var stop context.CancelFunc
@@ -88,7 +88,7 @@ func (s *soak) run(ctx context.Context) error {
 	return s.conclude()
 }
 
-// watch says now and then how far the soak is.
+// watch prints the progress periodically.
 func (s *soak) watch(stopped <-chan struct{}) {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
@@ -115,7 +115,7 @@ func (s *soak) conclude() error {
 	return nil
 }
 
-// write returns the table, and saves it if there is a file for it. A soak goes on without one.
+// write returns the table, and saves it if a file was given. An error in saving does not stop the soak.
 func (s *soak) write() string {
 	s.mu.Lock()
 	text := s.table()

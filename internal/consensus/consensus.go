@@ -44,8 +44,8 @@ type Config struct {
 	// TallyOnly disables deciding on unanimous first votes. The results are the same, but come later. It is for tests
 	// that compare the two. All members of a cluster must use the same setting: docs/decisions/0004.
 	TallyOnly bool
-	// Alone decides a round as soon as it has a witness, if there is only one member: nobody could vote against it. The results
-	// are the same, but come one event sooner.
+	// Alone decides a round as soon as it has a witness, if the cluster has only one member: no other member could vote
+	// against it. The results are the same, but come one event sooner.
 	Alone bool
 	// RoundsKept is the number of latest decided rounds whose judges' birth rounds are not ancient yet; default 26.
 	RoundsKept int
@@ -77,7 +77,7 @@ type Ordered struct {
 type Preview struct {
 	Round    int64 // NegInf if it would have none
 	Advances bool  // its round is above that of its self-parent, or it has no self-parent
-	Echoes   int   // creators, its own included, whose witness of that round it would see
-	Near     int   // creators, its own included, of which it would see a witness of that round or the one before
-	Electors int   // creators whose witness of the round before it would strongly see, if it advances
+	Echoes   int   // number of creators, its own included, whose witness of that round it would see
+	Near     int   // like Echoes, but a witness of the previous round counts too
+	Electors int   // number of creators whose witness of the previous round it would strongly see, if it advances
 }

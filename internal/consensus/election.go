@@ -13,8 +13,8 @@ type election struct {
 	voters     int32 // number of witnesses of later rounds so far
 	highest    int64 // highest round of any witness so far
 
-	first [][]int32 // by member: its voters of the round after the pending one, which cast the first votes
-	heard int       // members with at least one first vote
+	first       [][]int32 // by member: its voters of the round after the pending one, which cast the first votes
+	firstVoters int       // members with at least one first vote
 }
 
 // candidate is a witness of the pending round.
@@ -43,9 +43,9 @@ func (l *election) reset(round uint64) {
 // decided reports whether the round is decided: it has candidates, and the fame of all of them is known.
 func (l *election) decided() bool { return len(l.candidates) > 0 && l.undecided == 0 }
 
-// stand adds a candidate. A candidate that is inserted after a witness two rounds above it cannot be famous: neither
-// that witness nor those that it strongly sees descend from the candidate.
-func (l *election) stand(h handle) {
+// addCandidate adds a candidate. A candidate that is inserted after a witness two rounds above it cannot be famous: neither that
+// witness nor the witnesses that it strongly sees descend from the candidate.
+func (l *election) addCandidate(h handle) {
 	i := len(l.candidates)
 	l.candidates = slices.Grow(l.candidates, 1)[:i+1] // keeps the bitset of an earlier election for reuse
 	c := &l.candidates[i]
@@ -57,7 +57,7 @@ func (l *election) stand(h handle) {
 	l.undecided++
 }
 
-func (l *election) settle(c *candidate, yes bool) {
+func (l *election) setFame(c *candidate, yes bool) {
 	c.fame = notFamous
 	if yes {
 		c.fame = famous
@@ -65,9 +65,9 @@ func (l *election) settle(c *candidate, yes bool) {
 	l.undecided--
 }
 
-// enroll adds a vertex whose round was just computed to the election, as a candidate or as a voter. Vertices that are not
+// addToElection adds a vertex whose round was just computed to the election, as a candidate or as a voter. Vertices that are not
 // witnesses are ignored.
-func (e *Engine) enroll(h handle) {
+func (e *Engine) addToElection(h handle) {
 	if !e.witness(h) {
 		return
 	}
@@ -75,60 +75,60 @@ func (e *Engine) enroll(h handle) {
 	v := &e.vertices[h]
 	switch {
 	case v.round == l.round:
-		l.stand(h)
+		l.addCandidate(h)
 		c := &l.candidates[len(l.candidates)-1]
 		if e.Alone() && c.fame == undecided {
-			l.settle(c, true)
+			l.setFame(c, true)
 		}
 		e.observeFame(c, 0)
-		e.settleUnanimous()
+		e.decideUnanimous()
 	case v.round > l.round:
 		v.voter = l.voters
 		l.voters++
 		e.vote(h)
 		if v.round == l.round+1 {
-			l.hear(v)
-			e.settleUnanimous()
+			l.addFirstVoter(v)
+			e.decideUnanimous()
 		}
 	}
 	l.highest = max(l.highest, v.round)
 }
 
-// hear records a voter that has cast first votes.
-func (l *election) hear(v *vertex) {
+// addFirstVoter records a voter that has cast first votes.
+func (l *election) addFirstVoter(v *vertex) {
 	if len(l.first[v.creator]) == 0 {
-		l.heard++
+		l.firstVoters++
 	}
 	l.first[v.creator] = append(l.first[v.creator], v.voter)
 }
 
-// settleUnanimous decides the candidates on which every member's first vote is the same. No later tally can differ: most
+// decideUnanimous decides the candidates on which every member's first vote is the same. No later tally can differ: most
 // of any voter's electors belong to correct members, and each of these has only one witness, which has voted already.
 //
 // If a member that forked has voted both ways, either vote counts. Waiting for a tally instead could block the cluster: a
 // member that does not know the fork decides the round and creates its next events in the round after it, and a member
 // that knows the fork could not insert those.
-func (e *Engine) settleUnanimous() {
+func (e *Engine) decideUnanimous() {
 	l := &e.election
 	needed := e.members
-	if e.cfg.Mutation == UnanimousButOne {
+	if MutationsBuilt && e.cfg.Mutation == UnanimousButOne {
 		needed--
 	}
-	if l.heard < needed || e.cfg.TallyOnly {
+	if l.firstVoters < needed || e.cfg.TallyOnly {
 		return
 	}
 	for i := range l.candidates {
 		for _, vote := range []bool{true, false} {
-			if c := &l.candidates[i]; c.fame == undecided && l.alike(c, vote) >= needed {
-				l.settle(c, vote)
+			if c := &l.candidates[i]; c.fame == undecided && l.countFirstVotes(c, vote) >= needed {
+				l.setFame(c, vote)
 				e.observeFame(c, 1)
 			}
 		}
 	}
 }
 
-// alike counts the members that have cast this first vote on the candidate.
-func (l *election) alike(c *candidate, vote bool) (n int) {
+// countFirstVotes counts the members that have cast this first vote on the candidate.
+func (l *election) countFirstVotes(c *candidate, vote bool) (n int) {
 	for _, voters := range l.first {
 		if slices.ContainsFunc(voters, func(v int32) bool { return c.yes.has(v) == vote }) {
 			n++
@@ -177,13 +177,13 @@ func (e *Engine) voteByTally(v *vertex, c *candidate, distance int64) {
 	}
 	c.yes.set(v.voter, vote)
 	if clear && !coin {
-		e.election.settle(c, vote)
+		e.election.setFame(c, vote)
 		e.observeFame(c, distance)
 	}
 }
 
 func (e *Engine) coin(v *vertex) bool {
-	if e.cfg.Mutation == CoinByteTest {
+	if MutationsBuilt && e.cfg.Mutation == CoinByteTest {
 		return v.event.Coin != 0
 	}
 	return v.event.Coin&1 == 1
@@ -194,7 +194,7 @@ func (e *Engine) coin(v *vertex) bool {
 // there are forks, and then two voters could decide one candidate differently.
 func (e *Engine) findElectors(h handle) {
 	opener := e.vertices[h].firstWitness
-	if e.cfg.Mutation == TallyAtVoter {
+	if MutationsBuilt && e.cfg.Mutation == TallyAtVoter {
 		opener = h
 	}
 	voters := e.scratch.voters[:0]
@@ -247,4 +247,23 @@ func (e *Engine) electJudges() []handle {
 	return slices.CompactFunc(judges, func(a, b handle) bool {
 		return e.vertices[a].creator == e.vertices[b].creator
 	})
+}
+
+// bitset is a set of small numbers. The zero value is empty.
+type bitset []uint64
+
+func (b bitset) has(i int32) bool {
+	word := int(i >> 6)
+	return word < len(b) && b[word]>>(i&63)&1 == 1
+}
+
+// set adds i if in is true. It must be called at most once for each i, in ascending order.
+func (b *bitset) set(i int32, in bool) {
+	if !in {
+		return
+	}
+	for len(*b) <= int(i>>6) {
+		*b = append(*b, 0)
+	}
+	(*b)[i>>6] |= 1 << (i & 63)
 }

@@ -14,7 +14,7 @@ func ballotBox(cfg Config, yes int) (e *Engine, voter *vertex, c *candidate) {
 	e = New(cfg)
 	h := e.alloc()
 	e.vertices[h] = vertex{event: &event.Event{}, voter: int32(cfg.Members)}
-	e.election.stand(h)
+	e.election.addCandidate(h)
 	c = &e.election.candidates[0]
 	for i := range int32(cfg.Members) {
 		c.yes.set(i, int(i) < yes)
@@ -67,7 +67,7 @@ func TestLateCandidate(t *testing.T) {
 		var l election
 		l.reset(7)
 		l.highest = highest
-		l.stand(1)
+		l.addCandidate(1)
 		if got := l.candidates[0].fame; got != want {
 			t.Errorf("candidate of round 7, witness of round %d known: got %d, want %d", highest, got, want)
 		}
@@ -99,7 +99,7 @@ func TestJudgesOfForks(t *testing.T) {
 		if err := ev.Seal(event.Domain{}); err != nil {
 			t.Fatal(err)
 		}
-		e.election.stand(e.add(ev))
+		e.election.addCandidate(e.add(ev))
 		e.election.candidates[i].fame = famous
 		ids[ev.ID()] = true
 	}

@@ -1,19 +1,22 @@
 package consensus
 
-import "github.com/foxmq/foxmq/internal/consensus/event"
+import (
+	"cmp"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
 
 // Engine is the consensus state of one member.
 //
-// It has two parts. The window holds all events that are not ancient. The slab holds a vertex for each event that still
-// affects the result: events that are not ordered yet, and the judges of the latest decided round, from which rounds are
-// computed. An ordered event needs no vertex: its ancestors are ordered too, so no graph traversal has to pass it.
+// It has two parts. The window holds all events that are not ancient (too old to be ordered). The slab holds a vertex for each
+// event that still affects the result: events that are not ordered yet, and the judges of the latest decided round, from which
+// rounds are computed. An ordered event needs no vertex: its ancestors are ordered too, so no graph traversal has to pass it.
 type Engine struct {
 	cfg    Config
 	quorum int
 
 	window []*event.Event // not ancient, in the order of insertion
-	held   map[event.ID]holding
-	tips   [][]*event.Event // by creator: the last event of each branch in the window
+	held   map[event.ID]heldEvent
 
 	slab
 	active []handle // the vertices in use, in the order of insertion
@@ -29,35 +32,29 @@ type Engine struct {
 	scratch scratch
 }
 
-// holding is an event in the window. Its vertex is 0 if the event no longer needs one.
-type holding struct {
+// heldEvent is an event in the window. Its vertex is 0 if the event no longer needs one.
+type heldEvent struct {
 	event  *event.Event
 	vertex handle
 }
 
-// scratch holds buffers that are reused between calls to avoid allocations. Their contents are not.
+// scratch holds buffers that are reused between calls to avoid allocations. Their contents do not outlive a call.
 type scratch struct {
-	members []int      // by countThrough
-	through []int      // by countThrough, for each of members
-	voters  []int32    // by findElectors
-	had     []uint64   // by receive: a row for each vertex
-	set     []received // by receive
+	members []int      // filled by countThrough
+	through []int      // filled by countThrough, parallel to members
+	voters  []int32    // filled by findElectors
+	had     []uint64   // filled by receive: a row of times for each vertex
+	set     []received // filled by receive
 }
 
 // New returns an engine without events.
 func New(cfg Config) *Engine {
-	if cfg.CoinPeriod == 0 {
-		cfg.CoinPeriod = DefaultCoinPeriod
-	}
-	cfg.CoinPeriod = max(cfg.CoinPeriod, leastCoinPeriod)
-	if cfg.RoundsKept == 0 {
-		cfg.RoundsKept = DefaultRoundsKept
-	}
+	cfg.CoinPeriod = max(cmp.Or(cfg.CoinPeriod, DefaultCoinPeriod), leastCoinPeriod)
+	cfg.RoundsKept = cmp.Or(cfg.RoundsKept, DefaultRoundsKept)
 	e := &Engine{
 		cfg:     cfg,
 		quorum:  supermajority(cfg),
-		held:    map[event.ID]holding{},
-		tips:    make([][]*event.Event, cfg.Members),
+		held:    map[event.ID]heldEvent{},
 		slab:    newSlab(cfg.Members),
 		pending: 1,
 		ancient: 1,
@@ -69,7 +66,7 @@ func New(cfg Config) *Engine {
 
 // supermajority returns the least number of members that is more than two thirds of all.
 func supermajority(cfg Config) int {
-	if cfg.Mutation == TwoThirdsNotMore {
+	if MutationsBuilt && cfg.Mutation == TwoThirdsNotMore {
 		return (2*cfg.Members + 2) / 3
 	}
 	return event.Members(cfg.Members).Quorum()
@@ -83,8 +80,8 @@ func (e *Engine) Insert(ev *event.Event) []Round {
 		return nil
 	}
 	h := e.add(ev)
-	e.settle(h)
-	e.enroll(h)
+	e.computeVertex(h)
+	e.addToElection(h)
 	return e.advance()
 }
 
@@ -111,9 +108,9 @@ func (e *Engine) decide(judges []handle) Round {
 	r := Round{Number: e.pending, Judges: e.ids(judges)}
 	r.Events = e.order(e.receive(judges), r.Judges)
 	e.pending++
-	e.install(judges)
+	e.setJudges(judges)
 	e.births = append(e.births, e.leastBirth(judges))
-	r.Stale = e.age()
+	r.Stale = e.expireAncient()
 	r.Ancient = e.ancient
 	e.recompute()
 	if every := e.cfg.SnapshotEvery; every > 0 && r.Number%every == 0 {
@@ -123,8 +120,8 @@ func (e *Engine) decide(judges []handle) Round {
 	return r
 }
 
-// install sets the judges of the latest decided round.
-func (e *Engine) install(judges []handle) {
+// setJudges sets the judges of the latest decided round.
+func (e *Engine) setJudges(judges []handle) {
 	for _, h := range e.active {
 		e.vertices[h].judge = false
 	}
@@ -168,3 +165,38 @@ func (e *Engine) RoundOf(id event.ID) int64 { return e.vertices[e.held[id].verte
 
 // Witness reports whether the event is a witness.
 func (e *Engine) Witness(id event.ID) bool { return e.witness(e.held[id].vertex) }
+
+// recompute recomputes all vertices, parents first, after new judges were installed. It also releases the vertices that are
+// no longer needed and removes the links to them. That does not affect the result: their round is −∞ for good, and all
+// their ancestors are ordered or ancient too.
+func (e *Engine) recompute() {
+	e.election.reset(e.pending)
+	kept, gone := e.active[:0], len(e.free)
+	for _, h := range e.active {
+		v := &e.vertices[h]
+		v.gone = v.birth < e.ancient || v.ordered && !v.judge
+		if v.gone {
+			e.free = append(e.free, h)
+			continue
+		}
+		kept = append(kept, h)
+		e.unlink(h, func(p *vertex) bool { return p.gone })
+		if !e.skipsRecompute(v) {
+			e.computeVertex(h)
+		}
+		e.addToElection(h)
+	}
+	e.active = kept
+	for _, h := range e.free[gone:] {
+		e.clearVertex(h)
+	}
+}
+
+// clearVertex clears a vertex that is on the free list.
+func (e *Engine) clearVertex(h handle) {
+	id := e.vertices[h].event.ID()
+	if held, ok := e.held[id]; ok {
+		e.held[id] = heldEvent{event: held.event}
+	}
+	e.vertices[h] = vertex{}
+}

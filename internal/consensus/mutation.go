@@ -1,7 +1,7 @@
 package consensus
 
-// Mutation injects a known bug into an engine, for tests that verify that the simulator finds it. Each mutation is checked
-// in exactly one place.
+// Mutation selects a known bug to plant in an engine, so that tests can show that they detect it. It has no effect unless
+// [MutationsBuilt] is true. Each mutation is checked in exactly one place.
 type Mutation uint8
 
 // Available mutations.
@@ -17,7 +17,7 @@ const (
 	UnanimousButOne                   // unanimous first votes may lack one member
 )
 
-// spares implements RecomputeSparesAllJudges. A restored engine always recomputes, as it has no earlier values.
-func (e *Engine) spares(v *vertex) bool {
-	return e.cfg.Mutation == RecomputeSparesAllJudges && v.judge && v.round == int64(e.pending)-1
+// skipsRecompute implements RecomputeSparesAllJudges. A restored engine always recomputes, because it has no earlier values.
+func (e *Engine) skipsRecompute(v *vertex) bool {
+	return MutationsBuilt && e.cfg.Mutation == RecomputeSparesAllJudges && v.judge && v.round == int64(e.pending)-1
 }

@@ -12,8 +12,8 @@ import (
 // txStep is the minimum difference, in ns, between the consensus times of two transactions.
 const txStep = 1000
 
-// never stands for the time at which a judge's creator first had an event if the judge does not descend from it. It is
-// higher than any event's time, which fits into 63 bits.
+// never marks an event that a judge does not descend from, in the table of times at which the judges' creators first had each
+// event. It is higher than any event's time, which fits into 63 bits.
 const never = math.MaxUint64
 
 // received is an event that is being ordered.
@@ -91,7 +91,7 @@ func (e *Engine) findGenerations(set []received) {
 		}
 		e.vertices[h].inRound = generation + 1
 		set[i].generation = generation + 1
-		if e.cfg.Mutation == RetainedGeneration {
+		if MutationsBuilt && e.cfg.Mutation == RetainedGeneration {
 			set[i].generation = e.vertices[h].depth
 		}
 	}
@@ -107,7 +107,7 @@ func (e *Engine) whiten(set []received, judges []event.ID) {
 	for i := range set {
 		ev := e.vertices[set[i].vertex].event
 		set[i].key = xor(ev.ID(), white)
-		if e.cfg.Mutation == SignatureTieBreak {
+		if MutationsBuilt && e.cfg.Mutation == SignatureTieBreak {
 			copy(set[i].key[:], ev.Signature[:])
 		}
 	}

@@ -1,11 +1,13 @@
 package consensus
 
-// settle computes a vertex's round and rows from those of its parents.
-func (e *Engine) settle(h handle) {
-	e.lookAtParents(h)
+import "github.com/foxmq/foxmq/internal/consensus/event"
+
+// computeVertex computes a vertex's round and rows from those of its parents.
+func (e *Engine) computeVertex(h handle) {
+	e.mergeParents(h)
 	strong := 0
 	if e.vertices[h].parentRound == NegInf {
-		e.seeNothing(h)
+		e.clearSeen(h)
 	} else {
 		e.see(h)
 		strong = e.seeStrongly(h)
@@ -13,7 +15,7 @@ func (e *Engine) settle(h handle) {
 	v := &e.vertices[h]
 	v.round = e.round(v, strong)
 	if v.round == NegInf {
-		e.seeNothing(h)
+		e.clearSeen(h)
 		v.generation, v.firstSelfWitness, v.firstWitness = 0, 0, 0
 		return
 	}
@@ -22,7 +24,7 @@ func (e *Engine) settle(h handle) {
 	e.row(h, firstSee)[v.creator] = v.firstSelfWitness
 }
 
-func (e *Engine) lookAtParents(h handle) {
+func (e *Engine) mergeParents(h handle) {
 	v := &e.vertices[h]
 	v.parentRound, v.generation, v.descends = NegInf, 0, v.judge
 	for _, p := range e.parents(h) {
@@ -34,13 +36,14 @@ func (e *Engine) lookAtParents(h handle) {
 	v.generation++
 }
 
-func (e *Engine) seeNothing(h handle) {
+func (e *Engine) clearSeen(h handle) {
 	clear(e.row(h, lastSee))
 	clear(e.row(h, firstSee))
 	clear(e.row(h, stronglySee))
 }
 
-// round returns the round of a vertex that strongly sees the witnesses of strong members. The order of the cases matters.
+// round returns the round of a vertex. The argument strong is the number of members whose witnesses it strongly sees. The
+// order of the cases matters.
 func (e *Engine) round(v *vertex, strong int) int64 {
 	switch {
 	case v.judge && v.parentRound == NegInf:
@@ -48,21 +51,16 @@ func (e *Engine) round(v *vertex, strong int) int64 {
 	case v.ordered:
 		return NegInf
 	case len(e.judges) > 0 && !v.descends:
-		return e.roundWithoutJudge(v)
+		if MutationsBuilt && e.cfg.Mutation == ParentlessAlwaysRound1 && v.parents == 0 {
+			return 1
+		}
+		return NegInf
 	case v.parents == 0:
 		return int64(e.pending)
 	case v.parentRound > NegInf && strong >= e.quorum:
 		return v.parentRound + 1
 	}
 	return v.parentRound
-}
-
-// roundWithoutJudge returns the round of a vertex that does not descend from a judge of the latest decided round.
-func (e *Engine) roundWithoutJudge(v *vertex) int64 {
-	if e.cfg.Mutation == ParentlessAlwaysRound1 && v.parents == 0 {
-		return 1
-	}
-	return NegInf
 }
 
 // see computes which event of each member the vertex sees: of the events that its parents see, the one with the highest
@@ -169,6 +167,44 @@ func (e *Engine) findWitnesses(h handle) {
 		if parent := &e.vertices[p]; parent.round == v.round {
 			v.firstWitness = parent.firstWitness
 			return
+		}
+	}
+}
+
+// Preview describes the event that creator would make with the given parents if it were inserted now. Unknown and ancient
+// parents are ignored.
+func (e *Engine) Preview(creator int, parents []event.ID) Preview {
+	h := e.alloc()
+	defer e.release(h)
+	e.vertices[h] = vertex{creator: creator, birth: e.pending}
+	for _, id := range parents {
+		if p := e.held[id].vertex; p != 0 && e.vertices[h].parents < e.members {
+			e.addParent(h, p)
+		}
+	}
+	e.computeVertex(h)
+	v := &e.vertices[h]
+	p := Preview{Round: v.round, Advances: v.round > e.vertices[v.self].round}
+	e.countSeen(h, &p)
+	return p
+}
+
+// countSeen counts the witnesses that the vertex sees.
+func (e *Engine) countSeen(h handle, p *Preview) {
+	strong := e.row(h, stronglySee)
+	for m, w := range e.row(h, firstSee) {
+		if w == 0 {
+			continue
+		}
+		switch e.vertices[w].round {
+		case p.Round:
+			p.Echoes++
+			p.Near++
+		case p.Round - 1:
+			p.Near++
+		}
+		if p.Advances && strong[m] != 0 {
+			p.Electors++
 		}
 	}
 }

@@ -33,11 +33,11 @@ type vertex struct {
 	depth   int32 // generation counting all linked ancestors; only for RetainedGeneration
 }
 
-// The rows of a vertex: n handles each.
+// The rows of a vertex. Each has one handle per member.
 const (
 	parentsRow  = iota
 	lastSee     // by member: the latest event that the vertex sees, on the canonical branch
-	firstSee    // by member: the first witness, on its self-chain, of the round of lastSee
+	firstSee    // by member: the witness that opens the round of the lastSee entry, on that entry's self-chain
 	stronglySee // by member: the witness of the parent round that the vertex strongly sees
 	rowKinds
 )

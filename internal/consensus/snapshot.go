@@ -35,13 +35,13 @@ func (e *Engine) Snapshot() Snapshot {
 // of Events. The judges' IDs determine them, because an ID is a hash that covers the parents. Which other events a member
 // has depends on when they arrived. An engine that continues without those decides the same once they are inserted again.
 func (s *Snapshot) Common() []*event.Event {
-	places := make(map[event.ID]int, len(s.Events))
+	indexOf := make(map[event.ID]int, len(s.Events))
 	for i, ev := range s.Events {
-		places[ev.ID()] = i
+		indexOf[ev.ID()] = i
 	}
 	common := make([]bool, len(s.Events))
 	for _, id := range s.Judges {
-		if i, held := places[id]; held {
+		if i, held := indexOf[id]; held {
 			common[i] = true
 		}
 	}
@@ -53,7 +53,7 @@ func (s *Snapshot) Common() []*event.Event {
 		list = append(list, ev)
 		for k := range ev.Parents {
 			claim := &ev.Parents[k]
-			if at, held := places[claim.ID]; held && linked(s.Events[at], ev, claim) {
+			if at, held := indexOf[claim.ID]; held && linked(s.Events[at], ev, claim) {
 				common[at] = true
 			}
 		}
@@ -82,7 +82,7 @@ func Restore(cfg Config, s Snapshot) (*Engine, error) {
 	}
 	if len(judges) > 0 {
 		e.markOrdered(judges)
-		e.install(judges)
+		e.setJudges(judges)
 	}
 	e.recompute()
 	return e, nil

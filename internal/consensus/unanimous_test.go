@@ -168,6 +168,9 @@ func TestUnanimousEqualsTally(t *testing.T) {
 // TestUnanimousButOneIsFound shows that the marches would find a rule that asks too little: the votes of all members
 // but one.
 func TestUnanimousButOneIsFound(t *testing.T) {
+	if !consensus.MutationsBuilt {
+		t.Skip("needs -tags mutations")
+	}
 	for seed := uint64(1); seed <= 100_000; seed++ {
 		if _, err := tempt(seed, consensus.UnanimousButOne); err != nil {
 			t.Logf("found by seed %d: %v", seed, err)

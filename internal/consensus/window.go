@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -15,22 +13,23 @@ func (e *Engine) add(ev *event.Event) handle {
 	for i := range ev.Parents {
 		if p := e.parent(ev, &ev.Parents[i]); p.vertex != 0 {
 			e.addParent(h, p.vertex)
-			e.vertices[h].depth = max(e.vertices[h].depth, e.vertices[p.vertex].depth+1)
+			if MutationsBuilt {
+				e.vertices[h].depth = max(e.vertices[h].depth, e.vertices[p.vertex].depth+1)
+			}
 		}
 	}
 	e.active = append(e.active, h)
 	e.window = append(e.window, ev)
-	e.held[ev.ID()] = holding{ev, h}
-	e.addTip(ev)
+	e.held[ev.ID()] = heldEvent{ev, h}
 	return h
 }
 
 // parent returns the parent that an event claims, if it is held and matches the claim.
-func (e *Engine) parent(child *event.Event, claim *event.Parent) holding {
+func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	if p := e.held[claim.ID]; linked(p.event, child, claim) {
 		return p
 	}
-	return holding{}
+	return heldEvent{}
 }
 
 // linked reports whether p matches the child's claim about a parent. P is the event with the claimed ID, or nil.
@@ -41,31 +40,6 @@ func linked(p, child *event.Event, claim *event.Parent) bool {
 	return claim.Creator != child.Creator || p.Time < child.Time
 }
 
-// addTip makes an event a tip in place of its self-parent.
-func (e *Engine) addTip(ev *event.Event) {
-	tips := e.tips[ev.Creator]
-	if sp := ev.SelfParent(); sp != nil {
-		before := e.parent(ev, sp).event
-		tips = slices.DeleteFunc(tips, func(t *event.Event) bool { return t == before })
-	}
-	e.tips[ev.Creator] = append(tips, ev)
-}
-
-// Tips returns the last event of each of a creator's branches that is not ancient, sorted by sequence number, then ID.
-func (e *Engine) Tips(creator int) []event.Tip {
-	tips := make([]event.Tip, len(e.tips[creator]))
-	for i, t := range e.tips[creator] {
-		tips[i] = event.Tip{Creator: creator, Seq: t.Seq, ID: t.ID()}
-	}
-	slices.SortFunc(tips, func(a, b event.Tip) int {
-		return cmp.Or(cmp.Compare(a.Seq, b.Seq), bytes.Compare(a.ID[:], b.ID[:]))
-	})
-	return tips
-}
-
-// Branches returns the number of a creator's tips. It is more than one if the creator forked.
-func (e *Engine) Branches(creator int) int { return len(e.tips[creator]) }
-
 // leastBirth returns the lowest birth round of the vertices. The list must not be empty.
 func (e *Engine) leastBirth(list []handle) uint64 {
 	least := e.vertices[list[0]].birth
@@ -75,10 +49,10 @@ func (e *Engine) leastBirth(list []handle) uint64 {
 	return least
 }
 
-// age raises the ancient threshold to the oldest entry of births, removes the events below it, and returns those of them that
+// expireAncient raises the ancient threshold to the oldest entry of births, removes the events below it, and returns those of them that
 // were not ordered. The threshold never falls, because a judge descends from a judge of the previous round and no event
 // has a lower birth round than its parents.
-func (e *Engine) age() (stale []*event.Event) {
+func (e *Engine) expireAncient() (stale []*event.Event) {
 	if extra := len(e.births) - e.cfg.RoundsKept; extra > 0 {
 		e.births = slices.Delete(e.births, 0, extra)
 	}
@@ -97,8 +71,5 @@ func (e *Engine) age() (stale []*event.Event) {
 		delete(e.held, ev.ID())
 	}
 	e.window = slices.DeleteFunc(e.window, old)
-	for m := range e.tips {
-		e.tips[m] = slices.DeleteFunc(e.tips[m], old)
-	}
 	return stale
 }

@@ -10,77 +10,77 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// checker checks the invariants at every step. Unlike a node, it has access to the state of all correct nodes.
+// checker checks the invariants at every step. Unlike a node, it can see the state of all correct nodes.
 type checker struct {
 	w *World
 	*outcome
-	logs     []*log             // of the correct nodes
-	last     int64              // consensus time of the last ordered transaction
-	events   map[event.ID]*fact // events that correct nodes have inserted
-	chains   [][]event.ID       // events that correct nodes have sent, by creator and sequence number
-	made     int                // number of events created by correct nodes
-	strong   map[seat]event.ID  // witnesses that are strongly seen by events of correct nodes
-	fame     map[ballot]bool    // fame of the candidates that correct nodes have decided
-	truth    state              // the state after applying all decided rounds
-	shadow   shadow
-	verdicts map[uint64]*verdict // by round
-	rng      *rand.Rand          // says which snapshots are tried
-	latency  []time.Duration
-	longest  time.Duration // longest time under load between two rounds, each when the first node decided it
-	at       int64         // when the last round was first decided
+	logs          []*nodeRecord           // of the correct nodes
+	last          int64                   // consensus time of the last ordered transaction
+	events        map[event.ID]*eventInfo // events that correct nodes have inserted
+	chains        [][]event.ID            // events that correct nodes have sent, by creator and sequence number
+	made          int                     // number of events created by correct nodes
+	strong        map[witnessKey]event.ID // witnesses that are strongly seen by events of correct nodes
+	fame          map[ballot]bool         // fame of the candidates that correct nodes have decided
+	common        state                   // the state after applying all decided rounds
+	shadow        shadow
+	snapshotVotes map[uint64]*snapshotVotes // by round
+	rng           *rand.Rand                // chooses the snapshots from which shadow engines start
+	latency       []time.Duration
+	longest       time.Duration // longest time under load between the first decisions of two consecutive rounds
+	at            int64         // when the last round was first decided
 	history
-	turning
+	epochCheck
 }
 
 // outcome is how a run ends.
 type outcome struct {
-	failure *Failure // the first
+	failure *Failure // the first violation, or nil
 	done    bool
 }
 
-// fact is what the checker knows about an event that at least one correct node has inserted.
-type fact struct {
+// eventInfo is what the checker knows about an event that at least one correct node has inserted.
+type eventInfo struct {
 	event   *event.Event
-	parents []*fact // those of which the event's claims are true
-	acked   []int64 // by member, if correct: the stamp of its first event that descends from it; 0 if none
+	parents []*eventInfo // the parents that match the event's claims
+	acked   []int64      // by correct member: the time of its first event that descends from this one; 0 if none
 	ordered bool
 	stale   bool
-	anew    bool // it was made since all disks were lost
+	anew    bool // it was created after all disks were lost
 }
 
-// log is what the checker knows about one correct node and the rounds that it has decided.
-type log struct {
+// nodeRecord is what the checker knows about one correct node and the rounds that it has decided.
+type nodeRecord struct {
 	host      *host
 	rounds    int            // how many of checker.decided it has decided
-	digest    event.ID       // of all it has decided
-	events    []*event.Event // taken in, in that order
+	digest    event.ID       // hash of all rounds that it has decided
+	events    []*event.Event // the events that it inserted, in order
 	ancient   uint64
 	own       uint64            // sequence number of its last own event
-	persisted map[event.ID]bool // written; true if also taken in
+	persisted map[event.ID]bool // events on its disk; true if it has also inserted them
 	born      uint64            // sequence number of its first own event since its process started, 0 before
 	forgot    bool              // its disk has lost something
-	copied    uint64            // what own was when a node was last copied
-	restored  uint64            // the last round that it applied when it read its disk after all were lost
+	copied    uint64            // the value of own when the disk of any node was last copied
+	restored  uint64            // the last round that it applied from its disk copy, after all disks were lost
 }
 
 func newChecker(w *World) *checker {
 	return &checker{
-		w:        w,
-		truth:    w.newState(),
-		outcome:  &outcome{},
-		rng:      newShadowRand(w.sc.Seed),
-		events:   make(map[event.ID]*fact),
-		chains:   make([][]event.ID, w.sc.Members),
-		strong:   make(map[seat]event.ID),
-		fame:     make(map[ballot]bool),
-		verdicts: make(map[uint64]*verdict),
-		turning:  turning{base: &driver.Snapshot{}},
+		w:             w,
+		common:        w.newState(),
+		outcome:       &outcome{},
+		rng:           newShadowRand(w.sc.Seed),
+		events:        make(map[event.ID]*eventInfo),
+		chains:        make([][]event.ID, w.sc.Members),
+		strong:        make(map[witnessKey]event.ID),
+		fame:          make(map[ballot]bool),
+		snapshotVotes: make(map[uint64]*snapshotVotes),
+		epochCheck:    epochCheck{base: &driver.Snapshot{}},
 	}
 }
 
 // join adds a correct node.
 func (c *checker) join(h *host) {
-	h.log = &log{host: h, persisted: make(map[event.ID]bool)}
+	h.log = &nodeRecord{host: h, persisted: make(map[event.ID]bool)}
 	c.logs = append(c.logs, h.log)
 }
 
@@ -90,7 +90,7 @@ func (c *checker) rounds() uint64 { return uint64(len(c.decided)) }
 // fail records a violated invariant.
 func (c *checker) fail(invariant, format string, args ...any) {
 	if c.failure == nil {
-		c.failure = &Failure{invariant, fmt.Sprintf(format, args...), time.Duration(c.w.now - dawn), c.w.steps}
+		c.failure = &Failure{invariant, fmt.Sprintf(format, args...), time.Duration(c.w.now - startTime), c.w.steps}
 	}
 }
 
@@ -115,16 +115,16 @@ func (c *checker) ready(h *host, r *driver.Ready) {
 		c.order(l, &r.Ordered[i])
 	}
 	for _, e := range r.Persist {
-		c.monotone(l, c.events[e.ID()])
+		c.checkRoundsRise(l, c.events[e.ID()])
 	}
-	c.shade(h, r)
+	c.updateShadow(h, r)
 	if c.w.steps%64 == 0 || len(r.Ordered) > 0 {
 		c.status(h)
 	}
 }
 
-// monotone checks that the round of an inserted event is not below those of its parents.
-func (c *checker) monotone(l *log, f *fact) {
+// checkRoundsRise checks that the round of an inserted event is not below those of its parents.
+func (c *checker) checkRoundsRise(l *nodeRecord, f *eventInfo) {
 	engine := l.host.driver.Engine()
 	round := engine.RoundOf(f.event.ID())
 	for _, p := range f.parents {
@@ -136,7 +136,7 @@ func (c *checker) monotone(l *log, f *fact) {
 }
 
 // persist records that a node has written an event to its log.
-func (c *checker) persist(l *log, e *event.Event) {
+func (c *checker) persist(l *nodeRecord, e *event.Event) {
 	if l.persisted[e.ID()] {
 		c.fail(TakenInOnce, "node %d takes %v in again", l.host.index, e.ID())
 	}
@@ -159,15 +159,15 @@ func (c *checker) persist(l *log, e *event.Event) {
 }
 
 // create records that a node has made an event.
-func (c *checker) create(l *log, f *fact) {
+func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	e := f.event
 	if e.Seq <= l.own && c.w.lost {
-		c.branch(e.Creator, event.ID{}, e)
+		c.recordFork(e.Creator, event.ID{}, e)
 	} else if e.Seq != l.own+1 {
 		c.fail(NoBranch, "node %d makes event %d after %d", e.Creator, e.Seq, l.own)
 	}
 	if shown := c.shown(e.Creator, e.Seq); shown != (event.ID{}) && shown != e.ID() {
-		c.branch(e.Creator, shown, e)
+		c.recordFork(e.Creator, shown, e)
 	}
 	if c.w.sc.Found && c.made == 0 {
 		c.found(e)
@@ -177,7 +177,7 @@ func (c *checker) create(l *log, f *fact) {
 	}
 	l.own, f.anew = e.Seq, c.w.lost
 	c.made++
-	c.w.note('m', e.Creator, int(e.Seq), nil)
+	c.w.addToTrace('m', e.Creator, int(e.Seq), nil)
 	c.acknowledge(f, e.Creator, e.Time)
 	if l.born == 0 {
 		l.born = e.Seq
@@ -198,7 +198,7 @@ func (c *checker) found(first *event.Event) {
 	}
 }
 
-// shown returns which event with this number its creator has shown to others.
+// shown returns the event with this sequence number that its creator has sent to others, or the zero ID.
 func (c *checker) shown(creator int, seq uint64) event.ID {
 	if chain := c.chains[creator]; seq < uint64(len(chain)) {
 		return chain[seq]
@@ -206,7 +206,7 @@ func (c *checker) shown(creator int, seq uint64) event.ID {
 	return event.ID{}
 }
 
-// chain notes an event that its creator showed to another node, and checks that a correct one shows a single chain.
+// chain records an event that its creator sent to another node, and checks that a correct creator does not fork.
 func (c *checker) chain(e *event.Event) {
 	if e.Creator < c.w.sc.liars() {
 		return
@@ -217,13 +217,13 @@ func (c *checker) chain(e *event.Event) {
 	}
 	at := &(*chain)[e.Seq]
 	if *at != (event.ID{}) && *at != e.ID() {
-		c.branch(e.Creator, *at, e)
+		c.recordFork(e.Creator, *at, e)
 	}
 	*at = e.ID()
 }
 
-func (c *checker) learn(e *event.Event) *fact {
-	f := &fact{event: e, acked: make([]int64, c.w.sc.Members)}
+func (c *checker) learn(e *event.Event) *eventInfo {
+	f := &eventInfo{event: e, acked: make([]int64, c.w.sc.Members)}
 	for i := range e.Parents {
 		p := &e.Parents[i]
 		known := c.events[p.ID]
@@ -231,7 +231,7 @@ func (c *checker) learn(e *event.Event) *fact {
 			continue
 		}
 		k := known.event
-		late := p == e.SelfParent() && k.Time >= e.Time // a liar's: no link
+		late := p == e.SelfParent() && k.Time >= e.Time // only faulty members do this; the events are not linked
 		if k.Creator == p.Creator && k.Seq == p.Seq && k.BirthRound == p.BirthRound && !late {
 			f.parents = append(f.parents, known)
 		}
@@ -240,11 +240,11 @@ func (c *checker) learn(e *event.Event) *fact {
 	return f
 }
 
-// acknowledge records that a correct member's event with this stamp descends from f. The stamp is 0 where a new graph
-// begins with what was submitted before the member's start.
-func (c *checker) acknowledge(f *fact, member int, stamp int64) {
+// acknowledge records that f and its ancestors are ancestors of a correct member's event with the time stamp. The time is 0 if
+// a new graph begins with transactions that were submitted before the member started.
+func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	stamp = max(stamp, 1)
-	stack := []*fact{f}
+	stack := []*eventInfo{f}
 	for len(stack) > 0 {
 		f = stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
@@ -267,20 +267,17 @@ func (c *checker) status(h *host) {
 		c.fail(BoundedMemory, "node %d holds %d events, %d wait, %d are asked for", h.index, s.Kept, s.Waiting, s.Missing)
 	}
 	engine := h.driver.Engine()
-	if engine.Held() > recent || engine.Vertices() > recent+2 { // one for no event, one for a preview
+	if engine.Held() > recent || engine.Vertices() > recent+2 { // plus handle 0 and the vertex of a preview
 		c.fail(BoundedMemory, "the engine of node %d holds %d events and %d vertices", h.index, engine.Held(),
 			engine.Vertices())
 	}
 }
 
-// Bounds on the events that a node holds: for each peer those that wait; for each correct member those that are not ancient,
-// which pacing limits to about forty per round in the 26 rounds that count; for each faulty member the same, up to the driver's
-// limit; and in total the ancient events and those that were asked for. Bounds without a reason are the driver's default
-// limits.
+// Bounds on the events that a node holds. All but maxRecent are the driver's default limits.
 const (
-	maxWaiting = 4096
-	maxRecent  = 1024
-	maxLiar    = 4096
-	maxKept    = 65536
-	maxMissing = 8192
+	maxWaiting = 4096  // events that wait for a parent, per peer
+	maxRecent  = 1024  // events of a correct member that are not ancient: about 40 per round, for 26 rounds
+	maxLiar    = 4096  // events of a faulty member that are not ancient
+	maxKept    = 65536 // ancient events
+	maxMissing = 8192  // requested events
 )

@@ -20,12 +20,12 @@ func (h *host) rotate(r *driver.Ready) bool {
 	if !h.correct || h.replaying || h.taking != nil || !due || len(r.Snapshots) == 0 {
 		return true
 	}
-	if h.point() {
+	if h.crashPoint() {
 		return false
 	}
-	s := r.Snapshots[h.w.habits.IntN(len(r.Snapshots))]
+	s := r.Snapshots[h.w.checkpointRand.IntN(len(r.Snapshots))]
 	c, err := h.disk.rotate(&s)
-	if h.cut() {
+	if h.crashedInIO() {
 		return false
 	}
 	if h.stuck = err != nil; h.stuck {
@@ -33,11 +33,12 @@ func (h *host) rotate(r *driver.Ready) bool {
 		return false
 	}
 	h.taking = c
-	return !h.point()
+	return !h.crashPoint()
 }
 
-// vote tells the checker the state of this node after a round with a snapshot, and continues the checkpoint of it.
-func (h *host) vote(round uint64) {
+// reportSnapshot reports the node's snapshot of an applied round to the checker, if the round has one, and continues the checkpoint of
+// that round.
+func (h *host) reportSnapshot(round uint64) {
 	if s := h.snapshots[round]; s != nil {
 		delete(h.snapshots, round)
 		h.w.check.certify(h, s)
@@ -48,18 +49,18 @@ func (h *host) vote(round uint64) {
 	}
 }
 
-// commitLater takes the remaining steps of a checkpoint. After an error the checkpoint is abandoned, and the next one is made
-// when it is due.
+// commitLater schedules the remaining steps of a checkpoint. After an error the checkpoint is abandoned, and the next one is
+// made when it is due.
 func (h *host) commitLater(steps []func() error) {
 	life := h.life
-	h.w.after(h.w.habits.Int64N(2*h.w.sc.Delay), func() {
+	h.w.after(h.w.checkpointRand.Int64N(2*h.w.sc.Delay), func() {
 		h.whenAwake(func() {
-			if h.life != life || h.point() {
+			if h.life != life || h.crashPoint() {
 				return
 			}
 			err := steps[0]()
 			switch {
-			case h.cut():
+			case h.crashedInIO():
 			case err != nil || len(steps) == 1:
 				h.committed(err)
 			default:
@@ -72,18 +73,18 @@ func (h *host) commitLater(steps []func() error) {
 // committed ends a checkpoint.
 func (h *host) committed(err error) {
 	h.taking, h.checkpointed = nil, h.w.now
-	if err == nil && h.w.habits.Float64() < 0.2 && h.w.sc.Fate == RolledBack {
-		h.backup = h.disk.copied(h.w.habits.Uint64())
+	if err == nil && h.w.checkpointRand.Float64() < 0.2 && h.w.sc.Fate == RolledBack {
+		h.backup = h.disk.copied(h.w.checkpointRand.Uint64())
 	}
-	h.point()
+	h.crashPoint()
 }
 
-// newHabits returns the random numbers that decide when checkpoints are committed. They are separate from those of the world,
-// so that a run without crashes is the same with and without checkpoints.
-func newHabits(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 6)) }
+// newCheckpointRand returns the random generator that decides when checkpoints are committed. It is separate from the world's, so that
+// a run without crashes is the same with and without checkpoints.
+func newCheckpointRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 6)) }
 
-// verdict has the votes of correct nodes on a round with a snapshot.
-type verdict struct {
+// snapshotVotes holds the votes of correct nodes on the snapshot of a round.
+type snapshotVotes struct {
 	anchor [32]byte
 	voters map[int]bool // members
 }
@@ -93,15 +94,15 @@ func (c *checker) certify(h *host, s *driver.Snapshot) {
 	if h.number < c.number {
 		return
 	}
-	v := c.verdicts[s.Round]
+	v := c.snapshotVotes[s.Round]
 	if v == nil || c.compares(h, s.Round) {
 		if err := s.Check(c.w.sc.Members); err != nil {
 			c.fail(AnchorsAgree, "node %d takes a snapshot of round %d: %v", h.index, s.Round, err)
 		}
 		anchor := s.Anchor()
 		if v == nil {
-			v = &verdict{anchor: anchor, voters: make(map[int]bool)}
-			c.verdicts[s.Round] = v
+			v = &snapshotVotes{anchor: anchor, voters: make(map[int]bool)}
+			c.snapshotVotes[s.Round] = v
 		}
 		if anchor != v.anchor {
 			c.fail(AnchorsAgree, "node %d has another anchor than others of round %d", h.index, s.Round)
@@ -110,27 +111,28 @@ func (c *checker) certify(h *host, s *driver.Snapshot) {
 	v.voters[h.index] = true
 }
 
-// compareEvery is the number of rounds in which the snapshots of all nodes are compared at least once. An error in a snapshot
-// remains in the next ones, and comparing takes long.
+// compareEvery is the number of rounds within which each node's snapshot is compared at least once. Comparing every one would
+// take long, and an error in a snapshot remains in the next ones.
 const compareEvery = 8
 
-// compares reports whether this node's snapshot of the round is compared, if nearly every round has one.
+// compares reports whether this node's snapshot of the round is to be compared. If snapshots are frequent, only some are.
 func (c *checker) compares(h *host, round uint64) bool {
 	every := c.w.sc.SnapshotEvery
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// certified returns the anchor of a round, and whether a supermajority has voted for it, or in a later list a correct member.
+// certified returns the anchor of a round, and whether enough members have voted for it: a supermajority, or f+1 after a
+// change of members.
 func (c *checker) certified(round uint64) ([32]byte, bool) {
-	v := c.verdicts[round]
+	v := c.snapshotVotes[round]
 	if v == nil {
 		return [32]byte{}, false
 	}
 	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members) || c.w.before != nil && len(v.voters) > faults(c.w.sc.Members)
 }
 
-// giver returns a node whose checkpoint would help another one, or nil.
-func (w *World) giver(h *host) *host {
+// checkpointSource returns a node with a certified checkpoint that is ahead of h, or nil.
+func (w *World) checkpointSource(h *host) *host {
 	for _, i := range w.rng.Perm(len(w.check.logs)) {
 		g := w.check.logs[i].host
 		if _, ok := w.check.certified(g.disk.round); ok && g.up() && g.number == h.number && g.disk.round >= h.driver.Engine().Pending() {
@@ -156,9 +158,9 @@ func (h *host) adopt(giver *host) {
 	if last := lastBy(h.index, h.disk.all(&f)); last != nil {
 		s.AddLast(last)
 	}
-	h.w.note('f', h.index, giver.index, nil)
+	h.w.addToTrace('f', h.index, giver.index, nil)
 	h.w.say("%s takes a checkpoint of %s, of round %d", picture.Name(h.index), picture.Name(giver.index), s.Round)
-	h.renew(h.disk.notes, h.number, h.domain)
+	h.restartOnEmptyDisk(h.disk.notes, h.number, h.domain)
 	if err := h.disk.install(checkpoint{round: s.Round, base: s, state: giver.disk.state.clone()}); err != nil {
 		h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
 		return

@@ -5,10 +5,10 @@ import "math/rand/v2"
 // Clocks has the parameters of the nodes' clocks.
 type Clocks struct {
 	Skew    int64   // clocks are off by up to this, in ns
-	Steps   bool    // and step back and forth
+	Steps   bool    // clocks also jump forwards and backwards
 	Drift   float64 // clocks gain or lose up to this share of the time that passes
 	Freezes bool    // clocks stand still now and then
-	Wrong   int     // the clocks of so many members, the last ones, are an hour ahead
+	Wrong   int     // number of members, the last ones, whose clocks are an hour ahead
 }
 
 // clockKinds generate scenarios with clocks.
@@ -19,7 +19,7 @@ var clockKinds = []kind{
 	}},
 	{"clock drift", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.Drift = pick(r, 0.0001, 0.01, 0.3) }},
 	{"clock freezes", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.Freezes = true }},
-	{"clock ahead", 1, func(s *Scenario, r *rand.Rand) { // up to f of them, and one more
+	{"clock ahead", 1, func(s *Scenario, r *rand.Rand) { // 1 to f+1 members
 		s.size(r)
 		s.Wrong = 1 + r.IntN(faults(s.Members)+1)
 	}},
@@ -31,7 +31,7 @@ const hour = 3600e9
 // clock is a node's clock, relative to the time of the world.
 type clock struct {
 	skew  int64   // how far it is ahead, in ns
-	drift float64 // share of the time that passes by which it is further ahead
+	drift float64 // fraction of the elapsed time that it gains
 	still int64   // the time at which it has stopped; 0 while it runs
 }
 
@@ -52,11 +52,11 @@ func (c *clock) at(now int64) int64 {
 	if c.still > 0 {
 		return c.still
 	}
-	return max(1, now+c.skew+int64(c.drift*float64(now-dawn)))
+	return max(1, now+c.skew+int64(c.drift*float64(now-startTime)))
 }
 
 // clock returns the time by the node's clock.
-func (h *host) clock() int64 { return h.dial.at(h.w.now) }
+func (h *host) clock() int64 { return h.localClock.at(h.w.now) }
 
 // scheduleClock schedules the faults of the node's clock.
 func (h *host) scheduleClock() {
@@ -73,8 +73,8 @@ func (h *host) stepClock() {
 	if h.w.ended {
 		return
 	}
-	h.dial.skew = h.w.between(-h.w.sc.Skew, h.w.sc.Skew+1)
-	h.settle()
+	h.localClock.skew = h.w.between(-h.w.sc.Skew, h.w.sc.Skew+1)
+	h.handleReady()
 	h.w.after(h.w.between(20*h.w.sc.Delay, 200*h.w.sc.Delay), h.stepClock)
 }
 
@@ -86,14 +86,14 @@ func (h *host) freezeClock() {
 		return
 	}
 	since := w.now
-	h.dial.still = h.clock()
+	h.localClock.still = h.clock()
 	h.setTimer()
 	w.after(w.between(10*w.sc.Delay, 200*w.sc.Delay), func() {
-		h.dial.still = 0
+		h.localClock.still = 0
 		if w.chance(0.5) {
-			h.dial.skew -= w.now - since
+			h.localClock.skew -= w.now - since
 		}
-		h.settle()
+		h.handleReady()
 	})
 	w.after(w.between(210*w.sc.Delay, 600*w.sc.Delay), h.freezeClock)
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// Copies has the parameters of a restore from old copies: the nodes' disks are copied one after the other under load,
-// then all disks are lost, and every node starts from one of its copies. See package epoch.
+// Copies has the parameters of a restore from old copies. The nodes' disks are copied one after the other under load. Then all
+// disks are lost, and every node starts from one of its copies. See package epoch.
 type Copies struct {
 	Copied      int    // number of copies of each node; 0: the disks are not lost
-	Apart       int64  // maximum additional time between two copies, after all nodes have made progress
+	Apart       int64  // maximum extra time between two copies, once all nodes have made progress
 	Images      bool   // the copies are disk images: a node does not know that it starts from a copy
 	MayMiss     bool   // the last member only starts after the operators of the others have given it up
-	Stance      Stance // of faulty members
+	Stance      Stance // how faulty members behave during recovery
 	Answer      int    // maximum number of events per message while nodes exchange events from the copies; 0: the default
 	RestoredBug RestoredBug
 }
 
-// Stance is how a faulty member reports its state while members wait for a new epoch.
+// Stance is how a faulty member reports its state during recovery.
 type Stance int
 
 // Stances of faulty members.
@@ -62,15 +62,14 @@ func oldCopies(s *Scenario, r *rand.Rand) {
 		s.MayMiss = true
 	}
 	s.Images = s.liars() == 0 && r.IntN(4) > 0
-	s.Apart = pick[int64](r, 5, 5, 5, 50) * s.Delay // the events made meanwhile are most of the work
+	s.Apart = pick[int64](r, 5, 5, 5, 50) * s.Delay // kept short, because simulating the events in between takes most of the time
 }
 
 const (
 	// startGap is the longest time between the starts of two nodes from their copies, in ns.
 	startGap = 5e9
-	// wordAfter is the time after which operators give up members for which their nodes wait, and the time until they check
-	// again, in ns.
-	wordAfter = 20e9
+	// giveUpAfter is the time, in ns, after which operators tell waiting nodes to recover without the missing members.
+	giveUpAfter = 20e9
 	// restoredWithin is the time after the start of the last node in which the cluster must order transactions again, in ns.
 	restoredWithin = 60e9
 )
@@ -85,7 +84,7 @@ type diskCopy struct {
 type restoration struct {
 	left []int // members that are still to be copied, in that order
 	lost bool  // all disks are lost
-	late *host // the node that is started when the others have continued without it; nil: none
+	late *host // the node that starts only after the others have recovered without it; nil if none
 }
 
 // scheduleCopies schedules the copies of all nodes, and then the loss of all disks.
@@ -99,7 +98,7 @@ func (w *World) scheduleCopies() {
 	w.after(w.between(10*w.sc.Delay, 50*w.sc.Delay), w.copyNext)
 	for i := range w.members {
 		for _, h := range w.members[i].hosts {
-			h.lookAfter(h.w.between(0, lookGap))
+			h.scheduleRecoveryCheck(h.w.between(0, recoveryCheckGap))
 		}
 	}
 }
@@ -108,18 +107,18 @@ func (w *World) scheduleCopies() {
 // of different times.
 func (w *World) copyNext() {
 	switch {
-	case slices.ContainsFunc(w.check.logs, func(l *log) bool { return l.host.leaving > 0 }):
+	case slices.ContainsFunc(w.check.logs, func(l *nodeRecord) bool { return l.host.leaving > 0 }):
 	case len(w.left) == 0:
-		w.lose()
+		w.loseAllDisks()
 		return
-	case w.newsOfAll(w.check.logs[w.left[0]]):
+	case w.hasNewEventsOfAll(w.check.logs[w.left[0]]):
 		h := w.check.logs[w.left[0]].host
 		w.left = w.left[1:]
 		if w.chance(0.2) {
 			h.copy(h.disk.held)
 		} else {
 			h.leaving = 1 + w.rng.IntN(2)
-			h.settle()
+			h.handleReady()
 		}
 		w.after(w.between(0, w.sc.Apart), w.copyNext)
 		return
@@ -127,18 +126,18 @@ func (w *World) copyNext() {
 	w.after(w.sc.Delay, w.copyNext)
 }
 
-// newsOfAll reports whether a node takes part and has an event of each other one on its disk that was made after the
-// last copy.
-func (w *World) newsOfAll(l *log) bool {
+// hasNewEventsOfAll reports whether a node is active and has on its disk, from each correct member, an event that was created after
+// the last copy.
+func (w *World) hasNewEventsOfAll(l *nodeRecord) bool {
 	if !l.host.up() || l.host.driver.State() != driver.Active {
 		return false
 	}
 	known := l.known(l.host.disk.held)
-	return !slices.ContainsFunc(w.check.logs, func(o *log) bool { return known[o.host.index] <= o.copied })
+	return !slices.ContainsFunc(w.check.logs, func(o *nodeRecord) bool { return known[o.host.index] <= o.copied })
 }
 
 // known returns the number of the last event of each correct member that the node has written in this epoch.
-func (l *log) known(held []*event.Event) []uint64 {
+func (l *nodeRecord) known(held []*event.Event) []uint64 {
 	c := l.host.w.check
 	known, found := make([]uint64, len(c.chains)), 0
 	for i := len(l.events) - 1; i >= 0 && found < len(c.logs); i-- {
@@ -156,8 +155,9 @@ const (
 	afterEvent // it has written an event that it has sent to nobody
 )
 
-// leave stops the node if it is to be copied now, and restarts it soon. Own are the events that it has just made and written.
-func (h *host) leave(own bool) bool {
+// stopForCopy stops the node if it is to be copied now, and restarts it soon. The argument own says that it has just written own
+// events.
+func (h *host) stopForCopy(own bool) bool {
 	if h.leaving == 0 || h.leaving == afterEvent && !own {
 		return false
 	}
@@ -181,8 +181,8 @@ func (h *host) copy(held []*event.Event) {
 	h.copies = append(h.copies, diskCopy{h.disk.copied(h.w.rng.Uint64()), known})
 }
 
-// disown records that the disk is a copy, which a node notices when it opens its data directory.
-func (d *disk) disown() {
+// markAsCopy records that the disk is a copy, which a node notices when it opens its data directory.
+func (d *disk) markAsCopy() {
 	notes, err := epoch.DecodeNotes(d.notes)
 	if err != nil {
 		panic(err) // the notes are the node's own
@@ -191,8 +191,8 @@ func (d *disk) disown() {
 	d.notes = notes.Append(nil)
 }
 
-// lose deletes all disks and starts each node from one of its copies, one after the other.
-func (w *World) lose() {
+// loseAllDisks deletes all disks and starts each node from one of its copies, one after the other.
+func (w *World) loseAllDisks() {
 	w.lost, w.check.from = true, w.check.rounds()
 	at, known := int64(0), make([]uint64, len(w.members))
 	order := w.rng.Perm(len(w.check.logs))
@@ -210,13 +210,13 @@ func (w *World) lose() {
 		c := pick(w.rng, h.copies...)
 		h.disk, l.forgot = c.disk, true
 		if !w.sc.Images {
-			h.disk.disown()
+			h.disk.markAsCopy()
 		}
 		for i := range known {
 			known[i] = max(known[i], c.known[i])
 		}
 	}
-	if w.sc.liars() == 0 { // else they have kept everything
+	if w.sc.liars() == 0 { // otherwise faulty members have kept all events
 		w.check.forget(known)
 	}
 	for _, i := range order {
@@ -225,7 +225,7 @@ func (w *World) lose() {
 		if w.chance(0.2) {
 			w.after(at+w.between(0, startGap), func() {
 				if !w.ended {
-					h.fall()
+					h.crashAndRestart()
 				}
 			})
 		}
@@ -234,9 +234,9 @@ func (w *World) lose() {
 	w.after(at, w.restored)
 }
 
-// restored records that all nodes have started from copies.
+// restored runs when all nodes have started from copies. It schedules the operators' help and the check that ordering resumes.
 func (w *World) restored() {
-	w.after(wordAfter, w.giveUp)
+	w.after(giveUpAfter, w.giveUp)
 	w.after(restoredWithin, func() {
 		if !w.resumed() {
 			w.check.fail(Liveness, "a cluster restored from copies orders nothing: %s", w.describe())
@@ -248,8 +248,8 @@ func (w *World) restored() {
 // events that faulty members have kept.
 func (w *World) resumed() bool { return w.check.resumed }
 
-// giveUp has the operators of the waiting nodes give up members if nothing else helps, and again if one of these was connected
-// since.
+// giveUp makes the operators of waiting nodes give up the members that block recovery. It repeats that until ordering resumes,
+// because a node forgets it when such a member connects.
 func (w *World) giveUp() {
 	var without []int
 	if w.sc.Stance != Agreeable {
@@ -261,8 +261,8 @@ func (w *World) giveUp() {
 		without = append(without, w.late.index)
 	}
 	w.eachHost(func(h *host) {
-		if h.correct && h.stand.Waits && !slices.Equal(h.stand.Without, without) {
-			h.assembly.GiveUp(without)
+		if h.correct && h.report.Waits && !slices.Equal(h.report.Without, without) {
+			h.recovery.GiveUp(without)
 		}
 	})
 	if w.resumed() && w.late != nil {
@@ -274,9 +274,9 @@ func (w *World) giveUp() {
 	}
 }
 
-// answers returns how many events the node puts into a message; 0 is the default. Under load a small number would not be
-// enough.
-func (h *host) answers() int {
+// messageLimit returns the node's limit of events per message; 0 is the default. The scenario's limit only applies during recovery,
+// because it would be too low under load.
+func (h *host) messageLimit() int {
 	if h.w.lost && h.number == 0 {
 		return h.w.sc.Answer
 	}

@@ -51,7 +51,7 @@ const (
 	TrimsTooFar             // a checkpoint removes the segment that continues it
 )
 
-// forgets reports whether a disk may lose what its node has shown to others.
+// forgets reports whether a disk may lose events that its node has sent to others.
 func (c *Crashes) forgets() bool {
 	return c.Fate == Wiped || c.Fate == RolledBack || c.Fate == Rotten || c.Fate == PowerLost && !c.Sync
 }
@@ -83,7 +83,7 @@ func (s *Scenario) cluster(r *rand.Rand) {
 }
 
 // restarts generates crashes at any moment. Disks are damaged one at a time, and only after everything that the node has sent
-// has reached the others: otherwise the node would count as one of the f faulty members until its events are ancient.
+// has reached the others. Otherwise the node would count as one of the f faulty members until its events are ancient.
 func (s *Scenario) restarts(r *rand.Rand, fate Fate) {
 	s.cluster(r)
 	s.Fate = fate

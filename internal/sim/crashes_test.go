@@ -55,7 +55,7 @@ func TestCrashKinds(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			lives, full := 0, false
-			for s := uint64(1); s <= 5; s++ {
+			for s := uint64(1); s <= seedCount(1, 5); s++ {
 				sc, err := Named(k.name, s)
 				if err != nil {
 					t.Fatal(err)

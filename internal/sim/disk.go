@@ -19,16 +19,16 @@ import (
 type disk struct {
 	files  *faultfs.FS
 	synced bool       // each Append is synced before it returns
-	bug    DiskBug    // injected
+	bug    DiskBug    // the planted bug, if any
 	log    *store.Log // nil until open
 	checkpoint
-	ledger
+	expected
 	held   []*event.Event // not written until the next urgent events
 	full   bool           // writing fails now and then, or always
 	buffer []byte         // for encoding
-	late   []store.Record // that an injected bug has not written yet
-	notes  []byte         // about epochs
-	epoch  uint64         // to which log and checkpoint belong
+	late   []store.Record // records that the bug WritesLate has not written yet
+	notes  []byte         // encoded epoch.Notes
+	epoch  uint64         // the epoch of the log and the checkpoint
 	domain event.Domain   // of the epoch
 }
 
@@ -40,11 +40,11 @@ type checkpoint struct {
 	read    bool // base has been read from the disk
 	state   state
 	segment uint64
-	from    int // in the ledger, where the segment begins
+	from    int // index in expected.written at which the segment begins
 }
 
-// The log's directory and bounds: segments end by themselves after a few events, and some 200 events from before
-// the checkpoint are kept for peers that lag.
+// The log's directory and size limits. A segment holds only a few events, and about 200 events from before the checkpoint are
+// kept for peers that lag.
 const (
 	logDir       = "log"
 	segmentBytes = 2 << 10
@@ -55,33 +55,33 @@ func newDisk(sc *Scenario, seed uint64) disk {
 	return disk{files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug}
 }
 
-// found is what a process finds on its disk at the start.
-type found struct{ older, tail []*event.Event }
+// diskEvents holds the events that a process reads at the start: those before its checkpoint and those after it.
+type diskEvents struct{ older, tail []*event.Event }
 
 // open opens and reads the log, and checks that nothing is missing.
-func (d *disk) open() (found, error) {
+func (d *disk) open() (diskEvents, error) {
 	log, what, err := store.OpenLog(store.LogConfig{
 		FS: d.files, Dir: logDir, Sync: d.synced, Replicated: true, KeepBytes: keptBytes, SegmentBytes: segmentBytes,
 	}, d.segment)
 	if err != nil {
-		return found{}, err
+		return diskEvents{}, err
 	}
 	d.log = log
 	if d.round > 0 {
 		if d.base, err = driver.DecodeSnapshot(what.Base, d.domain); err != nil {
-			return found{}, err
+			return diskEvents{}, err
 		}
 		d.read = true
 	}
 	f, err := d.events()
 	if err != nil {
-		return found{}, err
+		return diskEvents{}, err
 	}
 	return f, d.reopened(&f, d.from, d.oldest())
 }
 
 // events returns the events in the log.
-func (d *disk) events() (f found, err error) {
+func (d *disk) events() (f diskEvents, err error) {
 	into := func(list *[]*event.Event) func([]byte) error {
 		return func(record []byte) error {
 			e, _, err := event.Decode(record, d.domain)
@@ -205,12 +205,12 @@ func (d *disk) stop(power bool) {
 	d.files.Restart(power)
 	d.late, d.held = nil, nil
 	if power {
-		d.unplugged()
+		d.powerLost()
 	}
 }
 
-// rot corrupts a byte of a random file.
-func (d *disk) rot(rng *rand.Rand) error {
+// corrupt corrupts a byte of a random file.
+func (d *disk) corrupt(rng *rand.Rand) error {
 	names, err := d.files.List(logDir)
 	if err != nil {
 		return err
@@ -222,7 +222,7 @@ func (d *disk) rot(rng *rand.Rand) error {
 			break
 		}
 	}
-	d.rotten(d.from)
+	d.corrupted(d.from)
 	return nil
 }
 
@@ -247,7 +247,7 @@ func (d *disk) snapshot() *driver.Snapshot {
 		}
 		s, err := driver.DecodeSnapshot(b, d.domain)
 		if err != nil {
-			panic(err) // nobody else has written it
+			panic(err) // the node wrote it itself
 		}
 		d.base, d.read = s, true
 	}
@@ -255,7 +255,7 @@ func (d *disk) snapshot() *driver.Snapshot {
 }
 
 // all returns all events on the disk, parents first.
-func (d *disk) all(f *found) []*event.Event {
+func (d *disk) all(f *diskEvents) []*event.Event {
 	s := d.snapshot()
 	return slices.Concat(s.Last, f.older, s.Events, f.tail)
 }

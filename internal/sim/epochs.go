@@ -15,23 +15,24 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// In scenarios with copies of disks, nodes exchange reports and start a new epoch if necessary, as in internal/node/recovery.
+// In scenarios with copies of disks, nodes exchange recovery reports and start a new epoch if necessary, as in
+// internal/node/recovery.
 
 const (
-	// lookGap is the time between two checks whether members must exchange reports, and standGap the time between two reports,
+	// recoveryCheckGap is the time between two checks whether recovery is needed, and reportGap the time between two recovery reports,
 	// in ns.
-	lookGap, standGap = 1e9, 400e6
+	recoveryCheckGap, reportGap = 1e9, 400e6
 )
 
-// passage is a node's state concerning epochs.
-type passage struct {
+// epochState is a node's state concerning epochs.
+type epochState struct {
 	notes    epoch.Notes  // as they are on its disk
-	number   uint64       // of the epoch that it is in
-	domain   event.Domain // of that
-	assembly *epoch.Assembly
-	stand    event.Stand // its latest report
+	number   uint64       // number of its current epoch
+	domain   event.Domain // domain of that epoch
+	recovery *epoch.Assembly
+	report   event.Stand // its latest recovery report
 	begins   bool        // it may make events although it has lost some
-	looks    uint64      // counts scheduled checks; only the latest one counts
+	checks   uint64      // counts scheduled checks; only the latest one counts
 }
 
 // memberKeys returns the keys with which members sign their seals. They are the same in all worlds.
@@ -40,7 +41,7 @@ var memberKeys = sync.OnceValues(func() (private []*ecdsa.PrivateKey, public []*
 		seed := sha256.Sum256([]byte{byte(i), byte(i >> 8)})
 		key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed[:])
 		if err != nil {
-			panic(err) // of one seed in 2³²
+			panic(err) // happens for one seed in 2³²
 		}
 		private, public = append(private, key), append(public, &key.PublicKey)
 	}
@@ -60,27 +61,27 @@ func (h *host) openEpoch(empty bool) {
 	if empty {
 		number = notes.Number()
 	}
-	h.enter(notes, number)
+	h.enterEpoch(notes, number)
 }
 
-// enter starts a process in an epoch.
-func (h *host) enter(notes epoch.Notes, number uint64) {
+// enterEpoch initializes the epoch state of a starting process.
+func (h *host) enterEpoch(notes epoch.Notes, number uint64) {
 	var random [16]byte
 	binary.BigEndian.PutUint64(random[:], h.w.rng.Uint64())
-	h.passage = passage{notes: notes, number: number, domain: notes.Domains(event.Domain{})[number], looks: h.looks}
-	h.assembly = epoch.New(h.index, h.w.sc.Members, h.domain, notes.Sealed, random)
-	h.stand.Waits = notes.Sealed
+	h.epochState = epochState{notes: notes, number: number, domain: notes.Domains(event.Domain{})[number], checks: h.checks}
+	h.recovery = epoch.New(h.index, h.w.sc.Members, h.domain, notes.Sealed, random)
+	h.report.Waits = notes.Sealed
 	h.disk.epoch, h.disk.domain = number, h.domain
 }
 
-// meet records that a peer has connected or disconnected.
-func (h *host) meet(peer int, up bool) {
+// recordConnection records that a peer has connected or disconnected.
+func (h *host) recordConnection(peer int, up bool) {
 	switch {
-	case h.assembly == nil:
+	case h.recovery == nil:
 	case up:
-		h.assembly.Came(peer, h.w.now)
+		h.recovery.Came(peer, h.w.now)
 	default:
-		h.assembly.Left(peer)
+		h.recovery.Left(peer)
 	}
 }
 
@@ -92,14 +93,14 @@ func (w *World) epochOf(member int) uint64 {
 	return w.check.number
 }
 
-// bare reports whether the node has no data of an epoch that others have begun.
-func (h *host) bare() bool { return h.correct && h.number > 0 && h.disk.round == 0 }
+// lacksState reports whether the node is in a later epoch than the first, but has no state of it.
+func (h *host) lacksState() bool { return h.correct && h.number > 0 && h.disk.round == 0 }
 
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
 func (h *host) outdated() bool { return h.number < h.notes.Number() }
 
-// counted returns those of the decided rounds that count: none after the state with which the next epoch began.
-func (h *host) counted(rounds []consensus.Round) []consensus.Round {
+// dropAfterEpochEnd drops the decided rounds that come after the state with which the next epoch began.
+func (h *host) dropAfterEpochEnd(rounds []consensus.Round) []consensus.Round {
 	for i := range rounds {
 		if h.outdated() && rounds[i].Number > h.notes.Links[h.number].Round() {
 			return rounds[:i]
@@ -112,96 +113,97 @@ func (h *host) counted(rounds []consensus.Round) []consensus.Round {
 // end.
 func (h *host) hold() {
 	if h.w.before != nil {
-		h.driver.Hold(h.bare())
+		h.driver.Hold(h.lacksState())
 	}
 	if h.w.sc.Copied == 0 || !h.correct {
 		return
 	}
 	s := h.driver.Status()
-	bound := h.stand.Waits || s.Memory == driver.Forgotten && !h.begins
+	bound := h.report.Waits || s.Memory == driver.Forgotten && !h.begins
 	h.driver.Hold(!s.Ready || bound && h.w.sc.RestoredBug != BeginsAnyhow)
 }
 
-// lookAfter schedules a call of look.
-func (h *host) lookAfter(ns int64) {
-	if h.assembly == nil {
+// scheduleRecoveryCheck schedules the next check whether recovery is needed. The check repeats itself.
+func (h *host) scheduleRecoveryCheck(ns int64) {
+	if h.recovery == nil {
 		return
 	}
-	h.looks++
-	mine := h.looks
+	h.checks++
+	mine := h.checks
 	h.w.after(ns, func() {
-		if h.looks != mine || h.w.check.done {
+		if h.checks != mine || h.w.check.done {
 			return
 		}
-		h.reenter()
-		pause := int64(lookGap)
+		h.moveLiarToEpoch()
+		pause := int64(recoveryCheckGap)
 		if h.up() && !h.paused {
-			if s, concerned := h.look(); concerned {
-				pause = standGap
+			if s, concerned := h.updateReport(); concerned {
+				pause = reportGap
 				h.askAll(s)
-				h.concludeLater(s)
+				h.endEpochLater(s)
 			}
 		}
-		if h.looks == mine {
-			h.lookAfter(pause)
+		if h.checks == mine {
+			h.scheduleRecoveryCheck(pause)
 		}
 	})
 }
 
-// look updates the node's report, and returns it and whether it matters to any member.
-func (h *host) look() (s event.Stand, concerned bool) {
+// updateReport updates the node's recovery report and returns it. It also reports whether any member needs recovery.
+func (h *host) updateReport() (s event.Stand, concerned bool) {
 	now := h.w.now
-	s = h.assembly.Stand(h.self(), now)
-	h.noteStand(s.Forgotten, h.notes.Sealed || s.Sealed())
+	s = h.recovery.Stand(h.self(), now)
+	h.saveRecoveryFlags(s.Forgotten, h.notes.Sealed || s.Sealed())
 	if s.Sealed() {
 		private, _ := memberKeys()
 		if err := s.Sign(private[h.index], h.domain); err != nil {
 			panic(err) // the key is valid
 		}
 	}
-	h.stand, h.begins = s, s.Forgotten && h.assembly.MayBegin(now)
-	h.settle()
+	h.report, h.begins = s, s.Forgotten && h.recovery.MayBegin(now)
+	h.handleReady()
 	if !h.up() {
 		return s, false
 	}
-	return s, h.assembly.Concerned(now)
+	return s, h.recovery.Concerned(now)
 }
 
-// concludeLater ends the epoch if all members have sealed this node's state, after it has told them that it has, too.
-func (h *host) concludeLater(told event.Stand) {
+// endEpochLater ends the epoch if all members have sealed this node's state. It first leaves time for the node's own seal to
+// reach them.
+func (h *host) endEpochLater(told event.Stand) {
 	life := h.life
-	h.w.after(standGap/2, func() {
-		if h.life != life || !h.up() || h.stand.Next != told.Next {
+	h.w.after(reportGap/2, func() {
+		if h.life != life || !h.up() || h.report.Next != told.Next {
 			return
 		}
-		if l := h.assembly.Link(&told); l != nil {
-			h.follow([]epoch.Link{*l})
+		if l := h.recovery.Link(&told); l != nil {
+			h.followLinks([]epoch.Link{*l})
 		}
 	})
 }
 
-// urgent reports whether events must be safe at once: own events, and everything that leads to a state that the node is about
-// to seal. If a peer has returned own events that the node had lost, it notes that first.
+// urgent reports whether events must be synced at once: own events, and all that lead to a state that the node is about to
+// seal. If a peer has returned own events that the node had lost, it records that on disk first.
 func (h *host) urgent(events []*event.Event) bool {
 	made := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
-	if h.assembly == nil || h.driver.Started() {
-		return made && h.driver.Started() || h.assembly != nil && h.assembly.Settled()
+	if h.recovery == nil || h.driver.Started() {
+		return made && h.driver.Started() || h.recovery != nil && h.recovery.Settled()
 	}
 	if made && h.driver.Status().Memory == driver.Forgotten {
-		h.noteStand(true, h.notes.Sealed)
+		h.saveRecoveryFlags(true, h.notes.Sealed)
 	}
-	return h.assembly.Settled()
+	return h.recovery.Settled()
 }
 
-// noteStand stores what the node must know after a restart.
-func (h *host) noteStand(forgotten, sealed bool) {
+// saveRecoveryFlags stores what the node must know after a restart.
+func (h *host) saveRecoveryFlags(forgotten, sealed bool) {
 	if h.notes.Forgotten != forgotten || h.notes.Sealed != sealed {
 		h.notes.Forgotten, h.notes.Sealed = forgotten, sealed
 		h.disk.notes = h.notes.Append(nil)
 	}
 }
 
-// self returns this node's state. A faulty member bases it on the reports of the others.
+// self returns this node's state for recovery. A faulty member bases it on the reports of the others.
 func (h *host) self() (me epoch.Self) {
 	if !h.correct {
 		return h.w.furthest()
@@ -209,9 +211,9 @@ func (h *host) self() (me epoch.Self) {
 	s := h.driver.Status()
 	unsettled := s.Memory == driver.Unsettled
 	me = epoch.Self{
-		Forgotten: s.Memory == driver.Forgotten || h.bare() || h.notes.Forgotten && unsettled, Unsettled: unsettled, Round: s.Pending - 1,
+		Forgotten: s.Memory == driver.Forgotten || h.lacksState() || h.notes.Forgotten && unsettled, Unsettled: unsettled, Round: s.Pending - 1,
 	}
-	if !h.stand.Waits || h.bare() || len(h.backlog) > 0 {
+	if !h.report.Waits || h.lacksState() || len(h.backlog) > 0 {
 		return me
 	}
 	_, me.State = h.state.beginning(h.w.sc.SnapshotEvery)
@@ -222,7 +224,7 @@ func (h *host) self() (me epoch.Self) {
 // furthest returns the report of the most advanced waiting member.
 func (w *World) furthest() (me epoch.Self) {
 	w.eachHost(func(h *host) {
-		if s := &h.stand; h.correct && s.Waits && s.Round >= me.Round {
+		if s := &h.report; h.correct && s.Waits && s.Round >= me.Round {
 			me = epoch.Self{Round: s.Round, State: s.State}
 		}
 	})
@@ -234,7 +236,7 @@ func (s *state) beginning(every uint64) (base driver.Snapshot, digest [sha256.Si
 	base = driver.Beginning((s.round/every+1)*every, s.last)
 	anchor := base.Anchor()
 	b := binary.BigEndian.AppendUint64(anchor[:], s.round)
-	for _, t := range s.turns {
+	for _, t := range s.sequences {
 		b = binary.BigEndian.AppendUint64(b, t.incarnation)
 		b = binary.BigEndian.AppendUint64(b, t.number)
 		b = binary.BigEndian.AppendUint64(b, uint64(t.effects))
@@ -263,9 +265,9 @@ func (h *host) request(peer *host, s event.Stand) {
 			switch {
 			case h.life != life || !h.up() || h.paused:
 			case len(links) > 0:
-				h.follow(links)
+				h.followLinks(links)
 			case own != nil:
-				h.assembly.Hear(own, w.now)
+				h.recovery.Hear(own, w.now)
 			}
 		})
 	})
@@ -279,8 +281,8 @@ func (h *host) answer(number uint64, s *event.Stand) (links []epoch.Link, own *e
 	if number > h.number || h.outdated() || !h.correct && h.w.sc.Stance == Mute {
 		return nil, nil
 	}
-	h.assembly.Hear(s, h.w.now)
-	mine, _ := h.look()
+	h.recovery.Hear(s, h.w.now)
+	mine, _ := h.updateReport()
 	if !h.correct && h.w.sc.Stance == Restless {
 		mine.Round, mine.Random[0], mine.Next = mine.Round+uint64(h.w.rng.IntN(2)), byte(h.w.rng.Uint32()), event.Domain{}
 	}
@@ -294,8 +296,8 @@ func (n *network) carry(from, to int, do func()) {
 	}
 }
 
-// follow records that the members have gone on by further links, and starts the node again.
-func (h *host) follow(links []epoch.Link) {
+// followLinks stores the links by which the members have moved to later epochs, and restarts the node.
+func (h *host) followLinks(links []epoch.Link) {
 	if !h.correct || h.outdated() {
 		return
 	}
@@ -311,21 +313,21 @@ func (h *host) follow(links []epoch.Link) {
 	h.returnAfter(h.w.between(0, 10*h.w.sc.Delay))
 }
 
-// cross begins the next epoch with the applied state if that is the one that the members have sealed, and otherwise without
-// data. Both take another start.
-func (h *host) cross() {
+// beginNextEpoch begins the next epoch. It keeps the applied state if the members have sealed that state, and otherwise discards all
+// data. In both cases the node restarts.
+func (h *host) beginNextEpoch() {
 	w := h.w
 	base, digest := h.state.beginning(w.sc.SnapshotEvery)
 	link := &h.notes.Links[h.number]
 	notes, state := h.notes, h.state.clone()
 	if h.number+1 < notes.Number() || digest != link.State() && w.sc.RestoredBug != KeepsItsState {
 		w.say("%s went elsewhere, and begins without anything", picture.Name(h.index))
-		h.renew(nil, 0, event.Domain{})
+		h.restartOnEmptyDisk(nil, 0, event.Domain{})
 		return
 	}
-	w.check.begin(h, link, &base)
+	w.check.beginEpoch(h, link, &base)
 	state.round = base.Round
-	h.renew(notes.Append(nil), h.number+1, link.Next())
+	h.restartOnEmptyDisk(notes.Append(nil), h.number+1, link.Next())
 	if err := h.disk.install(checkpoint{round: base.Round, base: &base, state: state}); err != nil {
 		w.check.fail(LogHolds, "node %d: %v", h.index, err)
 		return
@@ -335,8 +337,8 @@ func (h *host) cross() {
 	w.say("%s begins epoch %d after round %d", picture.Name(h.index), h.number+1, state.round)
 }
 
-// renew restarts the process on a disk that only has the given notes.
-func (h *host) renew(notes []byte, number uint64, domain event.Domain) {
+// restartOnEmptyDisk restarts the process on a disk that only has the given notes.
+func (h *host) restartOnEmptyDisk(notes []byte, number uint64, domain event.Domain) {
 	h.crash()
 	full := h.disk.full
 	h.disk = h.newDisk()
@@ -345,21 +347,17 @@ func (h *host) renew(notes []byte, number uint64, domain event.Domain) {
 	h.returnAfter(h.w.between(0, 10*h.w.sc.Delay))
 }
 
-// reenter moves a faulty member to the epoch that the others have started.
-func (h *host) reenter() {
+// moveLiarToEpoch moves a faulty member to the epoch that the others have started.
+func (h *host) moveLiarToEpoch() {
 	c := h.w.check
 	if h.correct || h.number == c.number {
 		return
 	}
-	h.enter(epoch.Notes{Links: c.links}, c.number)
+	h.enterEpoch(epoch.Notes{Links: c.links}, c.number)
 	h.beginGraph()
 	h.liar = &liar{host: h, scheme: schemes[h.w.sc.Scheme](h.w), forged: make(map[event.ID]bool)}
 	clear(h.connected)
-	for p := range h.w.members {
-		if p != h.index {
-			h.connect(p, true)
-		}
-	}
+	h.connectAll()
 }
 
 // beginGraph gives a faulty member a driver at the beginning of the present graph.

@@ -10,14 +10,15 @@ import (
 const (
 	// loadTime bounds, in virtual ns, how long a run may take to decide its rounds under load.
 	loadTime = 300e9
-	// drainRounds is K: everything that was submitted is ordered within so many rounds after the last fault. That includes
-	// events that went stale in a partition: the rounds until they do, and those of the second attempt.
+	// drainRounds is the K of the liveness invariant: every submitted transaction is ordered within this many rounds after the
+	// last fault. That includes events that went stale in a partition: the rounds until they do, and those of the second
+	// attempt.
 	drainRounds = 80
-	// drainTime bounds the same in virtual ns.
+	// drainTime is the same limit in virtual ns.
 	drainTime = 120e9
 	// safetyTime is the longest virtual time of a run in which faults never end, in ns.
 	safetyTime = 60e9
-	// soloRounds is K for a single transaction in an idle cluster.
+	// soloRounds is the limit for a single transaction in an idle cluster.
 	soloRounds = 10
 	// idleTime is how long an idle cluster is watched, in virtual ns.
 	idleTime = 10e9
@@ -27,9 +28,9 @@ const (
 func (w *World) scheduleEnd() {
 	w.after(10*w.sc.Delay, func() {
 		last := w.last()
-		enough := last.check.rounds() >= cmp.Or(last.enough, w.sc.Rounds) && last.sc.Switches == 0 && w.now >= dawn+w.sc.Span && !w.restoring()
+		enough := last.check.rounds() >= cmp.Or(last.enough, w.sc.Rounds) && last.sc.Switches == 0 && w.now >= startTime+w.sc.Span && !w.restoring()
 		switch {
-		case w.sc.Safety && (enough || w.now > dawn+safetyTime):
+		case w.sc.Safety && (enough || w.now > startTime+safetyTime):
 			w.check.done = true
 		case enough:
 			w.ended = true
@@ -38,8 +39,8 @@ func (w *World) scheduleEnd() {
 				each.repair()
 			}
 			last.drain(last.check.rounds()+drainRounds, w.now+drainTime)
-		case w.now > dawn+loadTime+w.sc.Outage:
-			w.check.fail(last.progress(), "%d rounds under load: %s", last.check.rounds(), last.describe())
+		case w.now > startTime+loadTime+w.sc.Outage:
+			w.check.fail(last.livenessInvariant(), "%d rounds under load: %s", last.check.rounds(), last.describe())
 		default:
 			w.scheduleEnd()
 		}
@@ -57,7 +58,7 @@ func (w *World) drain(round uint64, deadline int64) {
 		w.idle(tries)
 		return
 	case w.check.rounds() > round || w.now > deadline:
-		w.check.fail(w.progress(), "not all is ordered after healing: %s", w.describe())
+		w.check.fail(w.livenessInvariant(), "not all is ordered after healing: %s", w.describe())
 		return
 	}
 	w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })
@@ -67,7 +68,7 @@ func (w *World) drain(round uint64, deadline int64) {
 // may stay there until it is ancient.
 func (w *World) drained() bool {
 	for _, l := range w.check.logs {
-		if l.host.returns || l.host.away || w.before != nil && l.host.bare() {
+		if l.host.returns || l.host.away || w.before != nil && l.host.lacksState() {
 			return false
 		}
 		if l.host.crashed {
@@ -78,7 +79,7 @@ func (w *World) drained() bool {
 		}
 		for _, o := range w.check.logs {
 			m := o.host.index
-			if !o.host.crashed && (o.host.source.waiting > 0 || l.host.state.turns[m].effects != w.check.truth.turns[m].effects) {
+			if !o.host.crashed && (o.host.source.waiting > 0 || l.host.state.sequences[m].effects != w.check.common.sequences[m].effects) {
 				return false
 			}
 		}
@@ -86,8 +87,8 @@ func (w *World) drained() bool {
 	return true
 }
 
-// idle checks that a cluster without load creates no events. Events that a faulty member withheld may still arrive for
-// some time and wake it.
+// idle checks that a cluster without load creates no events. It may need several tries, because events that a faulty member
+// withheld may still arrive and wake the cluster.
 func (w *World) idle(tries int) {
 	made := w.check.made
 	w.after(idleTime, func() {
@@ -109,7 +110,7 @@ func (w *World) publish() {
 	w.solo = true
 	var running []*host
 	w.eachHost(func(h *host) { running = append(running, h) })
-	running[w.rng.IntN(len(running))].hand()
+	running[w.rng.IntN(len(running))].submitOne()
 	w.drain(w.check.rounds()+soloRounds, w.now+drainTime)
 }
 
@@ -126,6 +127,6 @@ func (w *World) describe() string {
 		fmt.Fprintf(&b, "waiting %d, missing %d, applied %d, unanswered %d, dropped %d",
 			s.Waiting, s.Missing, l.host.state.round, l.host.source.waiting, s.Dropped)
 	}
-	fmt.Fprintf(&b, "\n  at %v", time.Duration(w.now-dawn))
+	fmt.Fprintf(&b, "\n  at %v", time.Duration(w.now-startTime))
 	return b.String()
 }

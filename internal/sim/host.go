@@ -13,37 +13,37 @@ type host struct {
 	correct      bool
 	driver       *driver.Driver
 	source       *source
-	dial         clock // its clock
+	localClock   clock // its clock
 	started      bool
 	crashed      bool
-	life         int    // how often it has crashed
-	stuck        bool   // it cannot write because its disk is full
-	flushing     bool   // a sync is scheduled
-	returns      bool   // it has crashed and will start again
-	replaying    bool   // it is replaying its log
-	fetching     bool   // it is lost, and is looking for a snapshot
-	connected    []bool // by member: connected, as far as the driver knows
-	audience     []bool // by member: it exchanges messages with that member; nil: with all
-	liar         *liar  // nil unless it follows a scheme
-	timer        uint64 // counts the timers set; only the last one counts
-	log          *log   // of the rounds that it has decided
+	life         int         // number of crashes so far; scheduled actions of an earlier process check it
+	stuck        bool        // it cannot write because its disk is full
+	flushing     bool        // a sync is scheduled
+	returns      bool        // it has crashed and will start again
+	replaying    bool        // it is replaying its log
+	fetching     bool        // it cannot catch up from events, and is looking for a checkpoint
+	connected    []bool      // by member: connected, as far as the driver knows
+	audience     []bool      // by member: it exchanges messages with that member; nil: with all
+	liar         *liar       // nil unless it follows a scheme
+	timer        uint64      // counts the timers set; only the last one counts
+	log          *nodeRecord // the checker's record of this node
 	disk         disk
 	disks        uint64                      // number of disks that it has had
-	backup       disk                        // an earlier copy of it
+	backup       disk                        // an earlier copy of the disk
 	taking       *checkpoint                 // the checkpoint that is being made, or nil
-	checkpointed int64                       // when the last one ended
+	checkpointed int64                       // when the last checkpoint ended
 	snapshots    map[uint64]*driver.Snapshot // by round: those of rounds that are not applied yet
-	state        state                       // applied
+	state        state                       // the applied state
 	backlog      []consensus.Round           // decided and not applied yet
 	paused       bool                        // its process is paused
 	held         []func()
 	program      program
 	copies       []diskCopy // copies of its disk
 	leaving      int        // the moment at which it is stopped to be copied; 0: none
-	away         bool       // its machine has not come to this list yet, or has gone on
-	incarnation  uint64     // that the process has brought from the list before; 0: none
-	passage
-	crossing
+	away         bool       // its machine has not joined this member list yet, or has moved to a later one
+	incarnation  uint64     // carried over from the previous member list; 0 if none
+	epochState
+	switchState
 }
 
 // populate creates the hosts or the puppet of a member.
@@ -70,7 +70,7 @@ func (w *World) populate(index int) {
 		h.correct = true
 		if w.list != nil && !h.away {
 			w.machines[index].host = h
-			w.after(0, h.tend)
+			w.after(0, h.stepSwitch)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (w *World) newHost(index int) *host {
 	h.number, h.domain = w.check.number, w.check.domain
 	h.snapshots = make(map[uint64]*driver.Snapshot)
 	h.source = &source{host: h}
-	h.dial = w.newClock(index)
+	h.localClock = w.newClock(index)
 	h.disk, h.backup = h.newDisk(), h.newDisk()
 	h.state = h.disk.state.clone()
 	h.openEpoch(true)
@@ -91,7 +91,7 @@ func (w *World) newHost(index int) *host {
 	start := int64(0)
 	switch {
 	case w.before != nil:
-		h.await()
+		h.waitForMachine()
 		return h
 	case w.sc.Found:
 		start = int64(index) * w.between(0, foundingGap)
@@ -119,8 +119,8 @@ func (h *host) config() driver.Config {
 		},
 		// A transport's queue must have room for several messages. If an answer is larger than the queue, it is
 		// dropped with the whole queue every time, and the peer never catches up.
-		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4, MessageEvents: h.answers()},
-		Policy:   driver.Policy{Turn: h.turn()},
+		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4, MessageEvents: h.messageLimit()},
+		Policy:   driver.Policy{Turn: h.roundRobinWait()},
 		Mutation: w.sc.DriverMutation,
 
 		Forgotten: h.notes.Forgotten,
@@ -131,26 +131,31 @@ func (h *host) config() driver.Config {
 // up reports whether the node runs and can do something.
 func (h *host) up() bool { return h.started && !h.crashed && !h.stuck }
 
-// hears reports whether a message of the member reaches this host.
-func (h *host) hears(from int) bool {
+// receivesFrom reports whether messages from the member reach this host.
+func (h *host) receivesFrom(from int) bool {
 	return h.up() && (h.audience == nil || h.audience[from])
 }
 
 func (h *host) start() {
 	h.started = true
 	h.hold()
-	for p := range h.w.members {
-		if p != h.index {
-			h.connect(p, true)
-		}
-	}
-	h.settle()
+	h.connectAll()
+	h.handleReady()
 	if h.correct {
 		h.w.after(h.w.between(0, 20*h.w.sc.Delay), h.submit)
 	} else {
 		h.w.after(0, h.submit)
 	}
 	h.scheduleClock()
+}
+
+// connectAll connects the node to all other members.
+func (h *host) connectAll() {
+	for p := range h.w.members {
+		if p != h.index {
+			h.connect(p, true)
+		}
+	}
 }
 
 // connect tells the driver whether a peer can be reached. A member that has crashed cannot.
@@ -168,21 +173,21 @@ func (h *host) connect(peer int, up bool) {
 	} else {
 		h.driver.Disconnected(peer)
 	}
-	h.meet(peer, up)
-	h.settle()
+	h.recordConnection(peer, up)
+	h.handleReady()
 }
 
 func (h *host) receive(from int, m *event.Message) {
 	h.whenAwake(func() {
-		if h.up() && !h.bare() {
+		if h.up() && !h.lacksState() {
 			h.driver.Receive(from, m, h.clock())
-			h.settle()
+			h.handleReady()
 		}
 	})
 }
 
-// settle does what the driver wants done, unless the process crashes, and sets the timer.
-func (h *host) settle() {
+// handleReady processes the driver's output, unless the process crashes meanwhile, and sets the timer.
+func (h *host) handleReady() {
 	if !h.up() {
 		return
 	}
@@ -193,23 +198,23 @@ func (h *host) settle() {
 	}
 	h.w.check.ready(h, &r)
 	if h.liar != nil {
-		h.liar.attend(r.Persist)
+		h.liar.observe(r.Persist)
 	}
 	for _, s := range r.Send {
-		if h.point() {
+		if h.crashPoint() {
 			return
 		}
 		h.transmit(s.To, s.Message)
 	}
-	if h.point() {
+	if h.crashPoint() {
 		return
 	}
-	h.take(&r)
-	if h.point() {
+	h.applyReady(&r)
+	if h.crashPoint() {
 		return
 	}
 	h.driver.Advance()
-	h.seek()
+	h.fetchCheckpoint()
 	h.hold()
 	h.setTimer()
 }
@@ -218,16 +223,16 @@ func (h *host) settle() {
 func (h *host) setTimer() {
 	h.timer++
 	next := h.driver.NextTick()
-	if next == 0 || h.dial.still > 0 {
+	if next == 0 || h.localClock.still > 0 {
 		return
 	}
 	mine := h.timer
 	h.w.after(max(next-h.clock(), 1000), func() {
 		h.whenAwake(func() {
 			if h.timer == mine && h.up() {
-				h.w.note('t', h.index, 0, nil)
+				h.w.addToTrace('t', h.index, 0, nil)
 				h.driver.Tick(h.clock())
-				h.settle()
+				h.handleReady()
 			}
 		})
 	})

@@ -19,7 +19,7 @@ type Invariant struct {
 const (
 	Agreement         = "agreement"
 	RoundsInOrder     = "rounds in order"
-	FastIsLiteral     = "fast equals literal"
+	MatchesReference  = "engine equals reference"
 	AnyArrival        = "any order of arrival"
 	RoundsRise        = "rounds rise"
 	FameHolds         = "fame never flips"
@@ -61,7 +61,7 @@ const (
 var Invariants = []Invariant{
 	{1, Agreement, "what correct nodes order, with times and judges, are prefixes of one log"},
 	{1, RoundsInOrder, "rounds are decided one after the other"},
-	{2, FastIsLiteral, "the engine says what the definitions, computed anew, say"},
+	{2, MatchesReference, "the engine says what the reference implementation says"},
 	{3, AnyArrival, "one graph, in whichever order its events come, gives one log"},
 	{4, RoundsRise, "an event's round is not below those of its parents"},
 	{5, FameHolds, "a candidate decided by any node in one way is decided by none in the other"},
@@ -135,8 +135,8 @@ type ballot struct {
 	candidate event.ID
 }
 
-// seat identifies the witness of a creator and round in the election of another round.
-type seat struct {
+// witnessKey identifies the witness of a creator and round, as computed while another round is pending.
+type witnessKey struct {
 	pending uint64
 	round   int64
 	creator int
@@ -147,7 +147,7 @@ func (o observer) StronglySeen(pending uint64, round int64, w *event.Event) {
 	if !o.counts() {
 		return
 	}
-	c, at, id := o.h.w.check, seat{pending, round, w.Creator}, w.ID()
+	c, at, id := o.h.w.check, witnessKey{pending, round, w.Creator}, w.ID()
 	switch other, known := c.strong[at]; {
 	case !known:
 		c.strong[at] = id
@@ -177,4 +177,33 @@ func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, dist
 		c.fail(FameHolds, "at node %d the fame of %v in round %d is %v, elsewhere %v", o.h.index, on.candidate,
 			pending, famous, before)
 	}
+}
+
+// elections records, for each round and candidate, how many rounds later the deciding vote was cast. If nodes differ in that,
+// the lowest number counts.
+type elections map[uint64]map[event.ID]int64
+
+func (l elections) note(round uint64, candidate event.ID, distance int64) {
+	if l[round] == nil {
+		l[round] = make(map[event.ID]int64)
+	}
+	if before, known := l[round][candidate]; !known || distance < before {
+		l[round][candidate] = distance
+	}
+}
+
+// distances returns the number of rounds by the distance of the vote that decided their last candidate.
+func (l elections) distances() []int {
+	var count []int
+	for _, candidates := range l {
+		last := int64(0)
+		for _, d := range candidates {
+			last = max(last, d)
+		}
+		for len(count) <= int(last) {
+			count = append(count, 0)
+		}
+		count[last]++
+	}
+	return count
 }

@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/consensus/event"
 // that their mean over all pairs of members is the scenario's Delay.
 type Layout int
 
-// Layouts. Members are assigned to the places in turn.
+// Layouts. Members are assigned to the sites in rotation.
 const (
 	Equal    Layout = iota // everyone is equally far from everyone
 	TwoSites               // one on each side of an ocean
@@ -20,9 +20,9 @@ func (l Layout) String() string {
 	return [...]string{"equal", "two sites", "US/EU", "seven regions", "one far away"}[l]
 }
 
-// The one-way delays between the places of the layouts, and on the diagonal between two members at the same place. Those of the
-// regions are typical of public clouds in ms: half a round trip.
-var places = map[Layout][][]float64{
+// sites has the one-way delays between the sites of each layout. The diagonal is the delay within a site. For regions, the
+// values are half the typical round trip of public clouds, in ms.
+var sites = map[Layout][][]float64{
 	Equal:    {{1}},
 	TwoSites: {{1, 60}, {60, 1}},
 	Atlantic: {
@@ -45,24 +45,24 @@ var places = map[Layout][][]float64{
 	Remote: {{1, 500}, {500, 1}},
 }
 
-// place returns the place of a member.
-func (l Layout) place(member, members int) int {
+// site returns the site of a member.
+func (l Layout) site(member, members int) int {
 	if l == Remote {
-		return (member + 1) / members // only the last member is at place 1
+		return (member + 1) / members // only the last member is at site 1
 	}
-	return member % len(places[l])
+	return member % len(sites[l])
 }
 
 // link is one direction between two members.
 type link struct {
-	mean   int64 // delay in ns in quiet times
+	mean   int64 // delay in ns without faults
 	free   int64 // when everything that is queued will be sent, in virtual time
-	queue  []*parcel
+	queue  []*packet
 	queued int // bytes in it
 }
 
-// parcel is a message in transit.
-type parcel struct {
+// packet is a message in transit.
+type packet struct {
 	size    int
 	departs int64 // when it leaves the link's queue
 	lost    bool  // it was dropped with its queue
@@ -72,7 +72,7 @@ type parcel struct {
 func newLinks(sc *Scenario) [][]link {
 	n := sc.Members
 	links := make([][]link, n)
-	delay := func(i, j int) float64 { return places[sc.Layout][sc.Layout.place(i, n)][sc.Layout.place(j, n)] }
+	delay := func(i, j int) float64 { return sites[sc.Layout][sc.Layout.site(i, n)][sc.Layout.site(j, n)] }
 	sum := 0.0
 	for i := range n {
 		links[i] = make([]link, n)
@@ -91,9 +91,9 @@ func newLinks(sc *Scenario) [][]link {
 	return links
 }
 
-// enqueue adds a message of that size to the queue of the link, which sends at this rate in bytes per second. If the queue has
-// no room, the whole queue is dropped and enqueue fails.
-func (l *link) enqueue(now, rate int64, room, size int) (*parcel, bool) {
+// enqueue adds a message of the given size to the queue of the link, which sends rate bytes per second. If the queue would
+// exceed room bytes, the whole queue is dropped and enqueue fails.
+func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	for len(l.queue) > 0 && l.queue[0].departs <= now {
 		l.queued -= l.queue[0].size
 		l.queue = l.queue[1:]
@@ -106,7 +106,7 @@ func (l *link) enqueue(now, rate int64, room, size int) (*parcel, bool) {
 		return nil, false
 	}
 	l.free = max(l.free, now) + int64(size)*1e9/rate
-	p := &parcel{size: size, departs: l.free}
+	p := &packet{size: size, departs: l.free}
 	l.queue = append(l.queue, p)
 	l.queued += size
 	return p, true

@@ -13,13 +13,13 @@ type Load struct {
 	Bursts bool
 }
 
-// submit submits a transaction, if the node can be reached, and schedules the next one.
+// submit submits a transaction and schedules the next one.
 func (h *host) submit() {
 	w := h.w
 	if w.ended || h.away {
 		return
 	}
-	h.whenAwake(h.hand)
+	h.whenAwake(h.submitOne)
 	gap := int64(w.rng.ExpFloat64() * float64(w.sc.Gap))
 	if w.sc.Bursts && w.chance(0.02) {
 		gap += w.between(0, 100*w.sc.Delay)
@@ -27,27 +27,27 @@ func (h *host) submit() {
 	w.after(gap, h.submit)
 }
 
-// hand submits a transaction, if the node can be reached.
-func (h *host) hand() {
+// submitOne submits one transaction, unless the node has crashed.
+func (h *host) submitOne() {
 	if h.crashed {
 		return
 	}
 	h.source.submit()
 	if !h.stuck {
 		h.driver.Submitted(h.clock())
-		h.settle()
+		h.handleReady()
 	}
 }
 
-// source is the clients of a node. After a crash they submit unanswered transactions again.
+// source simulates the clients of a node. After a crash they submit unanswered transactions again.
 type source struct {
-	host    *host
-	calls   []call   // by the clients' numbers
-	queue   []uint64 // submitted in this incarnation, by their numbers in it
-	next    int      // index in queue of the next one for an event
-	tag     uint64   // this incarnation, 0 before its first event with payload
-	sayings [][]byte // that wait for an event
-	waiting int      // number of unanswered calls
+	host     *host
+	calls    []call   // indexed by transaction.client
+	queue    []uint64 // indices of the calls submitted in this incarnation, in order
+	next     int      // index in queue of the next one for an event
+	tag      uint64   // this incarnation, 0 before its first event with payload
+	commands [][]byte // membership commands that wait for an event
+	waiting  int      // number of unanswered calls
 }
 
 // call is a transaction as its client sees it.
@@ -64,8 +64,8 @@ func (s *source) submit() {
 	s.waiting++
 }
 
-// again submits unanswered transactions again after a restart of the node.
-func (s *source) again() {
+// resubmit submits unanswered transactions again after a restart of the node.
+func (s *source) resubmit() {
 	s.queue, s.next, s.tag = s.queue[:0], 0, 0
 	for i := range s.calls {
 		if c := &s.calls[i]; !c.answered {
@@ -80,7 +80,7 @@ func (s *source) Waiting() bool {
 	if s.host.state.ended {
 		return false
 	}
-	return s.host.program.rise != nil || len(s.sayings) > 0 || s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
+	return s.host.program.rise != nil || len(s.commands) > 0 || s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
 }
 
 // Fill implements driver.Source.
@@ -90,8 +90,8 @@ func (s *source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	}
 	incarnation = cmp.Or(s.host.incarnation, incarnation)
 	s.tag = incarnation
-	for ; len(s.sayings) > 0; s.sayings = s.sayings[1:] {
-		dst = event.AppendTransaction(dst, s.sayings[0])
+	for ; len(s.commands) > 0; s.commands = s.commands[1:] {
+		dst = event.AppendTransaction(dst, s.commands[0])
 	}
 	if rise := s.host.program.rise; rise != nil {
 		dst, s.host.program.rise = event.AppendTransaction(dst, rise), nil
@@ -112,8 +112,9 @@ func (s *source) answer(tx transaction) {
 	}
 }
 
-// back returns to the first transaction that was not applied: the later ones are ignored unless they are sent again after it.
-func (s *source) back(t turn) {
+// rewind rewinds the queue to the first transaction that was not applied. The state machine ignores later ones unless they are
+// sent again after it.
+func (s *source) rewind(t sequence) {
 	s.next = 0
 	if t.incarnation == s.tag {
 		s.next = int(t.number)

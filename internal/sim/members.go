@@ -7,20 +7,22 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// Where members change, each list has a World of its own, with its network, its faults and its checker, all on one timeline. A
-// machine goes from a host of one world to a host of a later one. This file has the scenario and the operators, members_world.go
-// the beginning of a world, members_switch.go the way there, and members_learner.go the newcomers.
+// When members change, each member list has its own World, with its own network, faults and checker. All worlds share one
+// timeline. A machine is a computer with its key; it runs as one host in each world that it joins. This file has the scenario
+// and the operators, members_world.go starts a world, members_switch.go moves nodes into it, and members_learner.go has the
+// new members.
 
-// Changes has the parameters of changes of members (package membership).
+// Changes has the parameters of membership changes (package membership).
 type Changes struct {
 	Switches  int // how often the members change
 	SwitchBug SwitchBug
 }
 
-// SwitchBug injects a known bug into how nodes switch, for tests of the simulator.
+// SwitchBug plants a known bug in how nodes switch to a new member list, for tests of the simulator.
 type SwitchBug int
 
 // Available bugs.
@@ -29,7 +31,7 @@ const (
 	DomainReturns              // the domain depends on the members alone
 	LetsGoAtOnce               // a member takes no part in the old graph once it has applied the last round
 	SwitchesAtIndex            // a member applies nothing after the deciding transaction
-	JoinsWithout               // a newcomer takes part in the new graph without the state
+	JoinsWithout               // a new member takes part in the new graph without the state
 	SwitchesUnsynced           // a power loss before the next checkpoint undoes the switch
 )
 
@@ -37,67 +39,68 @@ const (
 // scenarios of existing seeds.
 func changing(s *Scenario, r *rand.Rand) {
 	pick(r, faultKinds()...).draw(s, r)
-	*s = s.Resized(min(s.Members, mostMembers))
+	*s = s.Resized(min(s.Members, maxListMembers))
 	s.Switches = pick(r, 1, 1, 2, 2, 3)
 	s.SnapshotEvery, s.CheckpointGap = cmp.Or(s.SnapshotEvery, 8), min(s.CheckpointGap, 200e6)
-	if s.Upgrade { // the members change after the rise, for which all must be up at once
+	if s.Upgrade { // members change after the level has risen, which needs all of them up at once
 		s.RiseAfter, s.Kill = min(s.RiseAfter, 20*s.Delay), 0
 	}
-	if s.SnapshotEvery > 8 && !s.forgets() { // a node has to get through its long log before it dies again
+	if s.SnapshotEvery > 8 && !s.forgets() { // a node must have time to replay its long log before it crashes again
 		s.Kill = min(s.Kill, 0.002)
 	}
-	if s.Apply > 0 { // nodes have to apply the last round under load, and before they die again
+	if s.Apply > 0 { // nodes must manage to apply the last round under load, before they crash again
 		s.Apply, s.Kill = 2*s.Delay, min(s.Kill, 0.0005)
 	}
-	if s.Outage > 0 { // the operators would repeat themselves for an hour
+	if s.Outage > 0 { // otherwise operators would repeat their approvals for an hour
 		s.Outage, s.Span = 20e9, 0
 	}
 }
 
-// mostMembers bounds the lists.
-const mostMembers = 7
+// maxListMembers is the maximum size of a member list.
+const maxListMembers = 7
 
-// succession is a world's place among the lists.
-type succession struct {
+// listChain links a world to those of the previous and the next member list.
+type listChain struct {
 	list         *membership.List // nil: members do not change
 	before, next *World
-	machines     []*machine       // by place
-	plan         *membership.List // what the operators want next; nil: nothing yet
-	newcomers    []*machine       // of the plan
-	sayings      []saying
-	first        state  // with which the graph begins
+	machines     []*machine       // by slot
+	plan         *membership.List // the list that the operators want next; nil if none yet
+	newcomers    []*machine       // the new members of plan
+	commands     []pollCommand
+	first        state  // the state with which the graph begins
 	enough       uint64 // the round after which the load may end
 }
 
-// machine is a node through all lists.
+// machine is a node that outlives membership changes.
 type machine struct {
 	key     *ecdsa.PrivateKey
-	host    *host                // where it is now; nil: it is a newcomer or a puppet
-	links   []*membership.Change // that it has followed
+	host    *host                // its current host; nil for a new member or a puppet
+	links   []*membership.Change // the membership changes that it has followed
 	learner learner
-	keeps   *World // it has left, and hands out the state with which this world begins
+	keeps   *World // set if it was removed, but still serves the state with which that world begins
 }
 
-// saying is an approval or a newcomer's word. A transaction only has its index, since signatures are random and runs must not be.
-type saying func(p *membership.Poll, member int, now int64) *membership.Poll
+// pollCommand is a command for the membership poll: an approval, or a new member's confirmation that it is ready. A transaction
+// holds only the command's index, because signatures are random and runs must be repeatable.
+type pollCommand func(p *membership.Poll, member int, now int64) *membership.Poll
 
-// sayingSize is the length of such a transaction, and of no other.
-const sayingSize = 4
+// pollCommandSize is the length of a transaction with such an index. No other transaction has this length.
+const pollCommandSize = 4
 
-// hear applies a transaction if it is a saying.
-func (s *state) hear(creator int, b []byte) {
-	if w := s.world; w != nil && len(b) == sayingSize {
-		s.poll = cmp.Or(w.sayings[binary.BigEndian.Uint32(b)](s.poll, w.list.Members[creator].Number, s.time), s.poll)
+// applyCommand applies a transaction if it is a membership command.
+func (s *state) applyCommand(creator int, b []byte) {
+	if w := s.world; w != nil && len(b) == pollCommandSize {
+		s.poll = cmp.Or(w.commands[binary.BigEndian.Uint32(b)](s.poll, w.list.Members[creator].Number, s.time), s.poll)
 	}
 }
 
-// utter submits a saying once. It may be lost, so operators and newcomers repeat theirs.
-func (h *host) utter(s saying) {
-	if w := h.w; h.awake() && len(h.source.sayings) < 4 {
-		h.source.sayings = append(h.source.sayings, binary.BigEndian.AppendUint32(nil, uint32(len(w.sayings))))
-		w.sayings = append(w.sayings, s)
+// submitCommand submits a membership command once. It may be lost, so operators and new members repeat theirs.
+func (h *host) submitCommand(s pollCommand) {
+	if w := h.w; h.awake() && len(h.source.commands) < 4 {
+		h.source.commands = append(h.source.commands, binary.BigEndian.AppendUint32(nil, uint32(len(w.commands))))
+		w.commands = append(w.commands, s)
 		h.driver.Submitted(h.clock())
-		h.settle()
+		h.handleReady()
 	}
 }
 
@@ -105,7 +108,7 @@ func (h *host) awake() bool { return h.up() && !h.paused }
 
 // approve submits an approval of a list, or withdraws one.
 func (h *host) approve(l *membership.List, lasts int64) {
-	h.utter(func(p *membership.Poll, member int, now int64) *membership.Poll {
+	h.submitCommand(func(p *membership.Poll, member int, now int64) *membership.Poll {
 		return p.Approve(h.w.list, membership.Approval{Member: member, List: l, Until: now + lasts}, now)
 	})
 }
@@ -117,14 +120,14 @@ func (w *World) newMachine() *machine {
 	return w.all[len(w.all)-1]
 }
 
-// operate has the operators approve their plan until it is decided. Now and then one of them withdraws, or approves for too short
-// a time. Liars approve that list, or one in which they are alone.
+// operate makes the operators approve their planned list until it is decided. Now and then one of them withdraws an approval,
+// or approves for too short a time. Liars approve that list, or one that contains only themselves.
 func (w *World) operate() {
 	if w.next != nil || w.sc.Switches == 0 {
 		return
 	}
 	w.after(w.between(5*w.sc.Delay, 30*w.sc.Delay), w.operate)
-	if w.restoring() || w.sc.Upgrade && w.check.truth.level < membership.Level {
+	if w.restoring() || w.sc.Upgrade && w.check.common.level < level.Queues {
 		return
 	}
 	if w.plan == nil {
@@ -144,7 +147,8 @@ func (w *World) operate() {
 	})
 }
 
-// drawPlan draws the next list. Those that are dead or about to be leave. Liars keep their numbers, which are the lowest.
+// drawPlan chooses the next member list. Members that are dead or will stop are removed. Liars keep their member numbers,
+// which are the lowest.
 func (w *World) drawPlan() {
 	sc, least := &w.sc, 3*w.sc.liars()+1
 	if sc.forgets() || sc.Kept > 0 {
@@ -157,11 +161,11 @@ func (w *World) drawPlan() {
 		add := func(number int) {
 			join = append(join, membership.Member{Number: number, Key: &w.newMachine().key.PublicKey})
 		}
-		for place, m := range w.list.Members {
-			dead := place >= sc.liars() && place < sc.liars()+sc.Stopped || place >= sc.Members-sc.Dead
+		for slot, m := range w.list.Members {
+			dead := slot >= sc.liars() && slot < sc.liars()+sc.Stopped || slot >= sc.Members-sc.Dead
 			switch {
 			case !dead && !w.chance(odds):
-			case place < sc.liars() || w.chance(0.4):
+			case slot < sc.liars() || w.chance(0.4):
 				add(m.Number)
 			default:
 				leave = append(leave, m.Number)
@@ -170,7 +174,7 @@ func (w *World) drawPlan() {
 		for range pick(w.rng, 0, 0, 0, 1, 3) {
 			add(-1)
 		}
-		if l, err := w.list.Next(leave, join); err == nil && len(l.Members) >= least && len(l.Members) <= max(mostMembers, sc.Members) {
+		if l, err := w.list.Next(leave, join); err == nil && len(l.Members) >= least && len(l.Members) <= max(maxListMembers, sc.Members) {
 			w.plan, w.newcomers = l, w.all[made:]
 		} else {
 			w.all = w.all[:made]

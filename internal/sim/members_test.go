@@ -5,7 +5,7 @@ import "testing"
 // TestMembersChange runs a few seeds with changes of members. Each that heals must have come to its last list.
 func TestMembersChange(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= 30; seed++ {
+	for seed := uint64(1); seed <= seedCount(4, 30); seed++ {
 		sc, err := Named("members", seed)
 		if err != nil {
 			t.Fatal(err)
@@ -14,7 +14,7 @@ func TestMembersChange(t *testing.T) {
 		if _, failure := w.Run(); failure != nil {
 			t.Fatal(Report(sc, failure))
 		}
-		if got := w.last().place(); got != sc.Switches && !sc.Safety {
+		if got := w.last().listIndex(); got != sc.Switches && !sc.Safety {
 			t.Errorf("%d changes in %v", got, sc)
 		}
 	}

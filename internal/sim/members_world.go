@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// foundList makes the machines of the first world, before its hosts.
-func (w *World) foundList() {
+// initMembers creates the member list and the machines of the first world. It must run before the hosts are created.
+func (w *World) initMembers() {
 	if w.sc.Switches == 0 {
 		return
 	}
@@ -43,22 +43,22 @@ func (s *state) end() (*membership.Change, driver.Snapshot) {
 	return membership.End(s.world.check.domain, s.poll.Decided, s.round, digest), base
 }
 
-// carry returns a state that has ended as the next world has it, with the members in their new places.
-func (s *state) carry(to *World) state {
+// nextInitial converts the final state of a graph into the initial state of the next world, with the members in their new slots.
+func (s *state) nextInitial(to *World) state {
 	next := to.newState()
 	next.round, next.level, next.time, next.last = to.check.base.Round, s.level, s.time, s.last
-	for place, m := range to.list.Members {
+	for slot, m := range to.list.Members {
 		if old := s.world.list.Find(m.Key); old >= 0 {
-			next.turns[place] = s.turns[old]
+			next.sequences[slot] = s.sequences[old]
 		}
 	}
 	return next
 }
 
-// succeed begins the world of the next list when the first node has decided the last round. Liars may enter it at once; correct
-// nodes need the link.
-func (w *World) succeed() {
-	end, base := w.check.truth.end()
+// startNextWorld creates the world of the next list when the first node has decided the last round. Liars may enter it at once;
+// correct nodes need the link.
+func (w *World) startNextWorld() {
+	end, base := w.check.common.end()
 	if end.List != w.plan {
 		w.check.fail(OneList, "a list is decided that no correct member has approved")
 		return
@@ -67,15 +67,15 @@ func (w *World) succeed() {
 	next.list, next.before, w.next = end.List, w, next
 	next.enough = base.Round + pick(w.rng, 0, w.sc.Rounds/5, w.sc.Rounds/3)
 	next.net, next.check = newNetwork(next), newChecker(next)
-	next.check.succeed(w.check, end.Next, &base)
+	next.check.continueFrom(w.check, end.Next, &base)
 	next.members = make([]member, next.sc.Members)
 	w.say("list %d ends with round %d", w.list.Number, end.Round)
-	for place, member := range next.list.Members {
+	for slot, member := range next.list.Members {
 		m := w.all[slices.IndexFunc(w.all, func(m *machine) bool { return m.key.PublicKey.Equal(member.Key) })]
 		next.machines = append(next.machines, m)
-		next.populate(place)
+		next.populate(slot)
 		if old := w.list.Find(member.Key); old >= w.sc.liars() {
-			next.members[place].hosts[0].source = w.members[old].hosts[0].source
+			next.members[slot].hosts[0].source = w.members[old].hosts[0].source
 		}
 	}
 	next.schedule()
@@ -90,8 +90,8 @@ func (s Scenario) after(members int) Scenario {
 	return s
 }
 
-// succeed goes on from the checker of the list before.
-func (c *checker) succeed(old *checker, domain event.Domain, base *driver.Snapshot) {
+// continueFrom initializes the checker from that of the previous list.
+func (c *checker) continueFrom(old *checker, domain event.Domain, base *driver.Snapshot) {
 	w := c.w
 	for earlier := old.w; earlier != nil && w.sc.SwitchBug == DomainReturns; earlier = earlier.before {
 		if slices.Equal(earlier.list.Members, w.list.Members) {
@@ -99,11 +99,11 @@ func (c *checker) succeed(old *checker, domain event.Domain, base *driver.Snapsh
 		}
 	}
 	c.outcome, c.number, c.domain, c.base = old.outcome, old.number+1, domain, base
-	w.first = old.truth.carry(w)
-	c.truth = w.first.clone()
+	w.first = old.common.nextInitial(w)
+	c.common = w.first.clone()
 	voters := c.skipTo(base)
-	for place := range w.sc.Members {
-		voters[place] = true
+	for slot := range w.sc.Members {
+		voters[slot] = true
 	}
 }
 
@@ -116,9 +116,9 @@ func (c *checker) oneList() {
 	}
 }
 
-// await keeps a host of a later list out of its world until its machine comes. A liar comes early, late or never, and stays in the
-// old graph, too.
-func (h *host) await() {
+// waitForMachine keeps a host of a later list stopped until its machine joins. A liar joins early, late or never, and also stays in the
+// old graph.
+func (h *host) waitForMachine() {
 	w := h.w
 	h.crashed, h.away = true, true
 	if h.index >= w.sc.liars() || w.chance(0.25) {
@@ -136,8 +136,8 @@ func (h *host) await() {
 	})
 }
 
-// progress returns the name of the invariant that the cluster orders.
-func (w *World) progress() string {
+// livenessInvariant returns the name of the liveness invariant that applies to this world.
+func (w *World) livenessInvariant() string {
 	if w.before != nil {
 		return NewListOrders
 	}

@@ -10,7 +10,7 @@ import (
 // mutationSeeds is how many seeds may be tried until a bug is noticed.
 const mutationSeeds = 1000
 
-// planted lists the bugs that others had, each with a kind of scenario in which it does harm, and the invariant that
+// planted lists bugs known from other implementations, each with a kind of scenario in which it does harm, and the invariant that
 // it breaks there.
 var planted = []struct {
 	name      string
@@ -28,7 +28,7 @@ var planted = []struct {
 	{"tie-break on signatures", engine(consensus.SignatureTieBreak), "collusion", 0, 0, Agreement},
 	// Every node takes the same coins for the same votes, so they all agree on what is wrong, and elections end even
 	// sooner. Only the definitions tell.
-	{"coin from the byte", engine(consensus.CoinByteTest), "stalemate", 4, oracleEvery, FastIsLiteral},
+	{"coin from the byte", engine(consensus.CoinByteTest), "stalemate", 4, oracleEvery, MatchesReference},
 	// The tied events of two liars come when at some nodes the parent of one has just been ordered.
 	{"generation of retained parents", engine(consensus.RetainedGeneration), "collusion", 0, 0, Agreement},
 	// What a judge saw in the round before leads to vertices that are gone or stand for other events by now.
@@ -39,19 +39,19 @@ var planted = []struct {
 	{"two thirds of six", engine(consensus.TwoThirdsNotMore), "late vote", 6, 0, EnoughJudges},
 	// Three votes of four are alike, but one is that of a liar who has cast the other one, too. That makes fame flip in
 	// few runs (here first at seed 416, with TestUnanimousEqualsTally's graphs at once); the definitions tell sooner.
-	{"unanimous but for one", engine(consensus.UnanimousButOne), "split votes", 4, oracleEvery, FastIsLiteral},
+	{"unanimous but for one", engine(consensus.UnanimousButOne), "split votes", 4, oracleEvery, MatchesReference},
 	// A peer that lags tells of an event that is not the last.
-	{"own tip by arrival", tips(driver.OwnTipByArrival), "kill", 0, 0, NoBranch},
-	{"founded by n−f", tips(driver.FoundsWithQuorum), "founding", 4, 0, FoundedByAll},
+	{"own tip by arrival", inDriver(driver.OwnTipByArrival), "kill", 0, 0, NoBranch},
+	{"founded by n−f", inDriver(driver.FoundsWithQuorum), "founding", 4, 0, FoundedByAll},
 	// What was sent was not written when the node died.
 	{"written late", disks(WritesLate), "kill", 0, 0, LogHolds},
-	// Old segments have gaps after a loss of power. They are for peers that lag, so the ledger alone tells.
+	// Old segments have gaps after a loss of power. They are for peers that lag, so only the check of the disk notices.
 	{"committed unsynced", disks(CommitsUnsynced), "power", 0, 0, LogHolds},
 	// Parents are missing in what the log holds behind the snapshot.
 	{"rotated late", often(disks(RotatesLate)), "kill", 0, 0, Liveness},
-	// A node that gives its word takes it for the rise. What it applies until then counts for more than elsewhere.
+	// A node rises as soon as it has promised the level, so it applies some transactions at a higher level than others do.
 	{"rises early", upgrades(RisesEarly), "upgrades", 0, 0, StateFollowsLog},
-	// The old program starts again while the node's word holds, and cannot follow.
+	// The old program starts again while the node's promise is valid, and cannot follow.
 	{"goes back", upgrades(GoesBack), "upgrades", 0, 0, AllFollow},
 	{"trimmed too far", disks(TrimsTooFar), "kill", 0, 0, LogHolds},
 	// Too many have forgotten what they signed, and one of them goes on where another one has gone on before.
@@ -59,7 +59,7 @@ var planted = []struct {
 	// Members whose operators gave up one go on without it. It comes back from another state.
 	{"keeps its state", restored(KeepsItsState), "old copies", 4, 0, OneEpoch},
 	// A member is sent what it has for ever, and never the one event that it asks for.
-	{"oldest events first", tips(driver.OldestFirst), "old copies", 4, 0, Liveness},
+	{"oldest events first", inDriver(driver.OldestFirst), "old copies", 4, 0, Liveness},
 	// Members are added, and removed again.
 	{"a domain that returns", switches(DomainReturns), "equal", 1, 0, OneList},
 	// Those that lack an event of the last round never get it, and too few vote.
@@ -74,8 +74,8 @@ var planted = []struct {
 // engine plants a bug into the engine of every node.
 func engine(m consensus.Mutation) func(*Scenario) { return func(s *Scenario) { s.Mutation = m } }
 
-// tips plants a bug into the driver of every node.
-func tips(m driver.Mutation) func(*Scenario) { return func(s *Scenario) { s.DriverMutation = m } }
+// inDriver plants a bug into the driver of every node.
+func inDriver(m driver.Mutation) func(*Scenario) { return func(s *Scenario) { s.DriverMutation = m } }
 
 // disks plants a bug into how every node uses its disk.
 func disks(b DiskBug) func(*Scenario) { return func(s *Scenario) { s.DiskBug = b } }
@@ -117,6 +117,9 @@ func TestMutations(t *testing.T) {
 				bug.plant(&sc)
 				if sc.Switches > 0 {
 					switches(NoSwitchBug)(&sound)
+				}
+				if !consensus.MutationsBuilt && (sc.Mutation != 0 || sc.DriverMutation != 0) {
+					t.Skip("needs -tags mutations")
 				}
 				_, failure := Try(sc)
 				if failure == nil || failure.Invariant != bug.invariant {

@@ -14,13 +14,13 @@ type Network struct {
 	Delay            int64
 	Jitter           float64
 	Loss, Duplicates float64
-	Held             float64 // a message arrives only after many that were sent later
-	Slow             int     // this many links, in one direction, are always ten times as slow
+	Held             float64 // probability that a message is overtaken by many later ones
+	Slow             int     // number of one-way links that are always ten times as slow
 	Rate             int64   // bytes per second of each link, in each direction; 0 is without bound
 	Queue            int     // size of a link's queue in bytes; if it is exceeded, everything in it is dropped
 	Storm            bool    // single directions of links become slow and fast again all the time
 	Stalemate        bool    // delays are chosen so that elections drag on
-	Episodes         bool    // cuts come and go
+	Episodes         bool    // partitions begin and heal repeatedly
 	Cuts             Cuts    // type of the partitions
 }
 
@@ -77,7 +77,7 @@ func silent(s *Scenario, r *rand.Rand) {
 	s.Dead, s.Slow = faults(s.Members), r.IntN(3)
 }
 
-// oneWay cuts single directions of links: some members are not heard by all that they hear.
+// oneWay cuts links in one direction only.
 func oneWay(s *Scenario, r *rand.Rand) {
 	s.size(r)
 	s.Episodes, s.Cuts = true, pick(r, OneWay, OneDeaf, OneMute, Chain)
@@ -173,7 +173,7 @@ func (n *network) send(from, to int, m *event.Message) {
 	if n.cut[from][to] || !w.ended && w.chance(w.sc.Loss) {
 		return
 	}
-	p, departs := &parcel{}, int64(0)
+	p, departs := &packet{}, int64(0)
 	if w.sc.Rate > 0 {
 		var room bool
 		if p, room = n.links[from][to].enqueue(w.now, w.sc.Rate, w.sc.Queue, sizeOf(m)); !room {
@@ -208,14 +208,14 @@ func (w *World) tellLost(from, to int) {
 	for _, h := range w.members[from].hosts {
 		if h.up() {
 			h.driver.Lost(to, h.clock())
-			h.settle()
+			h.handleReady()
 		}
 	}
 }
 
 // deliver gives a message about the graph of an epoch to the member's host or puppet.
 func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
-	w.note('d', from, to, nil)
+	w.addToTrace('d', from, to, nil)
 	w.watchMessage(from, to, m)
 	if w.chance(0.05) {
 		m = resign(w, m)
@@ -225,7 +225,7 @@ func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
 		t.puppet.receive(from, m)
 	}
 	for _, h := range t.hosts {
-		if h.hears(from) && h.number == epoch {
+		if h.receivesFrom(from) && h.number == epoch {
 			h.receive(from, m)
 		}
 	}
@@ -252,5 +252,59 @@ func (w *World) eachHost(f func(*host)) {
 				f(h)
 			}
 		}
+	}
+}
+
+// stalled generates a cluster of correct members with an adversary that controls the delays to prolong elections. In
+// about half of the runs, an election reaches a coin round.
+func stalled(s *Scenario, r *rand.Rand) {
+	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 5, 7)
+	s.Delay, s.Jitter, s.Gap = 4e6, 0.02, 20e6
+	s.Stalemate = true
+}
+
+// prolonged adds faulty members that follow this scheme to keep elections open.
+func prolonged(scheme string) func(s *Scenario, r *rand.Rand) {
+	return func(s *Scenario, r *rand.Rand) {
+		stalled(s, r)
+		s.Schemers, s.Scheme = faults(s.Members), scheme
+	}
+}
+
+// stalemate changes the delays whenever a round is decided, and keeps them until the next one is.
+func (w *World) stalemate(decided uint64) {
+	now := w.check.rounds()
+	if w.ended {
+		w.net.balance()
+		return
+	}
+	if now > decided {
+		w.net.unbalance()
+	}
+	w.after(w.sc.Delay, func() { w.stalemate(now) })
+}
+
+// unbalance chooses a member whose messages are late for all but one other member. Some members then learn of its witness
+// before they vote and some after, which splits the first votes. With suitable delays later votes stay split too, because each
+// member counts the votes that reach it first.
+func (n *network) unbalance() {
+	rng := n.w.rng
+	roles := rng.Perm(len(n.lag))
+	slow, confidant := roles[0], roles[len(roles)-1]
+	far := 3 + rng.Int64N(15)
+	for i := range n.lag {
+		for j := range n.lag[i] {
+			n.lag[i][j] = 1 + rng.Int64N(3)
+			if i == slow && j != confidant {
+				n.lag[i][j] = far + rng.Int64N(5)
+			}
+		}
+	}
+}
+
+// balance ends all extra delays.
+func (n *network) balance() {
+	for i := range n.lag {
+		clear(n.lag[i])
 	}
 }

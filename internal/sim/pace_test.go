@@ -10,7 +10,7 @@ import (
 // could finish all the rounds that are kept before anything of it comes in.
 func TestOneMemberFarAway(t *testing.T) {
 	t.Parallel()
-	for s := uint64(1); s <= 3; s++ {
+	for s := uint64(1); s <= seedCount(1, 3); s++ {
 		sc := Scenario{Seed: s, Members: 4, Span: 4e9}
 		sc.Network = Network{Layout: Remote, Delay: 50e6, Jitter: 0.2}
 		sc.Gap = 5e6
@@ -24,7 +24,7 @@ func TestOneMemberFarAway(t *testing.T) {
 // take part in are three, and when it goes on, nobody waits for it.
 func TestPausesDoNotStall(t *testing.T) {
 	t.Parallel()
-	for s := uint64(1); s <= 4; s++ {
+	for s := uint64(1); s <= seedCount(1, 4); s++ {
 		sc := Scenario{Seed: s, Members: 4, Span: 2500e6}
 		sc.Network = Network{Delay: 500e3, Jitter: 1}
 		sc.Gap = 2e6

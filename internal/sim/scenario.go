@@ -1,9 +1,13 @@
 package sim
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
@@ -41,10 +45,10 @@ type kind struct {
 
 // kinds returns all kinds. Each is defined in the file of its faults.
 func kinds() []kind {
-	return append(faultKinds(), kind{"members", 0, changing}, kind{"turns", 0, takingTurns})
+	return append(faultKinds(), kind{"members", 0, changing}, kind{"turns", 0, roundRobin})
 }
 
-// faultKinds returns those in which the members stay the same.
+// faultKinds returns the kinds that the kinds "members" and "turns" build on.
 func faultKinds() []kind {
 	return slices.Concat(mixedKinds, networkKinds, clockKinds, pauseKinds, crashKinds, copyKinds, upgradeKinds, liarKinds)
 }
@@ -99,14 +103,14 @@ func (k kind) scenario(seed uint64, r *rand.Rand) Scenario {
 	return s
 }
 
-// drawMode makes the faults last for ever in some seeds, and adds faults to these.
+// drawMode turns one seed in eight into a safety test, in which faults never end, and adds network faults to it.
 func (s *Scenario) drawMode() {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
 	if r.IntN(8) > 0 || s.Copied > 0 {
 		return
 	}
 	s.Safety = true
-	if s.forgets() { // what a node sent before its disk was damaged must reach all: see restarts
+	if s.forgets() { // a node's events must reach all others before its disk is damaged; see restarts
 		return
 	}
 	s.Storm = s.Storm || r.IntN(2) == 0
@@ -114,7 +118,7 @@ func (s *Scenario) drawMode() {
 	s.Loss = max(s.Loss, pick(r, 0, 0.1, 0.3))
 }
 
-// mixed draws a bit of everything.
+// mixed combines faults of all classes.
 func mixed(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 4, 4, 3, 3, 5, 5, 6, 7, 7, 7, 7, 2, 1, 4)
 	if r.IntN(60) == 0 {
@@ -149,3 +153,76 @@ func mixed(s *Scenario, r *rand.Rand) {
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
+
+// Turns has the parameters of round-robin event creation, which nodes on a shared machine use.
+type Turns struct {
+	Turn  int64 // how long a node waits for each member, in ns; 0 disables round robin
+	Hasty int   // number of members, the last ones, that do not use round robin
+}
+
+// roundRobin adds round robin to a scenario of any other kind, with waits that range from too short to ample.
+func roundRobin(s *Scenario, r *rand.Rand) {
+	pick(r, faultKinds()...).draw(s, r)
+	*s = s.Resized(min(s.Members, maxListMembers))
+	s.Turns = Turns{Turn: s.Delay * pick[int64](r, 1, 2, 4), Hasty: pick(r, 0, 0, 0, 1, 2)}
+}
+
+// roundRobinWait returns the node's driver.Policy.RoundRobinWait.
+func (h *host) roundRobinWait() int64 {
+	if h.index >= h.w.sc.Members-h.w.sc.Hasty {
+		return 0
+	}
+	return h.w.sc.Turn
+}
+
+// String returns the scenario as a line that Parse reads: each field that is not zero, as name=value,
+// with _ for a space in it.
+func (s Scenario) String() string {
+	var words []string
+	s.fields(func(name string, v reflect.Value) {
+		if v.IsZero() {
+			return
+		}
+		text, _ := json.Marshal(v.Interface()) // cannot fail for numbers, booleans and names
+		words = append(words, name+"="+strings.ReplaceAll(strings.Trim(string(text), `"`), " ", "_"))
+	})
+	return strings.Join(words, " ")
+}
+
+// Parse parses a line in the format of String.
+func Parse(line string) (Scenario, error) {
+	s := Scenario{}
+	known := map[string]reflect.Value{}
+	s.fields(func(name string, v reflect.Value) { known[name] = v })
+	for word := range strings.FieldsSeq(line) {
+		name, value, _ := strings.Cut(word, "=")
+		v, ok := known[strings.ToLower(name)]
+		if !ok {
+			return Scenario{}, fmt.Errorf("scenario: there is no %q", name)
+		}
+		if v.Kind() == reflect.String {
+			v.SetString(strings.ReplaceAll(value, "_", " "))
+		} else if err := json.Unmarshal([]byte(value), v.Addr().Interface()); err != nil {
+			return Scenario{}, fmt.Errorf("scenario: %s: %w", word, err)
+		}
+	}
+	if s.Members < 1 || s.Delay < 1 {
+		return Scenario{}, errors.New("scenario: members and delay must be above 0")
+	}
+	return s, nil
+}
+
+// fields calls f with every field, which f can set, and its name in lower case.
+func (s *Scenario) fields(f func(name string, v reflect.Value)) {
+	var walk func(v reflect.Value)
+	walk = func(v reflect.Value) {
+		for i := range v.NumField() {
+			if field := v.Type().Field(i); field.Anonymous {
+				walk(v.Field(i))
+			} else {
+				f(strings.ToLower(field.Name), v.Field(i))
+			}
+		}
+	}
+	walk(reflect.ValueOf(s).Elem())
+}

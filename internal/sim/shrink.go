@@ -13,15 +13,15 @@ func Try(s Scenario) (r Result, failure *Failure) {
 	w := New(s)
 	defer func() {
 		if p := recover(); p != nil {
-			w.check.fail(NoPanic, "%v%s", p, place())
+			w.check.fail(NoPanic, "%v%s", p, panicStack())
 			failure = w.check.failure
 		}
 	}()
 	return w.Run()
 }
 
-// place returns the project's functions in which a panic occurred, the innermost first.
-func place() string {
+// panicStack returns the stack of the current panic, innermost first, without the runtime's frames.
+func panicStack() string {
 	var b strings.Builder
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
@@ -57,11 +57,11 @@ func Shrink(s Scenario, f *Failure, runs int) (Scenario, *Failure) {
 	return s, f
 }
 
-// simpler returns scenarios that each lack one thing of this one, beginning with those that lack the most.
+// simpler returns variants of the scenario that are each simpler in one respect, the largest reductions first.
 func (s *Scenario) simpler() []Scenario {
 	var list []Scenario
 	add := func(c Scenario) {
-		if c.String() != s.String() && (c.sound() || !s.sound()) {
+		if c.String() != s.String() && (c.valid() || !s.valid()) {
 			list = append(list, c)
 		}
 	}
@@ -124,8 +124,9 @@ const maxGap = 1e9
 // faulty returns the number of members that are not correct or never return.
 func (s *Scenario) faulty() int { return s.liars() + s.Stopped + s.Dead }
 
-// sound reports whether there are no more faulty members than allowed, and none if copies are restored.
-func (s *Scenario) sound() bool {
+// valid reports whether the scenario is within the protocol's assumptions: at most f faulty members, f ≥ 1 if copies are
+// restored, and snapshots if members change.
+func (s *Scenario) valid() bool {
 	return s.faulty() <= faults(s.Members) && (s.Copied == 0 || faults(s.Members) > 0) && (s.Switches == 0 || s.SnapshotEvery > 0)
 }
 

@@ -11,6 +11,9 @@ import (
 // TestShrinkKeepsInvariant plants a bug and shrinks what finds it: the smaller scenario still breaks the same
 // invariant, and the line that it prints repeats it.
 func TestShrinkKeepsInvariant(t *testing.T) {
+	if !consensus.MutationsBuilt {
+		t.Skip("needs -tags mutations")
+	}
 	t.Parallel()
 	for _, m := range []consensus.Mutation{consensus.TallyAtVoter, consensus.ParentlessAlwaysRound1} {
 		s, f := firstFailure(t, m)

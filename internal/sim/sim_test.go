@@ -16,10 +16,26 @@ var (
 // long tells whether everything runs, and for longer.
 var long = os.Getenv("FOXMQ_LONG") != ""
 
-// TestMain lets garbage lie for longer: worlds are small, and soon gone as a whole.
+// TestMain makes garbage collection less frequent, because worlds are small and short-lived.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())
+}
+
+// seedCount returns how many seeds a test runs: the first number with -short, otherwise the second.
+func seedCount(short, full uint64) uint64 {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
+// skipIfShort skips a test that cannot be made quick.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 }
 
 // shards is how many parts the seeds are spread over.
@@ -38,7 +54,7 @@ func TestSeeds(t *testing.T) {
 	}
 	n := *seeds
 	if testing.Short() {
-		n = min(n, 100)
+		n = min(n, 24)
 	}
 	for shard := range shards {
 		t.Run(fmt.Sprintf("shard %d", shard), func(t *testing.T) {
@@ -71,7 +87,7 @@ func runSeed(t *testing.T, seed uint64) {
 // TestTrace runs seeds twice: one seed is one trace.
 func TestTrace(t *testing.T) {
 	t.Parallel()
-	for s := range uint64(10) {
+	for s := range seedCount(2, 10) {
 		first, failure := New(Random(s)).Run()
 		second, again := New(Random(s)).Run()
 		if failure != nil || again != nil {

@@ -14,7 +14,7 @@ type transaction struct {
 	node        int
 	incarnation uint64
 	number      uint64
-	client      uint64 // the clients' number of it
+	client      uint64 // index in source.calls
 }
 
 // transactionSize in bytes.
@@ -43,32 +43,32 @@ func decode(b []byte) (transaction, bool) {
 // state is the state of a simulated replicated state machine: the last applied round, and the next transaction number
 // of each member.
 type state struct {
-	round  uint64
-	turns  []turn // by member
-	level  uint64 // of the machine
-	speaks uint64 // the highest level that the program supports, which is not part of the common state
-	time   int64  // consensus time of the last event
-	last   int64  // and of its last transaction
+	round     uint64
+	sequences []sequence // by member
+	level     uint64     // level of the state machine
+	supports  uint64     // the highest level that the program supports, which is not part of the common state
+	time      int64      // consensus time of the last event
+	last      int64      // consensus time of that event's last transaction
 
 	world *World // nil: members do not change
 	poll  *membership.Poll
 	ended bool // the last round of the graph is applied
 }
 
-// turn is the number of a member's next transaction that takes effect, and how many have.
-type turn struct {
+// sequence tracks a member's transactions: the number that the next one must have, and how many have taken effect.
+type sequence struct {
 	incarnation, number uint64
 	effects             int
-	weight              uint64 // of the effects, each as much as the machine's level: what a level changes
+	weight              uint64 // sum of the state machine's level at each effect, so that the level affects the state
 }
 
 func newState(members int) state {
-	return state{turns: make([]turn, members), level: level.First, speaks: level.Highest}
+	return state{sequences: make([]sequence, members), level: level.First, supports: level.Highest}
 }
 
 func (s *state) clone() state {
 	c := *s
-	c.turns = slices.Clone(s.turns)
+	c.sequences = slices.Clone(s.sequences)
 	return c
 }
 
@@ -84,12 +84,12 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 		e.EachTransaction(func(_ int, b []byte) {
 			t, ok := decode(b)
 			switch {
-			case s.decided() && s.world.sc.SwitchBug == SwitchesAtIndex && s != &s.world.check.truth:
+			case s.decided() && s.world.sc.SwitchBug == SwitchesAtIndex && s != &s.world.check.common:
 			case !ok:
-				s.hear(e.Creator, b)
+				s.applyCommand(e.Creator, b)
 				s.rise(b)
-			case t.node == e.Creator && s.turns[t.node].take(&t):
-				s.turns[t.node].weight += s.level
+			case t.node == e.Creator && s.sequences[t.node].take(&t):
+				s.sequences[t.node].weight += s.level
 				effect(t)
 			}
 		})
@@ -101,7 +101,7 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 func (s *state) decided() bool { return s.poll != nil && s.poll.Decided != nil }
 
 // take reports whether a transaction takes effect.
-func (t *turn) take(tx *transaction) bool {
+func (t *sequence) take(tx *transaction) bool {
 	if tx.incarnation > t.incarnation {
 		t.incarnation, t.number = tx.incarnation, 0
 	}

@@ -1,14 +1,16 @@
 package sim
 
-import "testing"
+import (
+	"slices"
+	"testing"
 
-// upgradeSeeds is how many runs TestUpgrades makes.
-const upgradeSeeds = 12
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
 
 // TestUpgrades replaces programs in one cluster after another, and looks whether they rise at all.
 func TestUpgrades(t *testing.T) {
 	t.Parallel()
-	risen := 0
+	risen, upgradeSeeds := uint64(0), seedCount(4, 12)
 	for s := uint64(1); s <= upgradeSeeds; s++ {
 		sc, err := Named("upgrades", s)
 		if err != nil {
@@ -25,4 +27,9 @@ func TestUpgrades(t *testing.T) {
 	if t.Logf("%d of %d clusters have risen", risen, upgradeSeeds); risen < upgradeSeeds/4 {
 		t.Error("hardly any cluster rises")
 	}
+}
+
+// risen returns how many nodes have risen above the first level.
+func (w *World) risen() int {
+	return len(slices.DeleteFunc(slices.Clone(w.check.logs), func(l *nodeRecord) bool { return l.host.state.level == level.First }))
 }

@@ -34,11 +34,11 @@ func (w *World) say(format string, args ...any) {
 		if w.before != nil {
 			format = fmt.Sprintf("list %d: %s", w.list.Number, format)
 		}
-		w.watch(w.steps, time.Duration(w.now-dawn), fmt.Sprintf(format, args...))
+		w.watch(w.steps, time.Duration(w.now-startTime), fmt.Sprintf(format, args...))
 	}
 }
 
-// name is what an event is called here. A liar may have made several of a number.
+// name returns an event's display name. For a liar, who may reuse sequence numbers, it includes a part of the ID.
 func (w *World) name(e *event.Event) string {
 	if e.Creator < w.sc.liars() {
 		return fmt.Sprintf("%s~%.4s", picture.EventName(e), e.ID())

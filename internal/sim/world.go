@@ -3,17 +3,16 @@
 // same run. After every step the simulator checks the invariants that docs/consensus.md promises, and stops at the
 // first violation.
 //
-// A [Scenario] describes a run. It has an embedded struct for each class of faults, which is defined in the same file
-// as the scenarios that use it and their implementation: network.go, clocks.go, pause.go, crashes.go, copies.go,
-// upgrades.go, members.go and liars.go.
+// A [Scenario] describes a run. It has an embedded struct for each class of faults. Each struct is defined next to the
+// scenarios that use it, in network.go, clocks.go, crashes.go, crashes_schedule.go, copies.go, upgrades.go, members.go or
+// byzantine.go.
 //
 // Other files:
 //
-//   - a node: host.go, its starts and crashes life.go, its disk disk.go, disk errors trouble.go
-//   - faulty members: scheme.go, puppet.go
-//   - epochs: epochs.go for the nodes, turning.go for the checker
-//   - invariants: invariant.go lists them, check.go, oracle.go and ledger.go check them
-//   - failures: shrink.go simplifies a failing scenario, replay.go writes and parses it
+//   - a node: host.go, host_process.go (starts and crashes), disk.go, disk_faults.go, checkpoints.go, epochs.go
+//   - Byzantine members: byzantine_*.go
+//   - invariants: invariant.go lists them, check*.go check them
+//   - failures: shrink.go simplifies a failing scenario
 //
 // docs/consensus-testing.md is the user's guide.
 //
@@ -45,22 +44,22 @@ type Result struct {
 	Trace   [sha256.Size]byte
 }
 
-// dawn is the virtual time at which every run starts, in ns since 1970.
-const dawn = 1_700_000_000e9
+// startTime is the virtual time at which every run starts, in ns since 1970.
+const startTime = 1_700_000_000e9
 
-// timeline is what the worlds of one run share.
+// timeline is the time and the scheduler, which all worlds of a run share.
 type timeline struct {
-	rng     *rand.Rand
-	habits  *rand.Rand // says when checkpoints are committed
-	now     int64      // virtual time in ns since 1970
-	actions container.Heap[action]
-	counter uint64 // actions scheduled so far
-	steps   int
-	points  int // moments so far at which a process may die
-	trace   hash.Hash
-	ended   bool // the load and the faults are over
-	watch   Watch
-	all     []*machine // where members change
+	rng            *rand.Rand
+	checkpointRand *rand.Rand // decides when checkpoints are committed
+	now            int64      // virtual time in ns since 1970
+	actions        container.Heap[action]
+	counter        uint64 // actions scheduled so far
+	steps          int
+	points         int // moments so far at which a process may die
+	trace          hash.Hash
+	ended          bool // the load and the faults are over
+	watch          Watch
+	all            []*machine // all machines, if members change
 }
 
 // World is one simulated cluster, as long as its members stay the same.
@@ -70,12 +69,12 @@ type World struct {
 	net     *network
 	members []member
 	check   *checker
-	cuts    []string // as watched last
+	cuts    []string // the cut links that were last reported to the watcher
 	solo    bool     // the single transaction after the load is submitted
 
 	elections elections
 	restoration
-	succession
+	listChain
 }
 
 // member is an entry of the address book. It is run by a correct node, by twins or by a puppet.
@@ -92,23 +91,23 @@ type action struct {
 	do    func()
 }
 
-// Before implements queues.Item.
+// Before implements container.Item.
 func (a action) Before(other action) bool {
 	return a.at < other.at || a.at == other.at && a.order < other.order
 }
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (action) Moved(int) {}
 
 // New returns the world of a scenario, ready to run.
 func New(sc Scenario) *World {
 	w := &World{sc: sc, timeline: &timeline{
-		rng:    rand.New(rand.NewPCG(sc.Seed, 1)),
-		habits: newHabits(sc.Seed),
-		now:    dawn,
-		trace:  sha256.New(),
+		rng:            rand.New(rand.NewPCG(sc.Seed, 1)),
+		checkpointRand: newCheckpointRand(sc.Seed),
+		now:            startTime,
+		trace:          sha256.New(),
 	}}
-	w.foundList()
+	w.initMembers()
 	w.elections = make(elections)
 	w.net = newNetwork(w)
 	w.check = newChecker(w)
@@ -127,7 +126,7 @@ func (w *World) after(ns int64, do func()) {
 
 // schedule schedules the faults and the operators.
 func (w *World) schedule() {
-	w.scheduleWeather()
+	w.scheduleNetworkFaults()
 	w.scheduleCrashes()
 	w.schedulePauses()
 	w.scheduleUpgrades()
@@ -148,12 +147,12 @@ func (w *World) Run() (Result, *Failure) {
 		a.do()
 		w.last().watchCuts()
 		if w.steps > maxSteps {
-			w.exhaust()
+			w.abortLongRun()
 		}
 	}
 	made := 0
 	for each := w; each != nil; each = each.next {
-		each.secondOpinions()
+		each.crossCheck()
 		made += each.check.made
 	}
 	if w.check.failure != nil {
@@ -163,7 +162,7 @@ func (w *World) Run() (Result, *Failure) {
 		Rounds:  w.last().check.rounds(),
 		Events:  made,
 		Steps:   w.steps,
-		Elapsed: time.Duration(w.now - dawn),
+		Elapsed: time.Duration(w.now - startTime),
 		Longest: w.check.longest,
 		Decided: w.elections.distances(),
 		Latency: w.check.latency,
@@ -172,8 +171,8 @@ func (w *World) Run() (Result, *Failure) {
 	return r, nil
 }
 
-// exhaust ends a run that took too many steps.
-func (w *World) exhaust() {
+// abortLongRun ends a run that took too many steps.
+func (w *World) abortLongRun() {
 	if w.sc.Safety {
 		w.check.done = true
 		return
@@ -184,8 +183,8 @@ func (w *World) exhaust() {
 // maxSteps ends a run in which nodes keep exchanging messages without progress.
 const maxSteps = 3_000_000
 
-// note adds to the trace.
-func (w *World) note(what byte, a, b int, more []byte) {
+// addToTrace adds a step to the hash by which two runs of a seed are compared.
+func (w *World) addToTrace(what byte, a, b int, more []byte) {
 	var buf [32]byte
 	buf[0] = what
 	binary.BigEndian.PutUint64(buf[1:], uint64(w.now))
@@ -198,7 +197,7 @@ func (w *World) note(what byte, a, b int, more []byte) {
 // chance is true with probability p.
 func (w *World) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
 
-// between returns a number from lo on, below hi.
+// between returns a random number in [lo, hi), or lo if that is empty.
 func (w *World) between(lo, hi int64) int64 {
 	if hi <= lo {
 		return lo
@@ -206,6 +205,6 @@ func (w *World) between(lo, hi int64) int64 {
 	return lo + w.rng.Int64N(hi-lo)
 }
 
-// faults returns f, quorum returns q of a cluster.
+// faults returns f, the number of faulty members that a cluster tolerates. quorum returns the size of a supermajority.
 func faults(members int) int { return event.Members(members).Faulty() }
 func quorum(members int) int { return event.Members(members).Quorum() }

@@ -10,22 +10,22 @@ import (
 const (
 	maxRecent   = 8192
 	claimEvery  = 100 * time.Millisecond
-	claimWithin = time.Second // a node that hangs must not delay the claims to the others beyond linger
+	claimWithin = time.Second // timeout, so that a node that hangs cannot delay claims to the others beyond linger
 )
 
-// claim asks a node to keep its steps of some messages for a trace.
+// claim asks a node to add its timelines of some messages to a trace.
 type claim struct {
 	Name string `json:"name"`
 	Keys []key  `json:"keys"`
 }
 
-// expiry is when a recent way is forgotten.
+// expiry is the time at which an entry of Tracer.recent is dropped.
 type expiry struct {
 	key key
 	at  time.Time
 }
 
-// Run sends claims and ends traces in time, until ctx is done.
+// Run sends claims and stops traces whose time is over, until ctx is done.
 func (t *Tracer) Run(ctx context.Context) error {
 	var due <-chan time.Time
 	for {
@@ -35,7 +35,7 @@ func (t *Tracer) Run(ctx context.Context) error {
 		case <-t.wakes:
 		case <-due:
 		}
-		claims, idle := t.tidy()
+		claims, idle := t.expire()
 		t.send(ctx, claims)
 		switch {
 		case t.On():
@@ -57,11 +57,11 @@ func (t *Tracer) send(ctx context.Context, claims []claim) {
 	sending.Wait()
 }
 
-// tidy forgets what is old. It returns the claims to be sent, and whether nothing is left to forget.
-func (t *Tracer) tidy() (claims []claim, idle bool) {
+// expire drops old recordings and timelines. It returns the claims to send, and whether nothing is left that could expire.
+func (t *Tracer) expire() (claims []claim, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.review()
+	t.updateActive()
 	for now := time.Now(); t.expiring.Len() > 0 && now.After(t.expiring.First().at); {
 		t.forgetOldest()
 	}
@@ -73,28 +73,28 @@ func (t *Tracer) tidy() (claims []claim, idle bool) {
 	return claims, len(t.recordings)+len(t.recent) == 0
 }
 
-// remember keeps a way for other nodes to claim, if there is room. The caller holds mu.
+// remember keeps a timeline for other nodes to claim, if there is room. The caller holds mu.
 func (t *Tracer) remember(w *Way) {
-	if t.crowded.Load() {
+	if t.recentFull.Load() {
 		return
 	}
-	// What a new trace will be asked for comes at the end of its warm-up and after it.
+	// Leave room during a warm-up: claims for the new trace concern messages from the end of the warm-up on.
 	for t.expiring.Len() >= maxRecent/2 && slices.ContainsFunc(t.recordings, (*recording).warmsUp) {
 		t.forgetOldest()
 	}
 	t.recent[w.key] = w
 	t.expiring.Push(expiry{w.key, time.Now().Add(linger)})
-	t.crowded.Store(t.expiring.Len() >= maxRecent)
+	t.recentFull.Store(t.expiring.Len() >= maxRecent)
 }
 
 func (t *Tracer) forgetOldest() {
 	delete(t.recent, t.expiring.First().key)
 	t.expiring.Pop()
-	t.crowded.Store(false)
+	t.recentFull.Store(false)
 }
 
-// wayOf returns the way of an ordered message: the one that is known, or a new one. The caller holds mu.
-func (t *Tracer) wayOf(k key) *Way {
+// timelineOf returns the existing timeline of an ordered message, or a new one. The caller holds mu.
+func (t *Tracer) timelineOf(k key) *Way {
 	for _, r := range t.recordings {
 		if w := r.ordered[k]; w != nil {
 			return w
@@ -106,13 +106,14 @@ func (t *Tracer) wayOf(k key) *Way {
 	return &Way{tracer: t, key: k}
 }
 
-// claimHere keeps the ways that another node has selected. Of a message for which recent had no room, the steps of its event are left.
+// claimHere adds the timelines that another node has claimed to the trace. If recent had no room for a message, only the steps
+// of its event are known.
 func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 	for _, k := range c.Keys[:min(len(c.Keys), maxMessages)] {
 		carrier := t.graph.Carrier(k.Index)
 		t.mu.Lock()
 		if r := t.named(c.Name); r != nil && k.Index != 0 {
-			w := t.wayOf(k)
+			w := t.timelineOf(k)
 			w.carriedBy(carrier)
 			r.add(w)
 			t.claimed.Store(max(t.claimed.Load(), k.Index))

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/trace/graph"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Errors of a Tracer.
@@ -22,40 +23,40 @@ var (
 	ErrTooMany  = fmt.Errorf("limit of %d running traces reached; stop one", maxTraces)
 )
 
-// Tracer is a node's part in the traces of the cluster.
+// Tracer records traces on this node, and starts, stops and reads them across the cluster.
 type Tracer struct {
 	members *rpc.Members
 	graph   *graph.Recorder
 	pool    Pool
-	wakes   chan struct{} // capacity 1: a trace has started
+	wakes   pace.Signal // raised when a trace starts
 
-	start  *rpc.Question[Spec, Trace]
-	settle *rpc.Question[struct{}, struct{}]
-	begin  *rpc.Question[string, Trace]
-	end    *rpc.Question[ending, bool]
-	list   *rpc.Question[struct{}, []Trace]
-	read   *rpc.Question[string, *report]
-	claim  *rpc.Question[claim, struct{}]
+	start *rpc.Question[Spec, Trace]
+	drain *rpc.Question[struct{}, struct{}]
+	begin *rpc.Question[string, Trace]
+	end   *rpc.Question[ending, bool]
+	list  *rpc.Question[struct{}, []Trace]
+	read  *rpc.Question[string, *report]
+	claim *rpc.Question[claim, struct{}]
 
-	active  atomic.Pointer[[]*recording] // those that run or linger; nil: none
-	crowded atomic.Bool                  // recent is full
-	claimed atomic.Uint64                // the highest index in a claim, which this node may not have reached yet
-	serial  atomic.Uint32                // of the last message without a place
+	active     atomic.Pointer[[]*recording] // recordings that run or stopped less than linger ago; nil if none
+	recentFull atomic.Bool                  // recent is full
+	claimed    atomic.Uint64                // the highest stream position in a claim, which this node may not have reached yet
+	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex
 	recordings []*recording           // the oldest first; guarded by mu
-	recent     map[key]*Way           // that other nodes may yet claim; guarded by mu
-	expiring   container.FIFO[expiry] // of recent; guarded by mu
+	recent     map[key]*Way           // timelines that other nodes may still claim; guarded by mu
+	expiring   container.FIFO[expiry] // expiry times of recent, oldest first; guarded by mu
 }
 
-// Pool tells how many of the node's own transactions wait to be applied, and how many have been.
+// Pool returns how many of the node's own transactions wait to be applied, and how many have been applied.
 type Pool func() (waiting int, applied uint64)
 
-// New returns a Tracer, and defines its questions. Run must run beside it.
+// New returns a Tracer and registers its RPCs. The caller must also call Run.
 func New(members *rpc.Members, g *graph.Recorder, pool Pool) *Tracer {
-	t := &Tracer{members: members, graph: g, pool: pool, wakes: make(chan struct{}, 1), recent: map[key]*Way{}}
+	t := &Tracer{members: members, graph: g, pool: pool, wakes: pace.NewSignal(), recent: map[key]*Way{}}
 	t.start = rpc.Define(members, "trace.start", t.startHere)
-	t.settle = rpc.Define(members, "trace.settle", t.settleHere)
+	t.drain = rpc.Define(members, "trace.settle", t.drainHere)
 	t.begin = rpc.Define(members, "trace.begin", t.beginHere)
 	t.end = rpc.Define(members, "trace.end", t.endHere)
 	t.list = rpc.Define(members, "trace.list", t.listHere)
@@ -79,7 +80,7 @@ func (t *Tracer) Delete(ctx context.Context, name string) error {
 }
 
 func (t *Tracer) endAll(ctx context.Context, e ending) error {
-	answers, _ := t.end.All(ctx, &e) // on a silent node it ends when its time is over
+	answers, _ := t.end.All(ctx, &e) // on a node that does not answer, the trace ends when its time is over
 	if !slices.ContainsFunc(answers, func(found rpc.Answer[bool]) bool { return found.Value }) {
 		return ErrNotFound
 	}
@@ -131,7 +132,7 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 	return log, nil
 }
 
-// selfFirst moves this node's answer to the front, so that it counts where answers differ.
+// selfFirst moves this node's answer to the front, so that it takes precedence where answers differ.
 func selfFirst[A any](answers []rpc.Answer[A], self int) []rpc.Answer[A] {
 	if i := slices.IndexFunc(answers, func(a rpc.Answer[A]) bool { return a.Node == self }); i > 0 {
 		answers[0], answers[i] = answers[i], answers[0]

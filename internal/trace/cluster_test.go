@@ -145,7 +145,7 @@ func TestWarmUpWaitsForThePoolAndLeavesRoom(t *testing.T) {
 	inPair(t, func(p *pair) {
 		p.pooled.Store(1)
 		go p.a.Start(p.Context(), Spec{Name: "t", Type: "clientid", ClientID: "sub"})
-		time.Sleep(settleWithin / 2)
+		time.Sleep(drainTimeout / 2)
 		for range maxRecent {
 			p.pass("", "sub")
 		}
@@ -164,7 +164,7 @@ func TestABusyNodeThatLagsKeepsWhatWasClaimed(t *testing.T) {
 		late := Publication{Message: &replica.Message{Topic: "a"}, Index: 1}
 		p.a.Ordered(new(late))
 		time.Sleep(2 * claimEvery)
-		p.b.crowded.Store(true)
+		p.b.recentFull.Store(true)
 		p.b.Ordered(&late)
 		p.b.Delivery(&late, Client{ID: "sub"}).Mark(Queued, "")
 		if log := p.read("t", false); log.Count != 1 {

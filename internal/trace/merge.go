@@ -6,12 +6,14 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
 // maxSteps is more than a correct node reports of one message.
 const maxSteps = 5*2*maxReceivers + 4*maxEvents + 4
 
-// merge returns the messages of reports that were all made within some time, the oldest first.
+// merge combines the reports into messages, the oldest first. The reports were created at most the duration within apart.
 func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
 	ordered, messages := map[key][]part{}, []Message{}
@@ -41,7 +43,7 @@ func merge(reports []*report, within time.Duration) []Message {
 	return messages
 }
 
-// join makes one message of the parts of some nodes. The one that had it first gives the reference clock.
+// join combines several nodes' parts of one message. The node that took the earliest step provides the reference clock.
 func join(id string, parts []part, c *clocks) Message {
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node) })
 	m, reference := Message{ID: id, Index: parts[0].Key.Index}, parts[0].of
@@ -74,4 +76,59 @@ func join(id string, parts []part, c *clocks) Message {
 		}
 	}
 	return m
+}
+
+// drift returns how far two clocks may drift apart in the time d: 100 parts per million, as with cheap quartz crystals.
+func drift(d time.Duration) time.Duration { return d.Abs() / 10_000 }
+
+// sightings holds, by creator and sequence number, when events left a node or arrived there.
+type sightings map[int]map[uint64]time.Duration
+
+func (s sightings) add(at time.Duration, list ...graph.Sighting) {
+	for _, e := range list {
+		if s[e.Creator] == nil {
+			s[e.Creator] = map[uint64]time.Duration{}
+		}
+		s[e.Creator][e.Seq] = at - e.Before
+	}
+}
+
+// flight is the trip of an event from one node to another. Each time is relative to the report of the node that measured it.
+type flight struct{ left, arrived time.Duration }
+
+func flights(from, to *report) (list []flight) {
+	for seq, left := range from.Sightings[from.node] {
+		if arrived, ok := to.Sightings[from.node][seq]; ok {
+			list = append(list, flight{left, arrived})
+		}
+	}
+	return list
+}
+
+// clocks estimates the offsets between the times in different reports. No event arrives before it has left, so the fastest
+// event in each direction bounds the offset from one side, as the two packets of NTP do. The events that order a message
+// provide such measurements at the right moment, without extra traffic.
+type clocks struct {
+	within  time.Duration // maximum time between the creation of any two reports
+	flights map[[2]*report][]flight
+}
+
+// shift returns the offset that converts times of r, near the time at, to times of the reference, and its uncertainty.
+func (c *clocks) shift(r, reference *report, at time.Duration) (shift, uncertainty time.Duration) {
+	most, least := c.fastest(r, reference, at), -c.fastest(reference, r, at)
+	return (most + least) / 2, (most - least).Abs() / 2
+}
+
+// fastest returns the smallest apparent travel time of an event from one node to the other, allowing for drift up to the time
+// at.
+func (c *clocks) fastest(from, to *report, at time.Duration) time.Duration {
+	pair := [2]*report{from, to}
+	if _, known := c.flights[pair]; !known {
+		c.flights[pair] = flights(from, to)
+	}
+	least := c.within + drift(at)
+	for _, f := range c.flights[pair] {
+		least = min(least, f.arrived-f.left+drift(f.left-at))
+	}
+	return least
 }

@@ -25,8 +25,8 @@ type recording struct {
 	// Guarded by Tracer.mu.
 	from, until time.Time
 	ordered     map[key]*Way
-	unordered   map[key]*Way // refused, or still waiting
-	unclaimed   []key        // of ordered; the other nodes have not been told
+	unordered   map[key]*Way // messages that were refused, or still wait to be ordered
+	unclaimed   []key        // keys of ordered that still have to be claimed from the other nodes
 }
 
 func (r *recording) describe() Trace {
@@ -46,7 +46,8 @@ func (r *recording) stop() {
 	}
 }
 
-// keep adds a way that the trace selects, if it still takes any, and reports whether it has the way.
+// keep adds a timeline that the trace selects, unless the trace is full, stopped or warming up. It reports whether the trace
+// has the timeline.
 func (r *recording) keep(w *Way) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
@@ -63,7 +64,8 @@ func (r *recording) keep(w *Way) bool {
 	return true
 }
 
-// add adds the way of an ordered message. Nodes do not start at the same index, but all end up with the same messages: the first ones.
+// add adds the timeline of an ordered message. Beyond the limit it drops the latest message. So all nodes end up with the same
+// messages, although they start at different positions in the stream.
 func (r *recording) add(w *Way) {
 	r.ordered[w.key] = w
 	if len(r.ordered) > r.MaxMessages {
@@ -84,8 +86,8 @@ func (t *Tracer) named(name string) *recording {
 	return nil
 }
 
-// review stops and forgets the recordings whose time has come, and publishes the active ones. The caller holds mu.
-func (t *Tracer) review() {
+// updateActive stops and drops the recordings whose time is over, and updates Tracer.active. The caller holds mu.
+func (t *Tracer) updateActive() {
 	t.recordings = slices.DeleteFunc(t.recordings, func(r *recording) bool { return time.Since(r.until) > keptFor })
 	var active []*recording
 	for _, r := range t.recordings {
@@ -121,7 +123,7 @@ func (t *Tracer) endHere(_ context.Context, e *ending) (found bool, _ error) {
 	r.stop()
 	if e.Forget {
 		t.recordings = slices.DeleteFunc(t.recordings, func(other *recording) bool { return other == r })
-		t.review()
+		t.updateActive()
 	}
 	return true, nil
 }

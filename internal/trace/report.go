@@ -11,17 +11,17 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// report is what one node knows of a trace. All its times are elapsed time relative to Now, and so negative.
+// report is one node's data for a trace. Its times are relative to Now, and therefore negative.
 type report struct {
 	Trace     Trace     `json:"trace"`
 	Now       int64     `json:"now"` // ns since 1970, by the node's clock
 	Parts     []part    `json:"parts"`
 	Sightings sightings `json:"sightings"`
 
-	node int // set by who has asked
+	node int // the reporting member; set by the receiver
 }
 
-// part is a Way in a report.
+// part is the Timeline of one message in a report.
 type part struct {
 	Key     key          `json:"key"`
 	Content Content      `json:"content"`
@@ -34,14 +34,14 @@ type part struct {
 
 // readHere returns nil if this node does not have the trace.
 func (t *Tracer) readHere(_ context.Context, name *string) (*report, error) {
-	trace, ways, found := t.copyOf(*name)
+	trace, timelines, found := t.copyOf(*name)
 	if !found {
 		return nil, nil
 	}
 	now := time.Now()
 	r := &report{Trace: trace, Now: now.UnixNano(), Sightings: sightings{}}
 	r.Sightings.add(0, t.graph.Sightings(now)...)
-	for _, w := range ways {
+	for _, w := range timelines {
 		p, marks := part{Key: w.key, Content: w.content, Omitted: w.omitted}, slices.Clone(w.marks)
 		p.Content.Payload = trace.encode(w.payload)
 		for _, carrier := range w.events {
@@ -59,18 +59,18 @@ func (t *Tracer) readHere(_ context.Context, name *string) (*report, error) {
 	return r, nil
 }
 
-func (t *Tracer) copyOf(name string) (trace Trace, ways []Way, found bool) {
+func (t *Tracer) copyOf(name string) (trace Trace, timelines []Way, found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.named(name)
 	if r == nil {
 		return Trace{}, nil, false
 	}
-	ways = make([]Way, 0, len(r.ordered)+len(r.unordered))
+	timelines = make([]Way, 0, len(r.ordered)+len(r.unordered))
 	for _, w := range slices.AppendSeq(slices.Collect(maps.Values(r.ordered)), maps.Values(r.unordered)) {
-		ways = append(ways, *w)
+		timelines = append(timelines, *w)
 	}
-	return r.describe(), ways, true
+	return r.describe(), timelines, true
 }
 
 // marksOf returns the steps that an event has taken on this node.
@@ -94,7 +94,8 @@ func (t *Tracer) marksOf(v *graph.Vertex, index uint64) []mark {
 	return slices.DeleteFunc([]mark{seen, sent, decided, applied}, func(m mark) bool { return m.at.IsZero() })
 }
 
-// steps sorts marks, and finds how long each took: a delivery branches off the message's own steps, and so does the answer.
+// steps sorts marks by time and computes how long each step took. Each delivery, and the acknowledgement to the publisher, is
+// a separate branch: its steps do not count as predecessors of other steps.
 func steps(marks []mark, now time.Time) []Step {
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Or(a.at.Compare(b.at), a.kind.rank()-b.kind.rank()) })
 	list, last := make([]Step, len(marks)), map[*Delivery]time.Time{}

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// Client is a publisher or a receiver. What is not known is zero.
+// Client is a publisher or a subscriber. Unknown fields are zero.
 type Client struct {
 	ID      string
 	Address netip.Addr
@@ -21,12 +21,12 @@ type Client struct {
 type Publication struct {
 	Message *replica.Message
 	From    Client
-	Index   uint64 // 0: it has no place in the order
+	Index   uint64 // position in the ordered stream; 0 if it has none
 	Part    int    // how many messages the same transaction has published before it, such as wills
 	Way     *Way   // nil while the message is not followed
 }
 
-// key names an ordered message on all nodes, and any other on one node.
+// key identifies an ordered message on all nodes. For a message that is not ordered, it is only valid on one node.
 type key struct {
 	Index uint64 `json:"index"`
 	Tag   uint32 `json:"tag"` // tells the messages of one index apart
@@ -36,7 +36,8 @@ func (k key) compare(other key) int {
 	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag))
 }
 
-// key includes the topic since Part is not known when a stored message is delivered later.
+// key returns the message's key. It includes a hash of the topic, because Part is not known when a stored message is delivered
+// later.
 func (p *Publication) key() key {
 	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
 }
@@ -44,7 +45,7 @@ func (p *Publication) key() key {
 // On reports whether the Tracer wants to see messages. A nil Tracer never does.
 func (t *Tracer) On() bool { return t != nil && t.active.Load() != nil }
 
-// Received is told of a PUBLISH. It returns the message's way, or nil if no trace may want it.
+// Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can want it.
 func (t *Tracer) Received(m *replica.Message, from Client) *Way {
 	if !t.mayWant(m.Topic, from) {
 		return nil
@@ -55,14 +56,14 @@ func (t *Tracer) Received(m *replica.Message, from Client) *Way {
 	return p.Way
 }
 
-// Ordered is told of a message that has been applied. It sets p.Way if a trace may want it.
+// Ordered is called for each message that has been applied. It sets p.Timeline if a trace may want the message.
 func (t *Tracer) Ordered(p *Publication) {
 	if p.Way != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
 		t.offer(p, p.From)
 	}
 }
 
-// Delivery is told of a message for a client of this node. It returns nil unless the delivery is to be followed.
+// Delivery is called for each message to a client of this node. It returns nil unless the delivery is traced.
 func (t *Tracer) Delivery(p *Publication, to Client) *Delivery {
 	room := maxReceivers
 	for _, r := range t.actives() {
@@ -96,14 +97,14 @@ func (r *recording) selectsClient(c Client) bool {
 func (t *Tracer) mayWant(name string, from Client) bool {
 	for _, r := range t.actives() {
 		selected := r.selectsTopic(name) || r.selectsClient(from)
-		if selected && !r.stopped.Load() || (selected || r.Topic == "") && !t.crowded.Load() {
+		if selected && !r.stopped.Load() || (selected || r.Topic == "") && !t.recentFull.Load() {
 			return true
 		}
 	}
 	return false
 }
 
-// offer gives a message a way, and gives that to the traces that select its topic or the client.
+// offer gives a message a timeline, and adds that to the traces that select its topic or the client.
 func (t *Tracer) offer(p *Publication, c Client) {
 	var carrier *graph.Vertex
 	if p.Index != 0 {
@@ -111,7 +112,7 @@ func (t *Tracer) offer(p *Publication, c Client) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.place(p)
+	t.attachTimeline(p)
 	w, m := p.Way, p.Message
 	w.carriedBy(carrier)
 	if w.content.Topic == "" || p.From.ID != "" { // a hook may have changed the message since it was received
@@ -124,13 +125,13 @@ func (t *Tracer) offer(p *Publication, c Client) {
 	}
 }
 
-// place sets p.Way, and files it under the message's key. The caller holds mu.
-func (t *Tracer) place(p *Publication) {
+// attachTimeline sets p.Timeline, and stores it under the message's key. The caller holds mu.
+func (t *Tracer) attachTimeline(p *Publication) {
 	switch w := p.Way; {
 	case w == nil && p.Index == 0:
 		p.Way = &Way{tracer: t, key: key{Tag: t.serial.Add(1)}}
 	case w == nil:
-		p.Way = t.wayOf(p.key())
+		p.Way = t.timelineOf(p.key())
 		t.remember(p.Way)
 	case w.key.Index != p.Index: // it was received here, and is ordered now
 		waiting := w.key

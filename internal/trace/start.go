@@ -8,15 +8,15 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
-// A new trace warms up: it follows messages but keeps none. Otherwise a busy cluster would fill it with messages that were under way
-// already, whose first steps nobody has seen.
+// A new trace first warms up: it follows messages but keeps none. Otherwise a busy cluster would fill it with messages that
+// were already in flight, whose first steps were not recorded.
 const (
-	settleWithin = 2 * time.Second // for each node to apply what its pool had
-	settlePoll   = 20 * time.Millisecond
-	catchUp      = 250 * time.Millisecond // for the other nodes to apply that too
+	drainTimeout = 2 * time.Second // limit for each node to apply the transactions in its pool
+	drainPoll    = 20 * time.Millisecond
+	catchUp      = 250 * time.Millisecond // time for the other nodes to apply them too
 )
 
-// Start starts a trace on all nodes that answer, and returns when it keeps messages.
+// Start starts a trace on all nodes that answer, and returns after its warm-up.
 func (t *Tracer) Start(ctx context.Context, spec Spec) (Trace, error) {
 	if _, err := t.start.One(ctx, t.members.Self(), &spec); err != nil {
 		return Trace{}, err
@@ -27,7 +27,7 @@ func (t *Tracer) Start(ctx context.Context, spec Spec) (Trace, error) {
 	for _, a := range started {
 		nodes = append(nodes, a.Node)
 	}
-	t.settle.Each(ctx, nodes, func(int) *struct{} { return nil })
+	t.drain.Each(ctx, nodes, func(int) *struct{} { return nil })
 	trace, err := t.beginHere(ctx, &spec.Name)
 	t.begin.Each(ctx, nodes[1:], func(int) *string { return &spec.Name })
 	time.Sleep(catchUp)
@@ -56,23 +56,20 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 		t.recordings = slices.Delete(t.recordings, oldest, oldest+1)
 	}
 	r := &recording{Spec: *spec, addresses: spec.network(), ordered: map[key]*Way{}, unordered: map[key]*Way{}}
-	r.beginIn(2 * rpc.Timeout) // unless it is told to earlier
+	r.beginIn(2 * rpc.Timeout) // beginHere usually ends the warm-up earlier
 	t.recordings = append(t.recordings, r)
-	t.crowded.Store(false)
-	t.review()
-	select {
-	case t.wakes <- struct{}{}:
-	default:
-	}
+	t.recentFull.Store(false)
+	t.updateActive()
+	t.wakes.Raise()
 	return r.describe(), nil
 }
 
-// settleHere waits until as many transactions have left the pool as are in it now.
-func (t *Tracer) settleHere(ctx context.Context, _ *struct{}) (struct{}, error) {
+// drainHere waits until as many transactions have left the pool as are in it now.
+func (t *Tracer) drainHere(ctx context.Context, _ *struct{}) (struct{}, error) {
 	waiting, left := t.pool()
-	goal, end := left+uint64(waiting), time.Now().Add(settleWithin)
+	goal, end := left+uint64(waiting), time.Now().Add(drainTimeout)
 	for waiting > 0 && left < goal && time.Now().Before(end) && ctx.Err() == nil {
-		time.Sleep(settlePoll)
+		time.Sleep(drainPoll)
 		waiting, left = t.pool()
 	}
 	return struct{}{}, nil

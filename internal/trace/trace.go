@@ -1,3 +1,19 @@
+// Package trace follows messages through the cluster, and tells when each node took each step (docs/tracing.md).
+//
+// A trace is started on all nodes (start.go), and each node keeps its own recording (recording.go). While a trace runs, the
+// broker passes every message to the Tracer (select.go). A message that may be wanted gets a Timeline, on which the broker
+// marks its steps (timeline.go). Package graph supplies the steps of the event that carries it. To read a trace, a node
+// collects the reports of all nodes (report.go), estimates the offsets of their clocks, and sorts the steps by time
+// (merge.go).
+//
+// Only the node that a client is connected to knows the client's address and which messages it receives. So all nodes keep the
+// timelines of recent messages for a few seconds. The node that finds that a trace selects a message sends the others a claim,
+// which asks them to keep their timeline of it (claims.go).
+//
+// # Concurrency
+//
+// Everything is safe for use by many goroutines. Tracer.mu guards recordings and timelines. It is held for one message or one
+// bounded list, and no other lock is taken under it.
 package trace
 
 import (
@@ -49,10 +65,10 @@ type Log struct {
 	Silent   []rpc.Silent `json:"unanswered" jsonschema:"the nodes whose steps are missing"`
 }
 
-// Message is the way of one message through the cluster.
+// Message is the path of one message through the cluster.
 type Message struct {
 	ID    string `json:"id" jsonschema:"unique in the trace. It changes when the message is ordered"`
-	Index uint64 `json:"index,omitempty" jsonschema:"its place in the order. Missing if it was refused or still waits"`
+	Index uint64 `json:"index,omitempty" jsonschema:"its position in the order. Missing if it was refused or still waits"`
 	Content
 	At      time.Time    `json:"at" jsonschema:"the time of the first step, by the first of the clocks"`
 	Event   *graph.Event `json:"event,omitempty" jsonschema:"the event that carries it. /v1/graph?index= shows the events around it"`
@@ -90,7 +106,7 @@ const (
 	Pooled       Kind = "pooled"       // it has passed all checks, and waits in the pool
 	Packed       Kind = "packed"       // it is in an event
 	Sent         Kind = "sent"         // the event is signed and in the log, and leaves
-	Stored       Kind = "stored"       // the same on a node without peers
+	Stored       Kind = "stored"       // like Sent, in a single-node cluster
 	Arrived      Kind = "arrived"      // another node has received and verified the event
 	Decided      Kind = "decided"      // a round has ordered the event
 	Applied      Kind = "applied"      // the state machine has reached the event

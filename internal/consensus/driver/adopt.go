@@ -144,7 +144,7 @@ func (s *Snapshot) Anchor() [sha256.Size]byte {
 	slices.SortFunc(ids, func(a, b event.ID) int { return bytes.Compare(a[:], b[:]) })
 	b := make([]byte, 0, 1024+(len(ids)+len(s.Judges))*len(event.ID{}))
 	b = append(append(b, "foxmq snapshot"...), snapshotVersion)
-	b = s.appendCertain(b)
+	b = s.appendAnchored(b)
 	b = binary.AppendUvarint(b, uint64(len(ids)))
 	for i := range ids {
 		b = append(b, ids[i][:]...)

@@ -13,21 +13,21 @@ import (
 // them. It would then get the same events again and again. In these cases it gets the requested events, which it
 // certainly lacks, and their nearest ancestors.
 func (d *Driver) answer(peer int, m *event.Message) {
-	strange := d.misjudge(peer, m.Tips)
-	list := d.lacked(peer, m)
-	part := d.cut(list)
-	if len(part) < len(list) && (strange != members{} || part[0].handed.has(peer)) {
+	unknown := d.unknownChains(peer, m.Tips)
+	list := d.eventsToAnswer(peer, m)
+	part := d.fitMessage(list)
+	if len(part) < len(list) && (unknown != members{} || part[0].handed.has(peer)) {
 		slices.SortFunc(list, d.byNeed)
-		part = d.cut(list)
+		part = d.fitMessage(list)
 		slices.SortFunc(part, byIndex)
 	}
-	d.handOut(peer, part)
+	d.recordAnswer(peer, part)
 	d.sendEvents(peer, part)
 }
 
-// lacked returns the requested events and those ancestors that the peer is not known to have and was not sent recently,
+// eventsToAnswer returns the requested events and those ancestors that the peer is not known to have and was not sent recently,
 // parents first.
-func (d *Driver) lacked(peer int, m *event.Message) (list []*vertex) {
+func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	var wanted []*vertex
 	for _, id := range m.Want {
 		if v := d.window.byID[id]; v != nil {
@@ -36,7 +36,7 @@ func (d *Driver) lacked(peer int, m *event.Message) (list []*vertex) {
 		}
 	}
 	if slices.ContainsFunc(wanted, func(v *vertex) bool { return v.known.has(peer) }) {
-		d.window.relearn(peer, m.Tips)
+		d.window.resetKnown(peer, m.Tips)
 	}
 	d.walk(wanted, func(v *vertex) bool {
 		explicit := v.wanted == d.visit
@@ -52,8 +52,8 @@ func (d *Driver) lacked(peer int, m *event.Message) (list []*vertex) {
 	return list
 }
 
-// strange returns the creators of whose tips none is known here.
-func (d *Driver) strange(tips []event.Tip) (creators members) {
+// creatorsOfUnknownTips returns the creators for which all of the given tips are unknown to this node.
+func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 	for _, t := range tips {
 		if t.Creator < len(d.peers) {
 			creators.add(t.Creator)
@@ -80,8 +80,8 @@ func (d *Driver) byNeed(a, b *vertex) int {
 	return byIndex(b, a)
 }
 
-// cut returns the start of the list that fits into one message.
-func (d *Driver) cut(list []*vertex) []*vertex {
+// fitMessage returns the start of the list that fits into one message.
+func (d *Driver) fitMessage(list []*vertex) []*vertex {
 	size := 0
 	for i, v := range list {
 		size += sizeOf(v.event)
@@ -92,22 +92,22 @@ func (d *Driver) cut(list []*vertex) []*vertex {
 	return list
 }
 
-// handOut records events that are sent to a peer on request. A correct peer seldom requests an event twice: only if the
+// recordAnswer records events that are sent to a peer on request. A correct peer seldom requests an event twice: only if the
 // connection was lost, or if the event arrived too late or too early to be kept.
-func (d *Driver) handOut(peer int, list []*vertex) {
+func (d *Driver) recordAnswer(peer int, list []*vertex) {
 	p := &d.peers[peer]
 	for _, v := range list {
 		size := uint64(sizeOf(v.event))
 		p.handed += size
 		if v.handed.has(peer) {
-			p.again += size
+			p.repeated += size
 		}
 		v.handed.add(peer)
 	}
 }
 
-// Handed returns approximately how many bytes a peer was sent on request since the start, and how many of them it had
-// been sent before.
+// Handed returns approximately how many bytes a peer was sent on request since the start (all), and how many of them were
+// repeats (again).
 func (d *Driver) Handed(peer int) (all, again uint64) {
-	return d.peers[peer].handed, d.peers[peer].again
+	return d.peers[peer].handed, d.peers[peer].repeated
 }

@@ -22,7 +22,7 @@ func copies(seed uint64) (c *cluster, whole []*event.Event) {
 	c = newCluster(Config{
 		Members: g.Members,
 		Engine:  consensus.Config{CoinPeriod: g.CoinPeriod, RoundsKept: g.RoundsKept},
-		Limits:  Limits{MessageEvents: bulk, Branches: 100},
+		Limits:  Limits{MessageEvents: longAnswerEvents, Branches: 100},
 	}, 5*ms)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	for i, n := range c.nodes {
@@ -92,7 +92,11 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 		unknown []int // creators of an event that only node 3 has
 		bug     Mutation
 	}{{[]int{3}, NoMutation}, {[]int{1, 3}, NoMutation}, {[]int{0, 1, 2, 3}, NoMutation}, {[]int{3}, OldestFirst}} {
-		c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: bulk}, Mutation: test.bug}, 5*ms)
+		if test.bug != NoMutation && !consensus.MutationsBuilt {
+			t.Log("the planted bug needs -tags mutations")
+			continue
+		}
+		c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents}, Mutation: test.bug}, 5*ms)
 		c.cut = []bool{false, true, true, false}
 		replay(c.nodes[0], log)
 		replay(c.nodes[3], log[:len(log)*3/4])
@@ -100,7 +104,7 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 			tip := c.nodes[3].window.tips[creator][0]
 			replay(c.nodes[3], []*event.Event{makeEvent(t, event.Event{
 				Creator: creator, Seq: tip.event.Seq + 1, BirthRound: tip.event.BirthRound, Time: tip.event.Time + 1,
-				Parents: []event.Parent{claim(tip)},
+				Parents: []event.Parent{tip.event.AsParent()},
 			})})
 		}
 		c.connect(0)
@@ -124,14 +128,14 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 		c.submit(1, 1)
 		c.run(30 * ms)
 	}
-	c = newCluster(Config{Members: 4, Limits: Limits{MessageEvents: bulk, WaitingEvents: 2 * bulk}}, 5*ms)
+	c = newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
 	c.cut = []bool{false, true, true, false}
 	replay(c.nodes[0], log)
 	replay(c.nodes[3], log[:len(log)/10])
 	tip := c.nodes[3].window.tips[3][0]
 	replay(c.nodes[3], []*event.Event{makeEvent(t, event.Event{
 		Creator: 3, Seq: tip.event.Seq + 1, BirthRound: tip.event.BirthRound, Time: tip.event.Time + 1,
-		Parents: []event.Parent{claim(tip)},
+		Parents: []event.Parent{tip.event.AsParent()},
 	})})
 	c.connect(0)
 	c.run(20e9)

@@ -37,11 +37,11 @@ func TestEventsOfOthersHoldBackForAWhile(t *testing.T) {
 	if n.settle(); len(n.made) > 0 || n.State() != Behind {
 		t.Fatalf("it made %d events, and its state is %d", len(n.made), n.State())
 	}
-	n.Tick(2e9 + patience)
+	n.Tick(2e9 + stallTimeout)
 	if n.settle(); len(n.made) != 1 {
 		t.Errorf("a second later it made %d events", len(n.made))
 	}
-	n.Tick(2e9 + lostPatience)
+	n.Tick(2e9 + lostTimeout)
 	if n.State() != Lost {
 		t.Errorf("if that does not help its state is %d", n.State())
 	}
@@ -52,11 +52,11 @@ func TestPeersAheadHoldBack(t *testing.T) {
 	n := startAtWork()
 	n.Receive(1, fromAhead(t), 2e9)
 	n.Receive(2, fromAhead(t), 2e9)
-	n.Tick(2e9 + 2*patience)
+	n.Tick(2e9 + 2*stallTimeout)
 	if n.settle(); len(n.made) > 0 {
 		t.Fatalf("it made %d events", len(n.made))
 	}
-	n.Receive(2, &event.Message{Boot: true}, 2e9+3*patience)
+	n.Receive(2, &event.Message{Boot: true}, 2e9+3*stallTimeout)
 	if n.settle(); len(n.made) != 1 {
 		t.Errorf("when one of two has started again it made %d events", len(n.made))
 	}

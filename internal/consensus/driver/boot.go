@@ -3,6 +3,7 @@ package driver
 import (
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
@@ -10,32 +11,32 @@ const (
 	// bootGrace is how long, in ns, a node that could start keeps asking if a peer reports an own event of it that
 	// no peer has sent yet.
 	bootGrace = 2e9
-	// bootPatience is how many ns a node that cannot start waits without a decided round before its state is Lost.
-	bootPatience = 5e9
+	// bootTimeout is how many ns a node that cannot start waits without a decided round before its state is Lost.
+	bootTimeout = 5e9
 )
 
 // boot is the state of the observation phase after a start. The disk may be an old copy, so the node asks its peers for its
 // last event. If it reused that event's sequence number, it would fork.
 type boot struct {
-	active  bool  // observation is over
-	founded bool  // the cluster exists, or is to be founded without the absent members
-	grown   int64 // when this node first learned of events, or last received an own one; 0 if there are none
-	enough  int64 // since when enough peers have reported only own events that are held; 0 if they have not
-	heard   int64 // when the latest peer reported this node's chain for the first time
-	asked   int64 // since when enough peers have answered at all; 0 if they have not
-	due     int64 // when to check again
-	lost    bool
-	ready   bool         // observation would be over if the node were not held
-	last    *event.Event // the own event that was added to a peer's snapshot, not ancient and in no log; nil if none
-	told    event.ID     // the own event that a peer reported last
+	active       bool  // observation is over
+	founded      bool  // the cluster exists, or is to be founded without the absent members
+	eventSeenAt  int64 // when this node first learned of any event, or last received an own one; 0 if neither happened
+	enough       int64 // since when enough peers have reported only own events that are held; 0 if they have not
+	lastAnswerAt int64 // when the latest peer reported this node's chain for the first time
+	answeredAt   int64 // since when enough peers have answered at all; 0 if they have not
+	due          int64 // when to check again
+	lost         bool
+	ready        bool         // observation would be over if the node were not held
+	last         *event.Event // the own event that was added to a peer's snapshot, not ancient and in no log; nil if none
+	reported     event.ID     // the own event that a peer reported last
 
-	forgotten bool         // see Forgotten
+	forgotten bool         // the node has lost own events that it had sent
 	kept      *event.Event // the last own event that was known before peers sent any; nil until they do
 }
 
-// observe ends the observation phase once n−f nodes, this one included, have reported their tips of this node's chain and all
-// of these are held. If more than f nodes may have lost events, it waits a while for all members. A cluster is founded by all
-// members.
+// observe ends the observation phase once n−f nodes, this one included, have reported their tips of this node's chain, and
+// this node has all these tips. If more than f nodes may have lost events, it waits a while for all members. Founding a new
+// cluster needs all members.
 func (d *Driver) observe() {
 	b := &d.boot
 	b.ready, b.due = false, never
@@ -43,17 +44,17 @@ func (d *Driver) observe() {
 		return
 	}
 	answered, met := d.answers()
-	need := d.enough(answered)
-	if !d.whole() {
+	need := d.answersNeeded(answered)
+	if !d.hasLastOwn() {
 		met = 0
 	}
-	b.asked = since(b.asked, answered >= need, d.time)
+	b.answeredAt = since(b.answeredAt, answered >= need, d.time)
 	b.enough = since(b.enough, met >= need, d.time)
-	giveUp := max(b.asked, d.decidedAt) + bootPatience
-	b.lost = met < need && b.asked > 0 && d.time >= giveUp
-	start := max(b.enough+d.hesitation(answered, met), d.recovered(met))
+	giveUp := max(b.answeredAt, d.decidedAt) + bootTimeout
+	b.lost = met < need && b.answeredAt > 0 && d.time >= giveUp
+	start := max(b.enough+d.startDelay(answered, met), d.ownEventsDeadline(met))
 	if met < answered { // each peer counts once, so that none can delay the start for long
-		start = max(start, b.heard+bootGrace)
+		start = max(start, b.lastAnswerAt+bootGrace)
 	}
 	b.ready = met >= need && d.time >= start
 	switch {
@@ -73,28 +74,29 @@ func (d *Driver) answers() (answered, met int) {
 	for p := range d.peers {
 		if p != d.self && d.peers[p].answered {
 			answered++
-			met += d.met(p)
+			met += d.hasReportedTips(p)
 		}
 	}
 	return answered, met
 }
 
-// hesitation returns how many ns a node that could start keeps observing.
-func (d *Driver) hesitation(answered, met int) int64 {
+// startDelay returns how many ns a node keeps observing although it has enough answers to start.
+func (d *Driver) startDelay(answered, met int) int64 {
 	switch {
 	case met == len(d.peers):
 		return 0
 	case d.cfg.Unsure && d.booting() > d.faults:
 		return d.policy.Reunion
-	case met < answered, d.silent() && d.booting() > d.faults:
+	case met < answered, d.awaitsAnswer() && d.booting() > d.faults:
 		return bootGrace
 	}
 	return 0
 }
 
-// silent reports whether a connected peer has not answered yet. If the other nodes run on old copies of their disks,
-// that peer may still be reading one with more events. A node without own events does not run on a copy.
-func (d *Driver) silent() bool {
+// awaitsAnswer reports whether a connected peer has not answered yet. If the other nodes run on old copies of their disks, that peer
+// may still be reading a disk with more events. The result is false if this node has no own events, because then it was not
+// started from a copy.
+func (d *Driver) awaitsAnswer() bool {
 	return d.Own() != nil && slices.ContainsFunc(d.peers, func(p peer) bool { return p.connected && !p.answered })
 }
 
@@ -109,17 +111,17 @@ func (d *Driver) booting() int {
 	return count
 }
 
-// whole reports whether the last known own event is held.
-func (d *Driver) whole() bool {
+// hasLastOwn reports whether the last known own event is held.
+func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {
-		d.window.remember(e)
+		d.window.addAsLast(e)
 		d.boot.last, e = nil, nil
 	}
 	return e == nil || d.window.byID[e.ID()] != nil
 }
 
-// since returns the time since when a condition holds, or 0 if it does not. Was is the previous result.
+// since returns the time since which a condition has been true, or 0 if it is false. The argument was is the previous result.
 func since(was int64, holds bool, now int64) int64 {
 	switch {
 	case !holds:
@@ -130,8 +132,8 @@ func since(was int64, holds bool, now int64) int64 {
 	return was
 }
 
-// met returns 1 if every own event that the peer has reported is known or precedes a known one, otherwise 0.
-func (d *Driver) met(peer int) int {
+// hasReportedTips returns 1 if every own event that the peer has reported is known or precedes a known one, otherwise 0.
+func (d *Driver) hasReportedTips(peer int) int {
 	own := d.Own()
 	for _, t := range d.peers[peer].ownTips {
 		if d.window.byID[t.ID] == nil && (own == nil || t.Seq >= own.Seq && t.ID != own.ID()) {
@@ -156,7 +158,7 @@ func (d *Driver) start() {
 	}
 	c.first = c.seq + 1
 	c.changed = true
-	c.news = d.unseen()
+	c.unseen = d.unseen()
 }
 
 // unseen returns the creators of events that are not ancestors of the last own event.
@@ -180,8 +182,8 @@ func (d *Driver) unseen() members {
 // lastOwn returns this node's highest event, or nil if there is none. The order in which peers report own events does
 // not matter, because a peer that lags reports an earlier one.
 func (d *Driver) lastOwn() *vertex {
-	if v := d.window.byID[d.boot.told]; v != nil && d.cfg.Mutation == OwnTipByArrival {
-		return v
+	if consensus.MutationsBuilt && d.cfg.Mutation == OwnTipByArrival && d.window.byID[d.boot.reported] != nil {
+		return d.window.byID[d.boot.reported]
 	}
 	tips := d.window.tips[d.self]
 	if len(tips) == 0 {
@@ -204,9 +206,9 @@ func (d *Driver) Own() *event.Event {
 // Started reports whether the observation phase is over, so that the node may create events.
 func (d *Driver) Started() bool { return d.boot.active }
 
-// heardBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events,
-// so this node forgets which events it had and how far it was. What it echoed still counts, because those events exist.
-func (d *Driver) heardBoot(peer int, booting bool) {
+// recordBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events, so this
+// node forgets which events the peer had and which round it had reached. Its echoes still count, because those events exist.
+func (d *Driver) recordBoot(peer int, booting bool) {
 	p := &d.peers[peer]
 	if booting && !p.booting {
 		d.window.unmark(peer, true)

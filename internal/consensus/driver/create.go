@@ -20,19 +20,19 @@ type creator struct {
 	made       [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
 	seen       []*vertex       // by creator: the last of its events that was a parent of an own event
 	others     []*vertex       // the last result of otherParents
-	news       members         // creators of events that were inserted since the last own event
+	unseen     members         // creators of events that were inserted since the last own event
 	changed    bool            // events were inserted since the last preview
 	echoRound  int64           // highest round in which an own event sees witnesses of a supermajority
 	submitted  int64           // when the latest transaction was submitted, by this node's clock
 	opening    int64           // the latest round that an own event could open
-	openAt     int64           // since when it could, in the driver's own time
-	lingerTill int64           // until when that event has to wait, in the driver's own time
-	vain       int             // own events since a round was decided
+	openAt     int64           // when opening that round became possible, in the driver's own time
+	lingerTill int64           // until when the event that opens it has to wait, in the driver's own time
+	undecided  int             // number of own events since a round was last decided
 	batch      int             // transactions in the last own event that had any
 	median     int64           // median delay to the connected peers, in ns
-	breath     int64           // average interval between any two own events, in ns
-	interval   int64           // interval before an own event that advances neither the round nor its echo, in ns
-	pace       int64           // see SetPace
+	minAverage int64           // minimum average interval between own events of any kind, in ns
+	interval   int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
+	pace       int64           // lower bound on interval, set by SetPace
 	err        error           // why the last own event could not be created, nil if it was
 }
 
@@ -52,23 +52,23 @@ func (d *Driver) create() {
 		if !reason || !d.makeEvent(p) {
 			return
 		}
-		d.takeIn()
+		d.insertArrivals()
 	}
 }
 
 // mayCreate reports whether the node may create events at all. After a stale event, the caller must first submit its
 // transactions again, or newer transactions would overtake them.
 func (d *Driver) mayCreate() bool {
-	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.holdsBack() && d.double.Seq == 0
+	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
-// plan reports whether there is a reason to create an event: one of (a) to (d) in docs/consensus.md.
+// plan plans the next own event and reports whether there is a reason to create it: one of (a) to (d) in docs/consensus.md.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
-	if p, reason, taking := d.planTurn(); taking {
+	if p, reason, enabled := d.planRoundRobin(); enabled {
 		return p, reason
 	}
-	if d.time < d.breathes() {
+	if d.time < d.earliestCreation() {
 		return plan{}, false
 	}
 	payload, work := d.cfg.Source.Waiting(), d.window.unorderedEvents > 0
@@ -93,14 +93,14 @@ func (d *Driver) plan() (plan, bool) {
 	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // (a), (b)
 }
 
-// capped reports whether events of kinds (c) and (d) must wait because too many own events are unechoed. There are two
-// exceptions:
+// capped reports whether events of kinds (c) and (d) must wait because too many own events are not echoed yet. A peer echoes
+// an event by creating a descendant of it. There are two exceptions:
 //
 //   - If all payload is ordered, no peer has a reason to create events, so new payload must not wait for their echo.
 //   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise nodes that have all
 //     reached it would wait for each other for ever after a partition heals.
 func (d *Driver) capped() bool {
-	return d.window.unorderedEvents > 0 && d.creator.news.count()+1 < d.quorum &&
+	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum &&
 		d.unechoed() >= uint64(d.policy.MaxUnechoed)
 }
 
@@ -144,13 +144,13 @@ func (d *Driver) otherParents() []*vertex {
 // branch would become ancient.
 func (d *Driver) tipOf(creator int) *vertex {
 	seen := d.creator.seen[creator]
-	onBranch := seen != nil && !seen.ancient && !d.doubts()
+	onBranch := seen != nil && !seen.ancient && !d.stalled()
 	var best *vertex
 	for _, t := range d.window.tips[creator] {
 		if t.ancient || onBranch && !t.descends(seen) {
 			continue
 		}
-		if t = d.sound(t, seen); t == nil || t.ancient {
+		if t = d.latestInsertable(t, seen); t == nil || t.ancient {
 			continue
 		}
 		if best == nil || t.event.Seq > best.event.Seq {
@@ -160,7 +160,7 @@ func (d *Driver) tipOf(creator int) *vertex {
 	return best
 }
 
-// sound returns the latest event on the tip's chain that every node will soon be able to insert. The search ends at
+// latestInsertable returns the latest event on the tip's chain that every node will soon be able to insert. The search ends at
 // seen, if that is on the chain.
 //
 // An event may have a missing parent that became ancient only a few rounds ago. A node that has not decided those
@@ -170,11 +170,11 @@ func (d *Driver) tipOf(creator int) *vertex {
 // If no round is decided for a while, events of creators that have not forked are accepted anyway, because two nodes
 // that return from a partition could otherwise wait for each other. If more creators have forked than may be faulty,
 // this applies to all.
-func (d *Driver) sound(t, seen *vertex) *vertex {
-	if d.filled(t) || d.time >= d.decidedAt+d.distrust() && d.mayBeBelieved(t.event.Creator) {
+func (d *Driver) latestInsertable(t, seen *vertex) *vertex {
+	if d.gapsExpired(t) || d.time >= d.decidedAt+d.gapTimeout() && d.mayBuildOn(t.event.Creator) {
 		return t
 	}
-	for t != nil && t != seen && !t.gone && !d.filled(t) {
+	for t != nil && t != seen && !t.gone && !d.gapsExpired(t) {
 		t = t.selfParent
 	}
 	if t == nil || t.gone {
@@ -183,18 +183,20 @@ func (d *Driver) sound(t, seen *vertex) *vertex {
 	return t
 }
 
-// mayBeBelieved reports whether the creator has not forked, or more creators have forked than may be faulty.
-func (d *Driver) mayBeBelieved(creator int) bool {
+// mayBuildOn reports whether the creator has not forked, or more creators have forked than may be faulty.
+func (d *Driver) mayBuildOn(creator int) bool {
 	return d.window.branches(creator) <= 1 || d.window.forked() > d.faults
 }
 
-// filled reports whether the missing ancestors of an event have been ancient for long enough.
-func (d *Driver) filled(t *vertex) bool {
+// gapsExpired reports whether all missing ancestors of an event have been ancient for long enough that no node still waits for
+// them.
+func (d *Driver) gapsExpired(t *vertex) bool {
 	return t.chainGap < d.thresholds[0] && t.gap < d.thresholds[margin/2]
 }
 
-// distrust returns after how many ns without a decided round sound accepts such events: about ten one-way delays.
-func (d *Driver) distrust() int64 { return min(25*d.creator.interval, patience) }
+// gapTimeout returns after how many ns without a decided round own events may build on events with recently missing parents. It
+// is about ten one-way delays.
+func (d *Driver) gapTimeout() int64 { return min(25*d.creator.interval, stallTimeout) }
 
 // preview returns the engine's preview of an own event with these other-parents.
 func (d *Driver) preview(others []*vertex) consensus.Preview {
@@ -223,7 +225,7 @@ func (d *Driver) makeEvent(p plan) bool {
 	}
 	c.err = nil
 	c.seq = e.Seq
-	c.vain++
+	c.undecided++
 	c.batch = cmp.Or(e.Transactions(), c.batch)
 	c.made[e.Seq%uint64(len(c.made))] = d.time
 	for _, o := range p.others {
@@ -232,7 +234,7 @@ func (d *Driver) makeEvent(p plan) bool {
 	if p.preview.Echoes >= d.quorum {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
-	c.news = members{}
+	c.unseen = members{}
 	c.own = d.insert(e)
 	c.own.mine = true
 	d.push(c.own)
@@ -243,17 +245,17 @@ func (d *Driver) makeEvent(p plan) bool {
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
-	if d.engine.Alone() { // an engine that waits for votes is a round behind, and must be able to insert the event too
+	if d.engine.Alone() { // an engine without Config.Alone is one round behind, and must be able to insert the event too
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock
 	if c.own != nil {
-		e.Parents = append(e.Parents, claim(c.own))
+		e.Parents = append(e.Parents, c.own.event.AsParent())
 		e.Time = c.own.event.Time + 1
 		e.BirthRound = max(e.BirthRound, c.own.event.BirthRound)
 	}
 	for _, o := range others {
-		e.Parents = append(e.Parents, claim(o))
+		e.Parents = append(e.Parents, o.event.AsParent())
 		learned = max(learned, o.learned)
 		e.BirthRound = max(e.BirthRound, o.event.BirthRound)
 	}
@@ -282,28 +284,23 @@ func (d *Driver) seal(e *event.Event) error {
 	return d.cfg.Sign(e)
 }
 
-func claim(v *vertex) event.Parent {
-	e := v.event
-	return event.Parent{Creator: e.Creator, Seq: e.Seq, BirthRound: e.BirthRound, ID: e.ID()}
-}
-
 // createDue returns the earliest time at which an own event may be due, in the driver's own time.
 func (d *Driver) createDue() int64 {
 	c := &d.creator
 	work := d.window.unorderedEvents > 0
-	switch speaker := d.speaker(); {
+	switch next := d.nextCreator(); {
 	case len(d.ready.Stale) > 0:
 		return d.time
 	case !d.mayCreate():
 		return never
-	case speaker != nil:
-		return d.turnDue(speaker)
-	case work && c.changed: // (a) or (b) may have been delayed by breathes
-		return max(d.breathes(), c.lingerTill)
+	case next != nil:
+		return d.roundRobinDue(next)
+	case work && c.changed: // (a) or (b) may have been delayed by earliestCreation
+		return max(d.earliestCreation(), c.lingerTill)
 	case d.capped():
 		return never
-	case d.cfg.Source.Waiting(), work && c.news != members{} && len(d.otherParents()) > 0:
-		return max(c.last+d.spacing(), d.breathes(), c.lingerTill)
+	case d.cfg.Source.Waiting(), work && c.unseen != members{} && len(d.otherParents()) > 0:
+		return max(c.last+d.spacing(), d.earliestCreation(), c.lingerTill)
 	}
 	return never
 }

@@ -10,7 +10,7 @@ func TestNextTickWaitsForBreath(t *testing.T) {
 	n.answerBoot(ms, nil, 1, 2, 3)
 	n.settle()
 	c := &n.creator
-	c.made[c.seq%madeKept], c.breath, c.interval = n.time, 20*ms, ms
+	c.made[c.seq%madeKept], c.minAverage, c.interval = n.time, 20*ms, ms
 	c.made[(c.seq-1)%madeKept] = n.time
 	n.load.waiting = 1
 	due := n.NextTick()

@@ -99,15 +99,17 @@ func Incarnation(epoch, seq uint64) uint64 { return epoch<<40 + seq }
 
 // Policy controls when own events are created; see docs/consensus.md. Fields that are zero have their defaults.
 type Policy struct {
-	// MinInterval and MaxInterval bound, in ns, the interval before an own event that advances neither the round nor
-	// its echo. Within these bounds it is 0.45 times the measured one-way delay. Defaults 500 µs and 40 ms.
+	// MinInterval and MaxInterval bound, in ns, the interval before an own event that is not urgent: it neither opens a round
+	// nor is the first to see a supermajority of the round's witnesses. Within these bounds the interval is 0.45 times the
+	// measured one-way delay. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
-	// MaxBreath bounds, in ns, the average interval between own events of any kind. Within this bound it is a twelfth
-	// of the delay to the slowest connected peer, so that this peer can keep up; default 40 ms.
-	MaxBreath int64
+	// MaxAverageInterval bounds, in ns, the minimum average interval between own events of any kind. Within this bound that interval is
+	// a twelfth of the delay to the slowest connected peer, so that this peer can keep up; default 40 ms.
+	MaxAverageInterval int64
 	// MaxPayload is the limit passed to Source.Fill, in bytes; default 1 MiB.
 	MaxPayload int
-	// MaxUnechoed is how many own events may follow the last one that a supermajority has echoed; default 4.
+	// MaxUnechoed is how many own events may follow the last one that a supermajority has echoed, that is, used as an ancestor
+	// of their events; default 4.
 	MaxUnechoed int
 	// BusyTips and IdleTips are the intervals, in ns, at which tips are sent to a peer while there are new events and
 	// while there are none; defaults 500 ms and 2 s. Members' timers are offset by their index.
@@ -115,7 +117,8 @@ type Policy struct {
 	// Reunion is how many ns a node that is Unsure, or started with an empty disk, waits for all members before it
 	// starts without some; default 10 s.
 	Reunion int64
-	// Turn, unless it is 0, makes the node take turns with the other members, and wait so many ns for each (turns.go).
+	// RoundRobinWait, unless it is 0, makes members create events in round-robin order. It is how many ns the node waits for
+	// each member. See roundrobin.go.
 	Turn int64
 }
 
@@ -162,31 +165,31 @@ type Send struct {
 	Message *event.Message // immutable
 }
 
-// defaults of Policy and Limits.
+// Defaults of Policy and Limits.
 const (
-	defaultMinInterval   = 500e3
-	defaultMaxInterval   = 40e6
-	defaultMaxBreath     = 40e6
-	defaultMaxPayload    = 1 << 20
-	defaultMaxUnechoed   = 4
-	defaultBusyTips      = 500e6
-	defaultIdleTips      = 2e9
-	defaultReunion       = 10e9
-	defaultWaitingEvents = 4096
-	defaultWaitingBytes  = 64 << 20
-	defaultBranches      = 4
-	defaultCreatorEvents = 4096
-	defaultKeptEvents    = 65536
-	defaultKeptBytes     = 64 << 20
-	defaultMessageEvents = 512
-	defaultMessageBytes  = 2 << 20
+	defaultMinInterval        = 500e3
+	defaultMaxInterval        = 40e6
+	defaultMaxAverageInterval = 40e6
+	defaultMaxPayload         = 1 << 20
+	defaultMaxUnechoed        = 4
+	defaultBusyTips           = 500e6
+	defaultIdleTips           = 2e9
+	defaultReunion            = 10e9
+	defaultWaitingEvents      = 4096
+	defaultWaitingBytes       = 64 << 20
+	defaultBranches           = 4
+	defaultCreatorEvents      = 4096
+	defaultKeptEvents         = 65536
+	defaultKeptBytes          = 64 << 20
+	defaultMessageEvents      = 512
+	defaultMessageBytes       = 2 << 20
 )
 
 // withDefaults returns the policy with its zero fields filled in.
 func (p Policy) withDefaults() Policy {
 	p.MinInterval = cmp.Or(p.MinInterval, defaultMinInterval)
 	p.MaxInterval = cmp.Or(p.MaxInterval, defaultMaxInterval)
-	p.MaxBreath = cmp.Or(p.MaxBreath, defaultMaxBreath)
+	p.MaxAverageInterval = cmp.Or(p.MaxAverageInterval, defaultMaxAverageInterval)
 	p.MaxPayload = cmp.Or(p.MaxPayload, defaultMaxPayload)
 	p.MaxUnechoed = cmp.Or(p.MaxUnechoed, defaultMaxUnechoed)
 	p.BusyTips = cmp.Or(p.BusyTips, defaultBusyTips)
@@ -208,9 +211,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// margin is how many decided rounds a missing parent must have been ancient before own events build on its child. If an event
-// of another creator is in between, half the margin is enough, as that creator has waited too. Nodes decide a round at
-// different times; with the full margin, each could wait for the next.
+// margin is for how many decided rounds a missing parent must have been ancient before own events build on its child. If an
+// event of another creator is in between, half the margin is enough, because that creator has waited too. Nodes decide a round
+// at different times, so with the full margin each could end up waiting for the next.
 const margin = 4
 
 // never is a time that is not reached.
@@ -229,34 +232,34 @@ type Driver struct {
 	wall int64 // the latest time passed by the caller
 	time int64 // the driver's own monotonic time in ns
 
-	peers      []peer // by member; peers[self] is unused
-	window     *window
-	waiting    *waiting
-	arrivals   []arrival // events that can be inserted now
-	sweep      bool      // a round was decided, so waiting events have to be checked again
-	expired    *recentIDs
-	wants      wants
-	ahead      []uint64       // by creator: the highest birth round of any of its events
-	decidedAt  int64          // when a round was last decided, in the driver's own time
-	doubted    int64          // the value of decidedAt when refused events were last requested again
-	behindAt   int64          // since when the node is behind, in the driver's own time; 0 if it is not
-	wary       bool           // the node has been behind for a while without deciding a round
-	held       bool           // see Hold
-	flowing    int64          // when an event was last inserted, or none was waiting, in the driver's own time
-	thresholds [margin]uint64 // ancient thresholds after the latest decided rounds, the oldest first
-	idleAt     int64          // when there was last no payload to order, in the driver's own time
-	changes    uint64         // number of inserted events
-	visit      uint64         // number of traversals of the window
-	dropped    uint64
-	empty      bool   // this node's disk was empty or held only a peer's checkpoint
-	foreign    Double // the latest own event received that this process did not create
-	double     Double // the first own event that another running process created
-	keyInUse   bool   // another process has proved possession of this node's key
+	peers       []peer // by member; peers[self] is unused
+	window      *window
+	waiting     *waiting
+	arrivals    []arrival // events that can be inserted now
+	sweep       bool      // a round was decided, so waiting events have to be checked again
+	expired     *recentIDs
+	wants       wants
+	ahead       []uint64       // by creator: the highest birth round of any of its events
+	decidedAt   int64          // when a round was last decided, in the driver's own time
+	retriedFor  int64          // the value of decidedAt when refused events were last requested again
+	behindAt    int64          // since when the node is behind, in the driver's own time; 0 if it is not
+	stuckBehind bool           // the node has been behind for a while without deciding a round
+	held        bool           // the caller forbids creating events
+	progressAt  int64          // when an event was last inserted, or none was waiting, in the driver's own time
+	thresholds  [margin]uint64 // ancient thresholds after the latest decided rounds, the oldest first
+	idleAt      int64          // when there was last no payload to order, in the driver's own time
+	changes     uint64         // number of inserted events
+	visit       uint64         // number of traversals of the window
+	dropped     uint64
+	empty       bool   // this node's disk was empty or held only a peer's checkpoint
+	foreign     Double // the latest own event received that this process did not create
+	double      Double // the first own event that another running process created
+	keyInUse    bool   // another process has proved possession of this node's key
 
-	creator creator
-	turns   turns
-	boot    boot
-	ready   Ready
+	creator    creator
+	roundRobin roundRobin
+	boot       boot
+	ready      Ready
 }
 
 // New returns a driver without events. It observes first: it creates no event before enough peers have reported its last one.
@@ -295,8 +298,8 @@ func newDriver(cfg Config, engine *consensus.Engine) *Driver {
 	return d
 }
 
-// enter updates the driver's time. Every method that gets a time calls it first.
-func (d *Driver) enter(now int64) {
+// setTime updates the driver's time. Every method that gets a time calls it first.
+func (d *Driver) setTime(now int64) {
 	d.time += max(0, now-d.wall)
 	d.wall = now
 	if d.window.unorderedEvents == 0 {
@@ -306,15 +309,15 @@ func (d *Driver) enter(now int64) {
 
 // Connected tells the driver that messages can now be sent to the peer.
 func (d *Driver) Connected(peer int, now int64) {
-	d.enter(now)
+	d.setTime(now)
 	d.peers[peer].connected = true
 	d.setIntervals()
 	d.window.unmark(peer, false)
-	d.hope(peer)
-	d.listen(peer)
-	d.askAfresh(peer)
-	d.tellTips(peer)
-	d.act()
+	d.restartStrandedTimer(peer)
+	d.allowRequests(peer)
+	d.requestAllNow(peer)
+	d.sendTips(peer)
+	d.afterInput()
 }
 
 // Disconnected tells the driver that messages can no longer be sent to the peer.
@@ -327,27 +330,27 @@ func (d *Driver) Disconnected(peer int) {
 
 // Lost tells the driver that messages to the peer were dropped. The driver sends again what the peer still needs.
 func (d *Driver) Lost(peer int, now int64) {
-	d.enter(now)
+	d.setTime(now)
 	d.window.unmark(peer, false)
-	d.tellTips(peer)
+	d.sendTips(peer)
 }
 
 // Receive processes a message from a peer. The caller must have verified the signatures of its events. The driver keeps
 // references to the events, but not to the message.
 func (d *Driver) Receive(from int, m *event.Message, now int64) {
-	d.enter(now)
+	d.setTime(now)
 	if m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 { // a request has tips too, but its Boot flag means nothing
-		d.heardBoot(from, m.Boot)
+		d.recordBoot(from, m.Boot)
 	}
-	d.hearFounding(from, m)
+	d.recordFounding(from, m)
 	before := d.changes
-	d.recognize(m.Events)
-	d.hearAnswer(from, m.Events)
+	d.detectLostEvents(m.Events)
+	d.recordAnswered(from, m.Events)
 	for _, e := range m.Events {
 		d.receiveEvent(from, e)
 	}
-	if d.changes > before && d.long(m.Events) {
-		d.askOn(from)
+	if d.changes > before && d.isLongAnswer(m.Events) {
+		d.requestRest(from)
 	}
 	if len(m.Tips) > 0 || m.Answer {
 		d.receiveTips(from, m)
@@ -360,12 +363,12 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 		d.peers[from].handed += uint64(len(tips) * tipSize)
 		d.send(from, &event.Message{Tips: tips, Answer: true, Boot: !d.boot.active})
 	}
-	d.act()
+	d.afterInput()
 }
 
 // Submitted tells the driver that the Source has a new transaction.
 func (d *Driver) Submitted(now int64) {
-	d.enter(now)
+	d.setTime(now)
 	d.creator.submitted = d.wall
 	d.observe()
 	d.create()
@@ -373,22 +376,22 @@ func (d *Driver) Submitted(now int64) {
 
 // Tick runs the timers that have expired.
 func (d *Driver) Tick(now int64) {
-	d.enter(now)
+	d.setTime(now)
 	for p := range d.peers {
 		if d.time >= d.tipsDue(p) {
-			d.tellTips(p)
+			d.sendTips(p)
 		}
 	}
-	d.act()
+	d.afterInput()
 }
 
-// act does whatever has become possible after an input.
-func (d *Driver) act() {
+// afterInput does the work that an input has made possible: it starts the node, creates events and sends requests.
+func (d *Driver) afterInput() {
 	d.observe()
-	d.compare()
-	d.reconsider()
+	d.updateBehind()
+	d.retryWhenStalled()
 	d.create()
-	d.ask()
+	d.sendRequests()
 }
 
 // NextTick returns the time at which Tick has to be called, or 0 if no timer is set. It may be in the past. Any other call
@@ -404,7 +407,7 @@ func (d *Driver) NextTick() int64 {
 	return max(1, d.wall+due-d.time)
 }
 
-// SetPace sets a minimum, in ns, for the interval before own events that advance neither the round nor its echo. It lets the
+// SetPace sets a minimum, in ns, for the interval before own events that are not urgent (see Policy.MinInterval). It lets the
 // caller slow the node down to what the machine can handle.
 func (d *Driver) SetPace(ns int64) { d.creator.pace = ns }
 

@@ -193,11 +193,11 @@ func TestBootGoesOnFromTheLastOwnEvent(t *testing.T) {
 	if n.settle(); len(n.made) > 0 {
 		t.Fatal("it made an event before it had its last one")
 	}
-	n.Tick(ms + bootPatience)
+	n.Tick(ms + bootTimeout)
 	if n.Status().State != Lost {
 		t.Errorf("nobody hands out its last event, and its state is %d", n.Status().State)
 	}
-	n.Receive(1, &event.Message{Events: []*event.Event{last}}, 2*ms+bootPatience)
+	n.Receive(1, &event.Message{Events: []*event.Event{last}}, 2*ms+bootTimeout)
 	n.settle()
 	if len(n.made) != 2 || n.made[1].Seq != 2 || n.load.incarnation != 2 {
 		t.Errorf("it made %v of incarnation %d", n.made, n.load.incarnation)
@@ -218,7 +218,7 @@ func TestLostWhenNobodyHandsOutWhatItLacks(t *testing.T) {
 	if state := n.Status().State; state != Behind {
 		t.Errorf("at first its state is %d", state)
 	}
-	n.Tick(20e9 + lostPatience)
+	n.Tick(20e9 + lostTimeout)
 	if state := n.Status().State; state != Lost {
 		t.Errorf("at last its state is %d", state)
 	}
@@ -276,7 +276,7 @@ func TestNothingToDoIsNothingDone(t *testing.T) {
 func TestChildWaitsForItsParent(t *testing.T) {
 	parent := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: 5})
 	child := makeEvent(t, event.Event{
-		Creator: 2, Seq: 1, BirthRound: 1, Time: 6, Parents: []event.Parent{claim(&vertex{event: parent})},
+		Creator: 2, Seq: 1, BirthRound: 1, Time: 6, Parents: []event.Parent{parent.AsParent()},
 	})
 	n := start(4, 0)
 	n.Connected(2, ms)

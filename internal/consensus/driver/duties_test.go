@@ -213,7 +213,7 @@ func TestOneQuestionAtATime(t *testing.T) {
 	orphan := func() (lost, e *event.Event) {
 		lost = makeEvent(t, event.Event{Creator: 2, Seq: 1, BirthRound: 1, Time: now})
 		return lost, makeEvent(t, event.Event{
-			Creator: 1, Seq: 1, BirthRound: 1, Time: now, Parents: []event.Parent{claim(&vertex{event: lost})},
+			Creator: 1, Seq: 1, BirthRound: 1, Time: now, Parents: []event.Parent{lost.AsParent()},
 		})
 	}
 	var lost, e *event.Event
@@ -249,7 +249,7 @@ func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 			made++
 			lost = makeEvent(t, event.Event{Creator: 2, Seq: 1, BirthRound: 1, Time: made})
 			return lost, makeEvent(t, event.Event{
-				Creator: creator, Seq: 1, BirthRound: 1, Time: made, Parents: []event.Parent{claim(&vertex{event: lost})},
+				Creator: creator, Seq: 1, BirthRound: 1, Time: made, Parents: []event.Parent{lost.AsParent()},
 			})
 		}
 		for range 1000 {
@@ -286,7 +286,7 @@ func TestANewPeerIsAskedAtOnce(t *testing.T) {
 		made++
 		lost := makeEvent(t, event.Event{Creator: 3, Seq: 1, BirthRound: 1, Time: made})
 		n.Receive(1, &event.Message{Events: []*event.Event{makeEvent(t, event.Event{
-			Creator: 1, Seq: 1, BirthRound: 1, Time: made, Parents: []event.Parent{claim(&vertex{event: lost})},
+			Creator: 1, Seq: 1, BirthRound: 1, Time: made, Parents: []event.Parent{lost.AsParent()},
 		})}}, now)
 		return lost.ID()
 	}
@@ -313,7 +313,7 @@ func TestLargeEventsAreAskedOnFor(t *testing.T) {
 	for i := range uint64(40) {
 		e := event.Event{Creator: 1, Seq: i + 1, BirthRound: 1, Time: int64(i)}
 		if i > 0 {
-			e.Parents = []event.Parent{claim(&vertex{event: chain[i-1]})}
+			e.Parents = []event.Parent{chain[i-1].AsParent()}
 		}
 		if i < 39 {
 			e.Payload = event.AppendTransaction(nil, make([]byte, n.limits.MessageBytes/4))
@@ -345,7 +345,7 @@ func TestAnotherIsAskedOn(t *testing.T) {
 	n.settle()
 	lost := makeEvent(t, event.Event{Creator: 3, Seq: 1, BirthRound: 1, Time: 1})
 	n.hand(1, makeEvent(t, event.Event{
-		Creator: 2, Seq: 1, BirthRound: 1, Time: 2, Parents: []event.Parent{claim(&vertex{event: lost})},
+		Creator: 2, Seq: 1, BirthRound: 1, Time: 2, Parents: []event.Parent{lost.AsParent()},
 	}))
 	now, made := 2*ms, 0
 	var asked []int
@@ -364,7 +364,7 @@ func TestAnotherIsAskedOn(t *testing.T) {
 	}
 	for range 2 {
 		var much []*event.Event
-		for range bulk {
+		for range longAnswerEvents {
 			much = append(much, makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(made)}))
 			made++
 		}
@@ -383,7 +383,7 @@ func TestForgottenIsAskedForAgain(t *testing.T) {
 	n.settle()
 	far := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 9, Time: 5})
 	child := makeEvent(t, event.Event{
-		Creator: 2, Seq: 1, BirthRound: 9, Time: 6, Parents: []event.Parent{claim(&vertex{event: far})},
+		Creator: 2, Seq: 1, BirthRound: 9, Time: 6, Parents: []event.Parent{far.AsParent()},
 	})
 	n.hand(1, far)
 	n.hand(2, child)
@@ -418,7 +418,7 @@ func TestBranchThatOthersBuildOn(t *testing.T) {
 		t.Fatal("a branch beyond the cap was taken in")
 	}
 	child := makeEvent(t, event.Event{
-		Creator: 2, Seq: 1, BirthRound: 1, Time: 100, Parents: []event.Parent{claim(&vertex{event: late})},
+		Creator: 2, Seq: 1, BirthRound: 1, Time: 100, Parents: []event.Parent{late.AsParent()},
 	})
 	n.hand(2, child)
 	if r := n.hand(2, late); !slices.Equal(r.Persist, []*event.Event{late, child}) {
@@ -445,7 +445,7 @@ func TestBranchThatAPeerDecidedBy(t *testing.T) {
 		from  int
 		now   int64
 		taken bool
-	}{{2, 3 * ms, false}, {1, 2 * patience, false}, {2, 2 * patience, true}} {
+	}{{2, 3 * ms, false}, {1, 2 * stallTimeout, false}, {2, 2 * stallTimeout, true}} {
 		n.Receive(c.from, &event.Message{Events: []*event.Event{late}}, c.now)
 		if r := n.settle(); slices.Contains(r.Persist, late) != c.taken {
 			t.Errorf("from %d at %d: taken in: %v", c.from, c.now, r.Persist)
@@ -462,7 +462,7 @@ func TestVouchedBranchesAreBounded(t *testing.T) {
 	taken := 0
 	for i := range 100 {
 		e := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(i)})
-		n.Receive(2, &event.Message{Events: []*event.Event{e}}, 2*patience)
+		n.Receive(2, &event.Message{Events: []*event.Event{e}}, 2*stallTimeout)
 		taken += len(n.settle().Persist)
 	}
 	if most := defaultBranches + 4*defaultBranches; taken != most {
@@ -476,7 +476,7 @@ func TestRefusedAnswerIsNotAskedOn(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(2, ms)
 	var branches []*event.Event
-	for i := range defaultBranches + bulk {
+	for i := range defaultBranches + longAnswerEvents {
 		e := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(i)})
 		branches = append(branches, e)
 	}
@@ -510,7 +510,7 @@ func TestChainIsBounded(t *testing.T) {
 		n.hand(1, e)
 		e = makeEvent(t, event.Event{
 			Creator: 1, Seq: e.Seq + 1, BirthRound: 1, Time: int64(i) + 2,
-			Parents: []event.Parent{claim(&vertex{event: e})},
+			Parents: []event.Parent{e.AsParent()},
 		})
 	}
 	if s := n.Status(); s.Kept != 10 || s.Waiting > 20 {
@@ -548,7 +548,7 @@ func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 			if p.Creator == creator {
 				e.Seq = p.Seq + 1
 			}
-			e.Parents = append(e.Parents, claim(&vertex{event: p}))
+			e.Parents = append(e.Parents, p.AsParent())
 		}
 		made := makeEvent(t, e)
 		n.hand(1, made)

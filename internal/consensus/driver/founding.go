@@ -1,6 +1,9 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/consensus/event"
+import (
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
 
 // A node with an empty disk may belong to a new cluster. But it may also have lost its disk, as other members may have, while
 // the cluster's data is on a member that is down or has not sent it yet. If n−f nodes with empty disks founded a new cluster,
@@ -14,16 +17,17 @@ import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // founding reports whether this node observes with an empty disk and has not heard of an existing cluster.
 func (d *Driver) founding() bool {
-	return d.empty && !d.boot.active && !d.boot.founded && len(d.window.byID) == 0 && d.cfg.Mutation != FoundsWithQuorum
+	return d.empty && !d.boot.active && !d.boot.founded && len(d.window.byID) == 0 &&
+		(!consensus.MutationsBuilt || d.cfg.Mutation != FoundsWithQuorum)
 }
 
-// hearFounding records whether a peer's message shows that the cluster exists, or that the peer knows of none.
-func (d *Driver) hearFounding(from int, m *event.Message) {
+// recordFounding records whether a peer's message shows that the cluster exists, or that the peer knows of none.
+func (d *Driver) recordFounding(from int, m *event.Message) {
 	b := &d.boot
 	switch {
 	case len(m.Events) > 0, len(m.Tips) > 0:
 		b.founded = true
-		b.grown = since(b.grown, true, d.time)
+		b.eventSeenAt = since(b.eventSeenAt, true, d.time)
 	case m.Answer && !m.Boot: // the peer has started, so the cluster was founded but has no events yet
 		b.founded = true
 	case m.Answer:
@@ -47,15 +51,15 @@ func (d *Driver) absent() (members []int) {
 
 // Found lets the node found the cluster without the members in [Status].Absent.
 func (d *Driver) Found(now int64) {
-	d.enter(now)
+	d.setTime(now)
 	d.boot.founded = true
-	d.act()
+	d.afterInput()
 }
 
-// enough returns how many nodes, this one included, must have reported this node's chain without naming an event that is not
-// held. A node with an empty disk that has decided no round needs this from all that have answered: if one own event is
-// missing, all events before it are missing too, and the node needs a checkpoint.
-func (d *Driver) enough(answered int) int {
+// answersNeeded returns how many nodes, this one included, must have reported only own events that this node has. A node with an
+// empty disk that has decided no round needs this from all that have answered: if one own event is missing, all events before
+// it are missing too, and the node needs a checkpoint.
+func (d *Driver) answersNeeded(answered int) int {
 	need := len(d.peers) - d.faults
 	if d.empty && d.engine.Pending() == 1 {
 		return max(need, answered)
@@ -63,10 +67,10 @@ func (d *Driver) enough(answered int) int {
 	return need
 }
 
-// recovered returns the time until which a node with an empty disk waits for further own events before it starts.
-func (d *Driver) recovered(met int) int64 {
-	if !d.empty || d.boot.grown == 0 || met == len(d.peers) {
+// ownEventsDeadline returns the time until which a node with an empty disk waits for further own events before it starts.
+func (d *Driver) ownEventsDeadline(met int) int64 {
+	if !d.empty || d.boot.eventSeenAt == 0 || met == len(d.peers) {
 		return 0
 	}
-	return d.boot.grown + d.policy.Reunion
+	return d.boot.eventSeenAt + d.policy.Reunion
 }

@@ -7,37 +7,37 @@ import (
 )
 
 const (
-	// bulk is the number of events from which on a message counts as part of a longer answer instead of a push. A
-	// message that is at least half full counts as one too.
-	bulk = 16
+	// longAnswerEvents is the number of events at which a message counts as part of a long answer instead of a push. A message that is at
+	// least half full counts as one too.
+	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
 )
 
 // peer is what is known about a peer.
 type peer struct {
-	connected bool
-	booting   bool             // it is observing, according to its last message
-	answered  bool             // it has answered a message of this node with the Boot flag
-	empty     bool             // it reported on this connection that it knows no events
-	ownTips   []event.Tip      // this node's tips as the peer last reported them
-	reached   uint64           // highest birth round of the events that it sent, and so a round that it has reached
-	wants     int              // outstanding requests for events that it reported
-	unasked   bool             // some of its events were not requested because of maxWants
-	asked     int              // requests to it since its last answer
-	listens   int64            // when the next request is allowed even without an answer, in the driver's own time
-	echo      uint64           // highest own sequence number among the ancestors of its events
-	measured  uint64           // value of echo when the delay was last measured
-	delay     int64            // estimated one-way delay in ns
-	forks     uint64           // number of forks in its chain
-	handed    uint64           // bytes sent to it on request
-	again     uint64           // those of them that it had been sent before
-	hoped     uint64           // 1 + the value of Driver.changes when hope last restarted the timer for it
-	toldAt    int64            // when tips were last sent to it, in the driver's own time
-	told      uint64           // the value of Driver.changes at that time
-	out       []*event.Message // messages to send; events may still be added to the last one
-	outEvents int              // number of events in the last message
-	outBytes  int              // approximate size of the last message
+	connected       bool
+	booting         bool             // it is observing, according to its last message
+	answered        bool             // it has answered a message of this node with the Boot flag
+	empty           bool             // it reported on this connection that it knows no events
+	ownTips         []event.Tip      // this node's tips as the peer last reported them
+	reached         uint64           // highest birth round of the events that it sent, and so a round that it has reached
+	wants           int              // outstanding requests for events that it reported
+	unasked         bool             // some of its events were not requested because of maxWants
+	asked           int              // requests to it since its last answer
+	nextRequest     int64            // when the next request is allowed even without an answer, in the driver's own time
+	echo            uint64           // highest own sequence number among the ancestors of its events
+	measured        uint64           // value of echo when the delay was last measured
+	delay           int64            // estimated one-way delay in ns
+	forks           uint64           // number of forks in its chain
+	handed          uint64           // bytes sent to it on request
+	repeated        uint64           // the part of those bytes that it had been sent before
+	timerResetAt    uint64           // 1 + the value of Driver.changes when its connecting last restarted the timer of stranded
+	tipsSentAt      int64            // when tips were last sent to it, in the driver's own time
+	tipsSentChanges uint64           // the value of Driver.changes at that time
+	out             []*event.Message // messages to send; events may still be added to the last one
+	outEvents       int              // number of events in the last message
+	outBytes        int              // approximate size of the last message
 }
 
 // send adds a message to the next Ready.
@@ -71,11 +71,11 @@ func (d *Driver) sendEvents(to int, list []*vertex) {
 
 func sizeOf(e *event.Event) int { return eventOverhead + parentSize*len(e.Parents) + len(e.Payload) }
 
-// memory returns how many ns an event that was sent to the peer is assumed to have arrived: two round trips.
-func (d *Driver) memory(peer int) int64 { return min(max(4*d.peers[peer].delay, 20e6), 2e9) }
+// resendAfter returns for how many ns after sending an event to the peer this node does not send it again unasked: two round trips.
+func (d *Driver) resendAfter(peer int) int64 { return min(max(4*d.peers[peer].delay, 20e6), 2e9) }
 
 func (d *Driver) noteSent(v *vertex, to int) {
-	if d.time-v.sentAt > d.memory(to) {
+	if d.time-v.sentAt > d.resendAfter(to) {
 		v.sent = members{}
 	}
 	v.sent.add(to)
@@ -83,7 +83,7 @@ func (d *Driver) noteSent(v *vertex, to int) {
 }
 
 func (d *Driver) wasSent(v *vertex, to int) bool {
-	return v.sent.has(to) && d.time-v.sentAt <= d.memory(to)
+	return v.sent.has(to) && d.time-v.sentAt <= d.resendAfter(to)
 }
 
 // push sends an own event to every peer, preceded by those of its ancestors that the peer may have missed.
@@ -99,7 +99,7 @@ func (d *Driver) push(own *vertex) {
 // round trip ago. If there are too many, it returns none, and the peer has to request them.
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
-	old := d.time - 2*d.lateness(peer)
+	old := d.time - 2*d.lossTimeout(peer)
 	var missed []*vertex
 	visited := 0
 	d.walk(own.parents, func(v *vertex) bool {
@@ -139,13 +139,13 @@ func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 // Dropped returns the number of events that were dropped because of a limit since the start.
 func (d *Driver) Dropped() uint64 { return d.dropped }
 
-// long reports whether these events are part of a longer answer.
-func (d *Driver) long(events []*event.Event) bool {
+// isLongAnswer reports whether these events are part of a longer answer.
+func (d *Driver) isLongAnswer(events []*event.Event) bool {
 	size := 0
 	for _, e := range events {
 		size += sizeOf(e)
 	}
-	return len(events) >= bulk || size >= d.limits.MessageBytes/2
+	return len(events) >= longAnswerEvents || size >= d.limits.MessageBytes/2
 }
 
 func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
@@ -154,14 +154,14 @@ func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
 func (d *Driver) receiveTips(from int, m *event.Message) {
 	p := &d.peers[from]
 	if (m.Answer || d.empty) && !p.answered {
-		p.answered, d.boot.heard = true, d.time
+		p.answered, d.boot.lastAnswerAt = true, d.time
 	}
 	d.wantUnasked(from)
 	p.ownTips = p.ownTips[:0]
 	for _, t := range m.Tips {
 		if t.Creator == d.self && len(p.ownTips) < d.limits.Branches {
 			p.ownTips = append(p.ownTips, t)
-			d.boot.told = t.ID
+			d.boot.reported = t.ID
 		}
 		if v := d.window.byID[t.ID]; v != nil {
 			d.window.mark(v, from)
@@ -171,10 +171,10 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 	}
 }
 
-// tellTips sends this node's tips to the peer. While the node observes, it also asks for the peer's tips.
-func (d *Driver) tellTips(to int) {
+// sendTips sends this node's tips to the peer. While the node observes, it also asks for the peer's tips.
+func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
-	p.toldAt, p.told = d.time, d.changes
+	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes
 	d.send(to, &event.Message{Tips: d.window.allTips(), Boot: !d.boot.active})
 }
 
@@ -185,11 +185,11 @@ func (d *Driver) tipsDue(to int) int64 {
 		return never
 	}
 	period := d.policy.IdleTips
-	if p.told != d.changes || d.window.unorderedEvents > 0 || len(d.wants.list) > 0 || !d.boot.active {
+	if p.tipsSentChanges != d.changes || d.window.unorderedEvents > 0 || len(d.wants.list) > 0 || !d.boot.active {
 		period = d.policy.BusyTips
 	}
 	spread := int64((d.self*7 + to*3) % 16)
-	return p.toldAt + period + period*spread/64
+	return p.tipsSentAt + period + period*spread/64
 }
 
 // echo records that an event of the peer descends from the own event with this sequence number.

@@ -30,21 +30,21 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 		d.echoLate(e)
 		d.expire(id)
 	default:
-		d.place(arrival{e, from})
+		d.enqueue(arrival{e, from})
 	}
-	d.takeIn()
+	d.insertArrivals()
 }
 
-// place adds an event that is neither held nor ancient to the arrivals or, if it cannot be inserted yet, to the waiting
+// enqueue adds an event that is neither held nor ancient to the arrivals or, if it cannot be inserted yet, to the waiting
 // events.
-func (d *Driver) place(a arrival) {
+func (d *Driver) enqueue(a arrival) {
 	missing := d.missing(a.event)
 	if len(missing) == 0 && a.event.BirthRound <= d.engine.Pending() {
 		d.arrivals = append(d.arrivals, a)
 		return
 	}
 	for _, e := range d.waiting.add(a.event, a.from, missing) {
-		d.forgotten(e)
+		d.recordDropped(e)
 	}
 	if d.waiting.byID[a.event.ID()] == nil {
 		return
@@ -52,9 +52,9 @@ func (d *Driver) place(a arrival) {
 	d.wantAll(missing, a.from)
 }
 
-// forgotten records that a waiting event was dropped. If another event waits for it, it is requested again, on behalf
+// recordDropped records that a waiting event was dropped. If another event waits for it, it is requested again, on behalf
 // of the peer that sent that other event.
-func (d *Driver) forgotten(e *event.Event) {
+func (d *Driver) recordDropped(e *event.Event) {
 	d.dropped++
 	if children := d.waiting.children[e.ID()]; len(children) > 0 {
 		d.want(e.ID(), children[0].from, false)
@@ -87,8 +87,8 @@ func (d *Driver) lacks(e *event.Event, id event.ID) bool {
 	return false
 }
 
-// takeIn inserts the arrivals, then the events that waited for them, until no more can be inserted.
-func (d *Driver) takeIn() {
+// insertArrivals inserts the arrivals, then the events that waited for them, until no more can be inserted.
+func (d *Driver) insertArrivals() {
 	for {
 		for len(d.arrivals) > 0 {
 			a := d.arrivals[0]
@@ -97,7 +97,7 @@ func (d *Driver) takeIn() {
 			case a.event.BirthRound < d.window.ancient: // a round was decided since it arrived
 				d.expire(a.event.ID())
 			case d.refuses(a):
-				d.forgotten(a.event)
+				d.recordDropped(a.event)
 			default:
 				d.accept(a)
 				d.release(a.event.ID())
@@ -131,7 +131,7 @@ func (d *Driver) releaseIfReady(w *waiter) {
 func (d *Driver) sweepWaiting() {
 	for _, w := range d.waiting.all() {
 		switch {
-		case w.place < 0:
+		case w.index < 0:
 		case w.event.BirthRound < d.window.ancient:
 			d.waiting.remove(w)
 			d.expire(w.event.ID())
@@ -160,7 +160,7 @@ func (d *Driver) refuses(a arrival) bool {
 	if !tooMany && (!tooForked || d.vouched(a)) {
 		return false
 	}
-	wanters := d.waiting.wanters(e.ID(), e.Creator)
+	wanters := d.waiting.descendantCreators(e.ID(), e.Creator)
 	for c := range d.peers {
 		if wanters.has(c) && d.window.branches(c) <= 1 && d.window.recent[c] < d.limits.CreatorEvents {
 			return false
@@ -169,30 +169,30 @@ func (d *Driver) refuses(a arrival) bool {
 	return wanters.count() <= d.faults
 }
 
-// vouched reports whether a branch beyond the limit is accepted because another member than its creator has sent it.
-// This applies only if doubts is true: that member may have decided a round by means of this branch without any of its
-// own events descending from it, and the two nodes would wait for each other. Each member can vouch for as many
-// branches as a correct member may hold.
+// vouched reports whether a branch beyond the limit is accepted because a member other than its creator has sent it. This
+// applies only while ordering is stalled: that member may have decided a round by means of this branch although none of its
+// own events descends from it, and the two nodes would wait for each other. Each member can vouch for as many branches as a
+// correct member may hold.
 func (d *Driver) vouched(a arrival) bool {
-	return a.from != a.event.Creator && d.window.vouched[a.from] < d.limits.Branches*len(d.peers) && d.doubts()
+	return a.from != a.event.Creator && d.window.vouched[a.from] < d.limits.Branches*len(d.peers) && d.stalled()
 }
 
-// doubts reports whether no round was decided for a while although there is payload to order or a member is ahead.
-func (d *Driver) doubts() bool {
-	return d.time >= d.decidedAt+patience && (d.window.unorderedEvents > 0 || d.outrun())
+// stalled reports whether no round was decided for a while although there is payload to order or a member is ahead.
+func (d *Driver) stalled() bool {
+	return d.time >= d.decidedAt+stallTimeout && (d.window.unorderedEvents > 0 || d.memberAhead())
 }
 
-// reconsider requests all missing events at once when doubts becomes true. They may have been received and refused
+// retryWhenStalled requests all missing events at once when ordering becomes stalled. They may have been received and refused
 // several times, and would otherwise be requested at ever longer intervals.
-func (d *Driver) reconsider() {
-	if d.doubted != d.decidedAt && d.doubts() {
-		d.doubted = d.decidedAt
-		d.askAfresh(d.self)
+func (d *Driver) retryWhenStalled() {
+	if d.retriedFor != d.decidedAt && d.stalled() {
+		d.retriedFor = d.decidedAt
+		d.requestAllNow(d.self)
 	}
 }
 
-// outrun reports whether a member that has not forked is ahead of this node.
-func (d *Driver) outrun() bool {
+// memberAhead reports whether a member that has not forked is ahead of this node.
+func (d *Driver) memberAhead() bool {
 	for c, round := range d.ahead {
 		if round > d.engine.Pending() && d.window.branches(c) <= 1 {
 			return true
@@ -201,8 +201,8 @@ func (d *Driver) outrun() bool {
 	return false
 }
 
-// patience is after how many ns without a decided round a node reconsiders the events that it refused.
-const patience = 1e9
+// stallTimeout is the time, in ns, without a decided round after which a node reconsiders the events that it refused.
+const stallTimeout = 1e9
 
 // accept inserts an arrival and updates what is known about its creator and sender.
 func (d *Driver) accept(a arrival) {
@@ -217,10 +217,10 @@ func (d *Driver) accept(a arrival) {
 	d.window.mark(v, a.from)
 	d.noteTransit(a)
 	if a.event.Creator == d.self {
-		d.boot.grown = d.time
+		d.boot.eventSeenAt = d.time
 		d.checkAuthor(v, a.from)
 	}
-	d.creator.news.add(a.event.Creator)
+	d.creator.unseen.add(a.event.Creator)
 	d.echo(a.event.Creator, v.own)
 }
 
@@ -228,27 +228,27 @@ func (d *Driver) accept(a arrival) {
 func (d *Driver) insert(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.ready.Persist = append(d.ready.Persist, e)
-	d.consider(e)
+	d.insertIntoEngine(e)
 	return v
 }
 
 // admit adds an event to the window.
 func (d *Driver) admit(e *event.Event) *vertex {
-	d.noteTurn(e.Creator)
+	d.updateRoundRobin(e.Creator)
 	v := d.window.add(e, d.self)
-	v.learned, v.since, d.flowing = d.wall, d.time, d.time
+	v.learned, v.since, d.progressAt = d.wall, d.time, d.time
 	d.creator.changed = true
 	d.changes++
 	return v
 }
 
-// consider inserts an event into the engine.
-func (d *Driver) consider(e *event.Event) {
-	d.takeOver(d.engine.Insert(e))
+// insertIntoEngine inserts an event into the engine.
+func (d *Driver) insertIntoEngine(e *event.Event) {
+	d.handleDecided(d.engine.Insert(e))
 }
 
-// takeOver processes the rounds that the engine has decided.
-func (d *Driver) takeOver(rounds []consensus.Round) {
+// handleDecided processes the rounds that the engine has decided.
+func (d *Driver) handleDecided(rounds []consensus.Round) {
 	for _, r := range rounds {
 		s := r.Snapshot
 		r.Snapshot = nil
@@ -259,18 +259,18 @@ func (d *Driver) takeOver(rounds []consensus.Round) {
 			d.ready.Snapshots = append(d.ready.Snapshots, d.complete(*s, r.Ancient))
 		}
 	}
-	d.window.age(d.engine.Ancient())
+	d.window.expireAncient(d.engine.Ancient())
 }
 
 // decided updates the driver's state after a round was decided.
 func (d *Driver) decided(r consensus.Round) {
 	d.sweep = true
 	d.decidedAt = d.time
-	d.creator.vain = 0
+	d.creator.undecided = 0
 	d.ready.Ordered = append(d.ready.Ordered, r)
 	for i := range r.Events {
 		if v := d.window.byID[r.Events[i].Event.ID()]; v != nil {
-			d.window.settle(v)
+			d.window.markDone(v)
 		}
 	}
 	for _, e := range r.Stale {

@@ -11,9 +11,9 @@ import (
 // What a node finds out about its memory depends on what n−f members tell and hand out of its own chain.
 func TestMemory(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
-	kept := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{claim(&vertex{event: first})}})
+	kept := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
 	next := func(time int64) *event.Event {
-		return makeEvent(t, event.Event{Seq: 3, BirthRound: 1, Time: time, Parents: []event.Parent{claim(&vertex{event: kept})}})
+		return makeEvent(t, event.Event{Seq: 3, BirthRound: 1, Time: time, Parents: []event.Parent{kept.AsParent()}})
 	}
 	fork := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 7})
 	soon, later := next(2e9+unsynced), next(2e9+unsynced+1)
@@ -68,7 +68,7 @@ func TestMemory(t *testing.T) {
 // it is not too late.
 func TestMemoryBeforeTheFirstEvent(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
-	later := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{claim(&vertex{event: first})}})
+	later := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load})
 	replay(n, []*event.Event{first})
@@ -200,7 +200,7 @@ func testHeldNodeIsLost(t *testing.T, log []*event.Event) {
 		c.connect(i)
 	}
 	for range 4 {
-		c.run((bootPatience + 1e9) / 4)
+		c.run((bootTimeout + 1e9) / 4)
 		c.nodes[3].Disconnected(0)
 		c.nodes[3].Connected(0, c.now)
 	}

@@ -1,9 +1,12 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/consensus/event"
+import (
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
 
-// Mutation injects a known bug into a driver, for tests that verify that the simulator finds it. Each mutation is
-// checked in exactly one place.
+// Mutation selects a known bug to plant in a driver, so that tests can show that they detect it. It has no effect unless
+// consensus.MutationsBuilt is true. Each mutation is checked in exactly one place.
 type Mutation uint8
 
 // Available mutations.
@@ -14,10 +17,11 @@ const (
 	OldestFirst               // a peer that reports an unknown tip is always sent the oldest events of its creator's chain
 )
 
-// misjudge returns the creators of which the peer reported only unknown tips, unless the mutation is OldestFirst.
-func (d *Driver) misjudge(peer int, tips []event.Tip) members {
-	if d.cfg.Mutation != OldestFirst {
-		return d.strange(tips)
+// unknownChains returns the creators for which the peer reported only unknown tips. With the mutation OldestFirst it instead
+// forgets which events of such creators the peer has.
+func (d *Driver) unknownChains(peer int, tips []event.Tip) members {
+	if !consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst {
+		return d.creatorsOfUnknownTips(tips)
 	}
 	var unknown members
 	for _, t := range tips {

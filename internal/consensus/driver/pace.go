@@ -12,14 +12,14 @@ const (
 	firstDelay = 10e6
 	// maxDelay bounds a single measurement, because a peer that had no reason to create an event seems slow.
 	maxDelay = 1e9
-	// madeKept is for how many own events the creation time is kept. It limits how many may be in transit to a peer
-	// whose delay can still be measured.
+	// madeKept is the number of latest own events whose creation time is kept. The delay to a peer that lags by more events
+	// cannot be measured.
 	madeKept = 2048
 )
 
-// measure updates the estimated delay to a peer that has just echoed this own event for the first time. If the cluster
-// was idle in between, the peer may have had no reason to create an event, but it did before it received the next own
-// event.
+// measure updates the estimated delay to a peer that has just echoed the given own event for the first time. If the cluster
+// was idle in between, the peer may have had no reason to create an event until it received the next own event, so the delay
+// is only known to lie in a range.
 func (d *Driver) measure(peer int, own uint64) {
 	p, c := &d.peers[peer], &d.creator
 	if own <= p.measured || own > c.seq || c.seq-own >= madeKept || own < c.first {
@@ -44,13 +44,13 @@ func (d *Driver) measure(peer int, own uint64) {
 	d.setIntervals()
 }
 
-// slowest sets the minimum average interval between own events: the delay to the slowest connected peer, divided by
-// this number.
+// slowPeerDivisor determines the minimum average interval between own events, which is the delay to the slowest connected peer divided
+// by this number.
 //
 // An event of that peer has the birth round that was pending one delay ago, and arrives another delay later. If the
 // other members were close to each other and had decided all kept rounds by then, none of its events could ever be
 // ordered. A round takes two events of each member, so they decide at most this many rounds in the meantime.
-const slowest = 12
+const slowPeerDivisor = 12
 
 // setIntervals computes the intervals between own events from the delays to the connected peers; see Policy.
 func (d *Driver) setIntervals() {
@@ -67,25 +67,26 @@ func (d *Driver) setIntervals() {
 	}
 	d.creator.median = median
 	d.creator.interval = min(max(median*45/100, d.policy.MinInterval), d.policy.MaxInterval)
-	d.creator.breath = min(longest/slowest, d.policy.MaxBreath)
+	d.creator.minAverage = min(longest/slowPeerDivisor, d.policy.MaxAverageInterval)
 }
 
-// breathes returns when the next own event of any kind may be created: two events take at least two breaths. If many
-// events have not led to a decided round, the interval grows, so that the graph stays small until the cause is gone.
-func (d *Driver) breathes() int64 {
+// earliestCreation returns the earliest time for the next own event of any kind: any two events take at least twice the minimum
+// average interval. If many events have not led to a decided round, the interval grows, so that the graph stays small until
+// the cause is gone.
+func (d *Driver) earliestCreation() int64 {
 	c := &d.creator
-	at := c.made[(c.seq-1)%madeKept] + 2*c.breath
-	if c.vain > maxVain {
-		at = max(at, c.last+min((c.last-max(d.decidedAt, d.idleAt))/16, maxRest))
+	at := c.made[(c.seq-1)%madeKept] + 2*c.minAverage
+	if c.undecided > maxUndecided {
+		at = max(at, c.last+min((c.last-max(d.decidedAt, d.idleAt))/16, maxSlowInterval))
 	}
 	return at
 }
 
 const (
-	// maxVain is how many own events may follow a decided round before the interval grows.
-	maxVain = 32
-	// maxRest is the maximum interval then, in ns.
-	maxRest = 100e6
+	// maxUndecided is how many own events may follow a decided round before the interval grows.
+	maxUndecided = 32
+	// maxSlowInterval is the limit, in ns, up to which that interval grows.
+	maxSlowInterval = 100e6
 )
 
 // linger reports whether an event that would open a round should wait briefly for witnesses of the previous round that
@@ -102,7 +103,7 @@ func (d *Driver) linger(p consensus.Preview) bool {
 	if c.opening != p.Round {
 		c.opening, c.openAt = p.Round, d.time
 	}
-	wait, others := int64(0), d.lively()
+	wait, others := int64(0), d.activeMembers()
 	switch {
 	case p.Round > int64(d.engine.Pending())+2 && p.Electors < others:
 		wait = c.median / 2
@@ -113,8 +114,8 @@ func (d *Driver) linger(p consensus.Preview) bool {
 	return d.time < c.lingerTill
 }
 
-// lively counts the members, this node included, that took part in the latest rounds.
-func (d *Driver) lively() int {
+// activeMembers counts the members, this node included, that took part in the latest rounds.
+func (d *Driver) activeMembers() int {
 	n := 1
 	for p, round := range d.ahead {
 		if p != d.self && d.peers[p].connected && round > 0 && round+2 >= d.engine.Pending() {
@@ -124,15 +125,16 @@ func (d *Driver) lively() int {
 	return n
 }
 
-// spacing returns the minimum interval, in ns, before an event of kind (c) or (d).
-// A lone node only waits to sign once for many transactions, if they come in such numbers.
+// spacing returns the minimum interval, in ns, before an event of kind (c) or (d) in docs/consensus.md. A single-node cluster
+// waits only if that lets it sign once for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
 	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
 		return 0
 	}
-	return max(c.breath, c.interval, c.pace)
+	return max(c.minAverage, c.interval, c.pace)
 }
 
-// After an event with few transactions a lone node expects no more soon, and beside many the signature does not matter.
+// A single-node cluster does not wait after an event with fewer than fewTransactions, because it expects no more soon. Nor
+// does it wait after one with manyTransactions or more, because the signature is then a small part of the cost.
 const fewTransactions, manyTransactions = 4, 256

@@ -58,8 +58,8 @@ func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	return s
 }
 
-// Restore returns a driver that continues from a snapshot. Like that of New, it observes first. Restore returns an
-// error if the snapshot is inconsistent.
+// Restore returns a driver that continues from a snapshot. Like a new driver, it observes first. Restore returns an error if
+// the snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	cfg.Engine.Members = cfg.Members
 	engine, err := consensus.Restore(cfg.Engine, s.Snapshot)
@@ -67,7 +67,7 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 		return nil, fmt.Errorf("restore driver: %w", err)
 	}
 	d := newDriver(cfg, engine)
-	d.enter(now)
+	d.setTime(now)
 	d.empty = d.empty && !s.begins()
 	d.window.ancient = engine.Ancient()
 	for i := range d.thresholds {
@@ -78,29 +78,29 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 		if engine.Get(e.ID()) == nil || d.window.byID[e.ID()] != nil {
 			continue
 		}
-		v := d.hold(e)
+		v := d.addFromLog(e)
 		if i < len(s.Gaps) {
 			v.gap = s.Gaps[i]
 		}
 		if engine.Ordered(e.ID()) {
-			d.window.settle(v)
+			d.window.markDone(v)
 		}
 	}
-	d.takeOver(engine.Resume())
+	d.handleDecided(engine.Resume())
 	for _, e := range s.Last {
-		d.recall(e)
+		d.restoreLast(e)
 	}
 	return d, nil
 }
 
-// recall restores a creator's last event. If it is not ancient, it is this node's own event and was added to a peer's
+// restoreLast restores a creator's last event. If it is not ancient, it is this node's own event and was added to a peer's
 // snapshot. Its parents are then requested like those of any other event, and the chain cannot continue until they have
 // arrived or the event is ancient.
-func (d *Driver) recall(e *event.Event) {
+func (d *Driver) restoreLast(e *event.Event) {
 	switch {
 	case e.Creator >= len(d.peers) || d.window.byID[e.ID()] != nil:
 	case e.BirthRound < d.window.ancient:
-		d.window.remember(e)
+		d.window.addAsLast(e)
 	case e.Creator == d.self:
 		d.boot.last = e
 		d.receiveEvent(d.self, e)
@@ -115,7 +115,7 @@ func (d *Driver) recall(e *event.Event) {
 // own, because Replay relies on the order of the log and does not check that an event's parents are present. A node
 // that continues from a peer's snapshot must start a new log.
 func (d *Driver) Replay(events []*event.Event, now int64) {
-	d.enter(now)
+	d.setTime(now)
 	d.empty = d.empty && len(events) == 0
 	for _, e := range events {
 		id := e.ID()
@@ -123,14 +123,62 @@ func (d *Driver) Replay(events []*event.Event, now int64) {
 			continue
 		}
 		d.ahead[e.Creator] = max(d.ahead[e.Creator], e.BirthRound)
-		d.hold(e)
-		d.consider(e)
+		d.addFromLog(e)
+		d.insertIntoEngine(e)
 	}
 }
 
-// hold adds an event from the log to the window.
-func (d *Driver) hold(e *event.Event) *vertex {
+// addFromLog adds an event from the log to the window.
+func (d *Driver) addFromLog(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.echo(e.Creator, v.own)
 	return v
+}
+
+// RestoreAncient restores ancient events that the driver keeps for peers that lag. The events are older than those in the
+// snapshot and the log. They must be passed oldest first, in pieces of any size, after Replay and before any other method. The
+// driver keeps as many of the latest ones as Limits.KeptEvents and KeptBytes allow, and sends them to peers on request. They
+// produce no output in Ready.
+func (d *Driver) Recollect(events []*event.Event) {
+	for _, e := range events {
+		if e.Creator < len(d.peers) && e.BirthRound < d.window.ancient && d.window.byID[e.ID()] == nil {
+			d.window.addOlder(e)
+		}
+	}
+}
+
+// addOlder adds an ancient event. It must be older than all events passed to add, and newer than all passed to this method
+// before.
+func (w *window) addOlder(e *event.Event) {
+	v := &vertex{event: e, index: w.earlier, done: true, ancient: true}
+	w.earlier++
+	for i := range e.Parents {
+		p := w.byID[e.Parents[i].ID]
+		if p == nil {
+			continue
+		}
+		v.parents = append(v.parents, p)
+		if i == 0 && e.Seq > 1 && p.matches(&e.Parents[i]) {
+			v.selfParent = p
+		}
+	}
+	w.byID[e.ID()] = v
+	w.bytes += len(e.Payload)
+	if tips := w.tips[e.Creator]; len(tips) == 0 || tips[len(tips)-1].event.Seq < e.Seq {
+		w.addTip(v)
+	}
+	w.older.push(v)
+	w.trim()
+}
+
+// Forget drops the ancient events with a birth round up to the given one, and all restored from the old log, so that peers can
+// no longer fetch them. Each creator's last event stays. Forget produces no output in Ready.
+func (d *Driver) Forget(round uint64) {
+	w := d.window
+	for len(w.older.list) > 0 {
+		w.retire(w.older.pop())
+	}
+	for len(w.old.list) > 0 && w.old.list[0].event.BirthRound <= round {
+		w.retire(w.old.pop())
+	}
 }

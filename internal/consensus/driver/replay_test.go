@@ -112,7 +112,7 @@ func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	if again := n.Snapshot(); n.Own() != last || len(again.Last) != 1 || again.Last[0] != last {
 		t.Error("its last event is forgotten before it is held")
 	}
-	n.window.age(2)
+	n.window.expireAncient(2)
 	n.Tick(2 * ms)
 	if n.settle(); len(n.made) != 1 || n.made[0].Seq != 2 {
 		t.Errorf("it made %v", n.made)
@@ -146,8 +146,8 @@ func TestNewsOutlivesARestart(t *testing.T) {
 	}
 	replay(n, log)
 	n.answerBoot(1e12, nil, 1, 2)
-	if !n.creator.news.has(1) || !n.creator.news.has(2) || n.creator.news.count() != 2 {
-		t.Errorf("news of %d members", n.creator.news.count())
+	if !n.creator.unseen.has(1) || !n.creator.unseen.has(2) || n.creator.unseen.count() != 2 {
+		t.Errorf("news of %d members", n.creator.unseen.count())
 	}
 }
 

@@ -338,7 +338,7 @@ func (s *script) define(words []string) {
 	for k, word := range words[1:] {
 		switch parent := s.events[word]; {
 		case parent != nil:
-			e.Parents = append(e.Parents, claim(&vertex{event: parent}))
+			e.Parents = append(e.Parents, parent.AsParent())
 			e.BirthRound = max(e.BirthRound, parent.BirthRound)
 		case word == "born":
 			e.BirthRound = uint64(s.duration(words[k+2] + "ns"))

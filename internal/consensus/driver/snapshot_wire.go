@@ -34,8 +34,8 @@ func bad(format string, args ...any) error {
 //	the number of Events, then for each its gap and its wire form
 //	the number of events in Last, then the wire form of each
 func (s *Snapshot) Append(dst []byte) []byte {
-	dst = append(slices.Grow(dst, s.bulk()), snapshotVersion)
-	dst = s.appendCertain(dst)
+	dst = append(slices.Grow(dst, s.estimateSize()), snapshotVersion)
+	dst = s.appendAnchored(dst)
 	dst = binary.AppendUvarint(dst, uint64(len(s.Events)))
 	for i, e := range s.Events {
 		gap := uint64(0)
@@ -51,9 +51,9 @@ func (s *Snapshot) Append(dst []byte) []byte {
 	return dst
 }
 
-// bulk estimates the size of the encoded events in bytes, so that dst is allocated once.
-func (s *Snapshot) bulk() (bytes int) {
-	const overhead = 512 // of an event with four parents, and some
+// estimateSize estimates the size of the encoded events in bytes, so that dst is allocated once.
+func (s *Snapshot) estimateSize() (bytes int) {
+	const overhead = 512 // bytes besides the payload, for an event with four parents, rounded up
 	for _, e := range s.Events {
 		bytes += len(e.Payload) + overhead
 	}
@@ -63,8 +63,8 @@ func (s *Snapshot) bulk() (bytes int) {
 	return bytes
 }
 
-// appendCertain appends the fields before Events. They are covered by the anchor.
-func (s *Snapshot) appendCertain(dst []byte) []byte {
+// appendAnchored appends the fields before Events. They are covered by the anchor.
+func (s *Snapshot) appendAnchored(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, s.Round)
 	dst = binary.AppendUvarint(dst, uint64(s.Time))
 	for _, list := range [][]uint64{s.Births, s.Thresholds} {

@@ -37,8 +37,8 @@ const (
 	Waiting                // ready to create events, but held
 )
 
-// lostPatience is how many ns a node may be behind without deciding a round before its state is Lost.
-const lostPatience = 10e9
+// lostTimeout is how many ns a node may be behind without deciding a round before its state is Lost.
+const lostTimeout = 10e9
 
 // PeerStatus is what is known about a peer.
 type PeerStatus struct {
@@ -48,7 +48,7 @@ type PeerStatus struct {
 	Delay     int64  // estimated one-way delay in ns
 	Forks     uint64 // number of forks in its chain; a correct member has none
 	Handed    uint64 // approximate bytes sent to it on request
-	Again     uint64 // those of them that it had been sent before
+	Again     uint64 // the part of those bytes that it had been sent before
 }
 
 // Status returns the driver's current status.
@@ -69,7 +69,7 @@ func (d *Driver) Status() Status {
 		Dropped:   d.dropped,
 		Double:    d.double,
 		Foreign:   d.foreign.Seq > 0,
-		Memory:    d.remembers(),
+		Memory:    d.ownEventsStatus(),
 		Held:      d.held,
 		Ready:     d.boot.active || d.boot.ready,
 		Founding:  d.founding(),
@@ -77,7 +77,7 @@ func (d *Driver) Status() Status {
 	}
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
-			s.Peers[i] = PeerStatus{p.connected, p.booting, d.creator.seq - min(d.creator.seq, p.echo), p.delay, p.forks, p.handed, p.again}
+			s.Peers[i] = PeerStatus{p.connected, p.booting, d.creator.seq - min(d.creator.seq, p.echo), p.delay, p.forks, p.handed, p.repeated}
 		}
 	}
 	return s
@@ -92,7 +92,7 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= max(d.behindAt, d.decidedAt)+lostPatience:
+	case d.behindAt > 0 && d.time >= max(d.behindAt, d.decidedAt)+lostTimeout:
 		return Lost
 	case d.behind():
 		return Behind
@@ -100,4 +100,54 @@ func (d *Driver) State() State {
 		return Waiting
 	}
 	return Active
+}
+
+// behindRounds is the lead at which this node counts as behind: more than f creators must be that many rounds ahead.
+const behindRounds = 3
+
+// behind reports whether events show that at least one correct node is, or was, several rounds ahead.
+func (d *Driver) behind() bool {
+	n := 0
+	for _, round := range d.ahead {
+		if d.isAhead(round) {
+			n++
+		}
+	}
+	return n > d.faults
+}
+
+// isAhead reports whether a node that is deciding the given round is several rounds ahead.
+func (d *Driver) isAhead(round uint64) bool { return round >= d.engine.Pending()+behindRounds }
+
+// mustCatchUp reports whether the node has to catch up before it creates events, because its events would already be ancient to
+// the others.
+//
+// Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events
+// that the others lost, and no node would ever reach the rounds of these events. So if no round was decided for a while, a
+// peer only counts as ahead by the events that it has sent itself, until this node is no longer behind.
+func (d *Driver) mustCatchUp() bool { return d.behind() && (!d.stuckBehind || d.peersAhead()) }
+
+// peersAhead reports whether at least one correct peer has sent events that only a node several rounds ahead can have.
+func (d *Driver) peersAhead() bool {
+	n := 0
+	for p := range d.peers {
+		if d.isAhead(d.peers[p].reached) {
+			n++
+		}
+	}
+	return n > d.faults
+}
+
+// updateBehind records since when the node is behind, and whether it has been behind for a while without deciding a round.
+func (d *Driver) updateBehind() {
+	d.behindAt = since(d.behindAt, d.behind(), d.time)
+	if len(d.waiting.byID) == 0 {
+		d.progressAt = d.time
+	}
+	switch {
+	case d.behindAt == 0:
+		d.stuckBehind = false
+	case d.time >= max(d.behindAt, d.decidedAt)+stallTimeout:
+		d.stuckBehind = true
+	}
 }

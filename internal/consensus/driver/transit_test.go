@@ -26,7 +26,7 @@ func TestRequestsWaitForHeavyEvents(t *testing.T) {
 			if d.time += ms; d.time <= c.until {
 				d.noteTransit(arrival{e, c.from})
 			}
-			d.ask()
+			d.sendRequests()
 		}
 		if d.time != c.want {
 			t.Errorf("%s: requested after %d ms, want %d", name, d.time/ms, c.want/ms)

@@ -1,6 +1,8 @@
 package driver
 
 import (
+	"slices"
+
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -9,7 +11,7 @@ import (
 type waiter struct {
 	event *event.Event
 	from  int // the peer that sent it
-	place int // in its peer's heap; -1 once it waits no longer
+	index int // index in its peer's heap; -1 once it no longer waits
 }
 
 // waiting holds the events that wait. Each counts towards the limits of the peer that sent it.
@@ -17,17 +19,17 @@ type waiting struct {
 	limits   *Limits
 	byID     map[event.ID]*waiter
 	children map[event.ID][]*waiter // by parent that was not held when the child came, whether it is needed or not
-	peers    []farthest
+	peers    []peerWaiters
 }
 
-// Before implements queues.Item: the most distant future round comes first.
+// Before implements container.Item: the most distant future round comes first.
 func (w *waiter) Before(other *waiter) bool { return w.event.BirthRound > other.event.BirthRound }
 
-// Moved implements queues.Item.
-func (w *waiter) Moved(place int) { w.place = place }
+// Moved implements container.Item.
+func (w *waiter) Moved(index int) { w.index = index }
 
-// farthest has the waiters of one peer.
-type farthest struct {
+// peerWaiters holds the waiting events that one peer has sent.
+type peerWaiters struct {
 	list  container.Heap[*waiter]
 	bytes int
 }
@@ -37,7 +39,7 @@ func newWaiting(members int, limits *Limits) *waiting {
 		limits:   limits,
 		byID:     make(map[event.ID]*waiter),
 		children: make(map[event.ID][]*waiter),
-		peers:    make([]farthest, members),
+		peers:    make([]peerWaiters, members),
 	}
 }
 
@@ -62,18 +64,12 @@ func (w *waiting) add(e *event.Event, from int, missing []event.ID) (forgotten [
 // remove removes x.
 func (w *waiting) remove(x *waiter) {
 	h := &w.peers[x.from]
-	h.list.Remove(x.place)
+	h.list.Remove(x.index)
 	h.bytes -= len(x.event.Payload)
 	delete(w.byID, x.event.ID())
 	for i := range x.event.Parents {
 		id := x.event.Parents[i].ID
-		list := w.children[id]
-		for j, c := range list {
-			if c == x {
-				list = append(list[:j], list[j+1:]...)
-				break
-			}
-		}
+		list := slices.DeleteFunc(w.children[id], func(c *waiter) bool { return c == x })
 		if len(list) == 0 {
 			delete(w.children, id)
 		} else {
@@ -91,8 +87,8 @@ func (w *waiting) all() []*waiter {
 	return list
 }
 
-// wanters returns the creators, other than the event's own, of the waiting events that descend from the event.
-func (w *waiting) wanters(id event.ID, creator int) members {
+// descendantCreators returns the creators, other than the event's own, of the waiting events that descend from the event.
+func (w *waiting) descendantCreators(id event.ID, creator int) members {
 	var set members
 	seen := map[event.ID]bool{id: true}
 	stack := []event.ID{id}
@@ -110,4 +106,32 @@ func (w *waiting) wanters(id event.ID, creator int) members {
 		}
 	}
 	return set
+}
+
+// expiredLimit is the number of IDs kept of events that arrived too late.
+const expiredLimit = 4096
+
+// recentIDs is a set of the most recently added IDs.
+type recentIDs struct {
+	set  map[event.ID]bool
+	ring []event.ID // grows up to the limit
+	next int        // index in the ring that is overwritten next
+}
+
+func newRecentIDs() *recentIDs { return &recentIDs{set: make(map[event.ID]bool)} }
+
+func (r *recentIDs) has(id event.ID) bool { return r.set[id] }
+
+func (r *recentIDs) add(id event.ID) {
+	if r.set[id] {
+		return
+	}
+	if len(r.ring) < expiredLimit {
+		r.ring = append(r.ring, id)
+	} else {
+		delete(r.set, r.ring[r.next])
+		r.ring[r.next] = id
+		r.next = (r.next + 1) % expiredLimit
+	}
+	r.set[id] = true
 }

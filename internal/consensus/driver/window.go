@@ -3,6 +3,7 @@ package driver
 import (
 	"bytes"
 	"cmp"
+	"math/bits"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -13,7 +14,7 @@ type vertex struct {
 	event      *event.Event
 	index      uint64    // order of insertion; parents have a lower index
 	height     uint64    // more than that of its parents
-	passed     bool      // its creator has missed the turn after it
+	skipped    bool      // its creator was skipped in round robin after this event
 	selfParent *vertex   // nil if absent, removed, or not what the event claims
 	parents    []*vertex // those held when the event was inserted
 	learned    int64     // when it was inserted, by this node's clock
@@ -21,12 +22,12 @@ type vertex struct {
 	own        uint64    // highest sequence number of this node's chain among its ancestors, itself included
 	gap        uint64    // highest claimed birth round of a missing parent, its own or an ancestor's; 0 if none
 	chainGap   uint64    // like gap, but only for itself and its self-ancestors
-	firm       bool      // its creator had not forked, or such a creator's event descends from it
+	confirmed  bool      // its creator had not forked, or an event of a creator without forks descends from it
 	unordered  bool      // firm, has payload and is neither ordered nor ancient
-	settled    bool      // ordered or ancient
+	done       bool      // ordered or ancient
 	ancient    bool
 	mine       bool    // this process created it or an ancestor of it
-	vouched    bool    // the first event of a branch beyond the limit, accepted because of voucher
+	vouched    bool    // it starts a branch beyond the limit, and was accepted because voucher sent it
 	voucher    int     // the member that sent it
 	last       bool    // removed, except that it is kept as its creator's last event
 	gone       bool    // removed
@@ -67,7 +68,7 @@ type window struct {
 	next    uint64               // index of the next vertex
 	earlier uint64               // index of the next vertex added by recollect
 
-	unorderedEvents, unorderedBytes int // those with payload that wait for the order
+	unorderedEvents, unorderedBytes int // events with payload that are not ordered yet, and their payload bytes
 }
 
 // stackSize is the initial stack capacity of traversals. It is enough for most, and small enough to need no heap allocation.
@@ -145,12 +146,12 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	return v
 }
 
-// remember adds an ancient event only as its creator's last event, unless a later one is held.
-func (w *window) remember(e *event.Event) {
+// addAsLast adds an ancient event only as its creator's last event, unless a later one is held.
+func (w *window) addAsLast(e *event.Event) {
 	if tips := w.tips[e.Creator]; len(tips) > 0 && tips[len(tips)-1].event.Seq >= e.Seq {
 		return
 	}
-	v := &vertex{event: e, index: w.next, settled: true, ancient: true, last: true}
+	v := &vertex{event: e, index: w.next, done: true, ancient: true, last: true}
 	w.next++
 	w.byID[e.ID()] = v
 	w.bytes += len(e.Payload)
@@ -173,12 +174,12 @@ func (w *window) confirm(v *vertex) {
 	for len(stack) > 0 {
 		v = stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if v.gone || v.firm {
+		if v.gone || v.confirmed {
 			continue
 		}
-		v.firm = true
+		v.confirmed = true
 		stack = append(stack, v.parents...)
-		if v.event.Transactions() > 0 && !v.settled {
+		if v.event.Transactions() > 0 && !v.done {
 			v.unordered = true
 			w.unorderedEvents++
 			w.unorderedBytes += len(v.event.Payload)
@@ -272,9 +273,9 @@ func (w *window) landmarks() []event.Tip {
 // farthestLandmark is the maximum distance of a landmark from its tip, in events.
 const farthestLandmark = 256
 
-// settle records that the vertex no longer waits to be ordered.
-func (w *window) settle(v *vertex) {
-	v.settled = true
+// markDone records that the vertex no longer waits to be ordered.
+func (w *window) markDone(v *vertex) {
+	v.done = true
 	if v.unordered {
 		v.unordered = false
 		w.unorderedEvents--
@@ -282,12 +283,12 @@ func (w *window) settle(v *vertex) {
 	}
 }
 
-// age raises the ancient threshold and removes ancient events beyond the limits.
-func (w *window) age(ancient uint64) {
+// expireAncient raises the ancient threshold and removes ancient events beyond the limits.
+func (w *window) expireAncient(ancient uint64) {
 	for ; w.ancient < ancient; w.ancient++ {
 		for _, v := range w.byRound[w.ancient] {
 			v.ancient = true
-			w.settle(v)
+			w.markDone(v)
 			w.recent[v.event.Creator]--
 			if v.vouched {
 				w.vouched[v.voucher]--
@@ -320,7 +321,8 @@ func (w *window) trim() {
 	}
 }
 
-// Of the ancient events that all peers have, only so many are kept, for a peer that loses the end of its log.
+// spareEvents and spareBytes bound the ancient events that are kept although all peers have them. They serve a peer that loses
+// the end of its log.
 const spareEvents, spareBytes = 8192, 8 << 20
 
 // retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its data requests its own
@@ -364,9 +366,9 @@ func (w *window) mark(v *vertex, peer int) {
 	}
 }
 
-// relearn records that the peer has only these tips and their ancestors. It is called when the peer requests an event
+// resetKnown records that the peer has only these tips and their ancestors. It is called when the peer requests an event
 // that it was known to have, because it has lost its data or two processes run with its key.
-func (w *window) relearn(peer int, tips []event.Tip) {
+func (w *window) resetKnown(peer int, tips []event.Tip) {
 	for _, v := range w.byID { // the order does not matter: each is changed independently
 		v.known.remove(peer)
 	}
@@ -396,4 +398,24 @@ func (w *window) extendsTip(e *event.Event) bool {
 	}
 	p := w.byID[sp.ID]
 	return p != nil && p.matches(sp) && slices.Contains(w.tips[e.Creator], p)
+}
+
+// usualMembers is the initial capacity of short-lived slices with an element per member. Few clusters are larger. With a
+// constant capacity, the slices need no heap allocation.
+const usualMembers = 32
+
+// members is a set of address-book indices.
+type members [event.MaxMembers / 64]uint64
+
+func (s *members) add(i int)      { s[i/64] |= 1 << (i % 64) }
+func (s *members) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
+func (s *members) has(i int) bool { return s[i/64]&(1<<(i%64)) != 0 }
+
+// count returns the size of the set.
+func (s *members) count() int {
+	n := 0
+	for _, w := range s {
+		n += bits.OnesCount64(w)
+	}
+	return n
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// usualHead and usualParent are how many bytes of the canonical encoding an event hardly ever exceeds: without its
-// parents, and for each of them.
+// usualHead and usualParent are buffer size estimates for the canonical encoding, in bytes: for an event without its parents,
+// and for each parent.
 const usualHead, usualParent = 80, 48
 
 // version is the first byte of the canonical encoding.
@@ -21,7 +21,7 @@ var ErrMalformed = errors.New("malformed event")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 
-// Seal checks the event's shape, counts its transactions and computes its ID. The creator then signs the ID.
+// Seal checks that the event is well-formed, counts its transactions and computes its ID. The creator then signs the ID.
 func (e *Event) Seal(domain Domain) error {
 	if err := e.check(); err != nil {
 		return err
@@ -32,12 +32,12 @@ func (e *Event) Seal(domain Domain) error {
 	}
 	e.txs = txs
 	e.digest = sha256.Sum256(e.Payload)
-	e.id = identity(domain, e.appendHashed(make([]byte, 0, usualHead+usualParent*len(e.Parents))))
+	e.id = hashID(domain, e.appendHashed(make([]byte, 0, usualHead+usualParent*len(e.Parents))))
 	return nil
 }
 
-// identity hashes a canonical encoding.
-func identity(domain Domain, hashed []byte) ID {
+// hashID hashes a canonical encoding.
+func hashID(domain Domain, hashed []byte) ID {
 	h := sha256.New()
 	h.Write(domain[:])
 	h.Write(hashed)
@@ -66,8 +66,8 @@ func (e *Event) appendHashed(dst []byte) []byte {
 	return append(dst, e.digest[:]...)
 }
 
-// Append appends the wire form: the canonical encoding, with the signature and the payload itself behind it. The
-// event must be sealed or decoded.
+// Append appends the wire form: the canonical encoding, followed by the signature and the payload. The event must be sealed or
+// decoded.
 func (e *Event) Append(dst []byte) []byte { return append(e.appendHead(dst), e.Payload...) }
 
 // appendHead appends the wire form up to the payload.
@@ -77,13 +77,13 @@ func (e *Event) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(len(e.Payload)))
 }
 
-// Size returns how many bytes the wire form has, about.
+// Size returns the approximate size of the wire form in bytes.
 func (e *Event) Size() int {
 	return usualHead + usualParent*len(e.Parents) + len(e.Signature) + len(e.Payload)
 }
 
-// Decode reads one event in wire form from the start of b and returns it with the bytes behind it. It checks
-// the shape and computes the ID, but verifies no signature. The event keeps references into b.
+// Decode reads one event in wire form from the start of b and returns it with the remaining bytes. It checks that the event is
+// well-formed and computes the ID, but does not verify the signature. The event keeps references into b.
 func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{}
@@ -113,11 +113,11 @@ func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	if e.txs, err = countTransactions(e.Payload); err != nil {
 		return nil, nil, err
 	}
-	e.id = identity(domain, hashed)
+	e.id = hashID(domain, hashed)
 	return e, d.Rest, nil
 }
 
-// BirthRound returns the birth round of an event in wire form, of which nothing else is looked at.
+// BirthRound returns the birth round of an event in wire form, without decoding or checking the rest.
 func BirthRound(b []byte) (uint64, error) {
 	d := newDecoder(b)
 	if d.Byte() != version {
@@ -129,7 +129,7 @@ func BirthRound(b []byte) (uint64, error) {
 	return round, d.Err
 }
 
-// check holds everything about an event's shape that can be told without knowing its parents.
+// check returns an error if the event is malformed. It covers everything that can be checked without the parents.
 func (e *Event) check() error {
 	switch {
 	case e.Creator < 0 || e.Creator >= MaxMembers:
@@ -167,9 +167,7 @@ func (e *Event) check() error {
 	return nil
 }
 
-// Payload building and reading.
-
-// AppendTransaction appends one transaction to a payload, which consists of the parts.
+// AppendTransaction appends one transaction to a payload. The transaction is the concatenation of parts.
 func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 	size := 0
 	for _, part := range parts {
@@ -205,7 +203,7 @@ type decoder struct{ codec.Decoder }
 
 func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalformed)} }
 
-// count reads a number of things, at most limit.
+// count reads the length of a list, which must not exceed limit.
 func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 
 func (d *decoder) member() int { return d.count(MaxMembers - 1) }

@@ -1,5 +1,6 @@
-// Package event holds the signed event, the vertex of the hashgraph: its fields, its one canonical encoding,
-// its identity and its signature; and the messages in which peers hand events to each other.
+// Package event defines the signed event, which is a vertex of the hashgraph: its fields, canonical encoding, ID and
+// signature. It also defines what else members sign or send to each other: messages, checkpoint votes, recovery reports and
+// level promises.
 //
 // An event's identity is a hash over its canonical encoding and its cluster's domain. The signature is not part
 // of it: a signer chooses the ECDSA nonce, so two nodes may hold different valid signatures of one event, and nothing
@@ -22,7 +23,7 @@ const MaxPayload = 17 << 20
 // same keys signed in an earlier cluster.
 type Domain [sha256.Size]byte
 
-// ID names an event: SHA-256 over the domain and the canonical encoding. The zero ID names none.
+// ID identifies an event: SHA-256 over the domain and the canonical encoding. The zero ID means no event.
 type ID [sha256.Size]byte
 
 // String returns the first eight bytes in hex, enough for a log line.
@@ -31,8 +32,8 @@ func (id ID) String() string { return hex.EncodeToString(id[:8]) }
 // Signature is an ECDSA P-256 signature over an ID: r and s, 32 bytes each, big-endian, s in the lower half.
 type Signature [64]byte
 
-// Parent is what an event claims about a parent. The claim is hashed with the event; a link exists only if the
-// real parent matches all of it, which consensus decides, not the decoder.
+// Parent is an event's claim about one of its parents. The claim is hashed with the event. Consensus links the two events only
+// if the real parent matches every field; the decoder does not check that.
 type Parent struct {
 	Creator    int    // index in the address book
 	Seq        uint64 // the parent's sequence number
@@ -59,6 +60,9 @@ type Event struct {
 // ID returns the event's identity. The event must be sealed or decoded.
 func (e *Event) ID() ID { return e.id }
 
+// AsParent returns the claim with which a child refers to the event.
+func (e *Event) AsParent() Parent { return Parent{e.Creator, e.Seq, e.BirthRound, e.id} }
+
 // SelfParent returns the claimed self-parent, or nil for a creator's first event.
 func (e *Event) SelfParent() *Parent {
 	if e.Seq == 1 {
@@ -77,3 +81,17 @@ func (e *Event) OtherParents() []Parent {
 
 // Transactions returns the number of transactions in the payload.
 func (e *Event) Transactions() int { return e.txs }
+
+// Members is the number of members of a cluster: n in docs/consensus.md.
+type Members int
+
+// Faulty returns how many members may be Byzantine: f, which is less than a third.
+func (n Members) Faulty() int { return (int(n) - 1) / 3 }
+
+// Quorum returns the size of a supermajority: more than two thirds. Any two supermajorities share a correct member.
+func (n Members) Quorum() int { return 2*int(n)/3 + 1 }
+
+// Certifying returns how many equal votes certify a state. That is a supermajority, but at most n−1: a member that has lost
+// its disk cannot vote for the state that it wants to fetch. The result is more than f, so at least one of the votes is from a
+// correct member.
+func (n Members) Certifying() int { return max(1, min(n.Quorum(), int(n)-1)) }

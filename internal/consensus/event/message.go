@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 )
 
-// Limits of one message. A sender splits what is more.
+// Limits of one message. A sender splits larger amounts into several messages.
 const (
 	MaxMessage       = 32 << 20 // bytes
 	MaxMessageEvents = 4096
@@ -29,30 +29,31 @@ type Tip struct {
 	ID      ID
 }
 
-// Message is what one node says to a peer. All parts are optional.
+// Message is a gossip message from one node to a peer. All parts are optional.
 type Message struct {
-	// Events is a push, or an answer to Want: each event's parents come before it, or the peer is thought to
-	// know them.
+	// Events are pushed by the sender or answer a Want. Each event's parents come before it, unless the sender assumes that
+	// the receiver has them.
 	Events []*Event
 	// Want asks for these events and for those of their ancestors that Tips does not cover.
 	Want []ID
-	// Tips tells the sender's tips, by ascending creator, then ascending seq, then ID. The tips of the
-	// receiver's own creator are how a booting node learns its own highest event. Beside Want, events further down the
-	// chains follow, for a receiver that does not know a tip.
+	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just started learns its own
+	// last event from them. In a message with Want, some earlier events of each chain follow, in case the receiver does not
+	// know a tip.
 	Tips []Tip
-	// Votes tells how the states of some creators were after some rounds. Nobody has verified their signatures.
+	// Votes are members' checkpoint votes. Decoding does not verify their signatures.
 	Votes []Vote
-	// Boot says that the sender observes after a start. It is of account in messages that tell tips or answer. Unless
-	// the message is an answer, the sender waits for the receiver's tips, and the receiver answers with them at once.
+	// Boot means that the sender has just started and does not create events yet. It only counts in messages with Tips or
+	// Answer. Unless Answer is set too, it asks the receiver to reply with its tips at once.
 	Boot bool
-	// Answer says that Tips answers a Boot.
+	// Answer means that Tips is the reply to a message with Boot.
 	Answer bool
 }
 
 // Append appends the message's encoding.
 func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
 
-// Parts is Append that does not copy payloads of at least so many bytes. It returns the encoding in parts.
+// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads of least bytes or more
+// get a slice of their own and are not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 	last := m.append(dst, func(e *Event, dst []byte) []byte {
 		if len(e.Payload) < least {
@@ -93,7 +94,7 @@ func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []
 	return m.appendVotes(dst)
 }
 
-// appendVotes appends nothing if there are no votes, which the flags have told.
+// appendVotes appends the votes. If there are none it appends nothing, and flagVotes is not set.
 func (m *Message) appendVotes(dst []byte) []byte {
 	if len(m.Votes) == 0 {
 		return dst
@@ -125,7 +126,7 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(e.Payload) < len(b)/2 { // or it would keep all of the message as long as it is kept
+		if len(e.Payload) < len(b)/2 { // a small payload must not keep the whole message in memory
 			e.Payload = bytes.Clone(e.Payload)
 		}
 		m.Events = append(m.Events, e)

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// halfOrder is half of the P-256 group order: s must not exceed it. Of the two valid values s and order−s one
-// is thereby ruled out, and nobody without the key can make a second signature from a first.
+// halfOrder is half of the P-256 group order, and the maximum of s. Both s and order−s would be valid ECDSA; allowing only the
+// lower one keeps anybody without the key from deriving a second signature.
 var halfOrder = new(big.Int).Rsh(elliptic.P256().Params().N, 1)
 
 // Sign signs the sealed event with its creator's key.
@@ -23,11 +23,11 @@ func (e *Event) Sign(key *ecdsa.PrivateKey) (err error) {
 	return err
 }
 
-// Verify reports whether the signature is one of the event's creator, whose key it is given, in low-s form.
+// Verify reports whether the event was signed with the given key, in low-s form.
 func (e *Event) Verify(key *ecdsa.PublicKey) bool { return e.Signature.verify(key, e.id) }
 
-// sign signs a hash, in low-s form. The nonce is that of RFC 6979, which saves a third of the time: crypto/ecdsa derives it with
-// SHA-256, and a random one with SHA-512.
+// sign signs a hash, in low-s form. It uses the deterministic nonce of RFC 6979, which saves a third of the time: crypto/ecdsa
+// derives that nonce with SHA-256, but a random one with SHA-512.
 func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err error) {
 	der, err := key.Sign(nil, hash[:], crypto.SHA256)
 	if err != nil {
@@ -46,7 +46,7 @@ func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err err
 	return sig, nil
 }
 
-// verify reports whether the signature is one of the hash by the key, in low-s form.
+// verify reports whether the hash was signed with the given key, in low-s form.
 func (sig *Signature) verify(key *ecdsa.PublicKey, hash [sha256.Size]byte) bool {
 	r := new(big.Int).SetBytes(sig[:32])
 	s := new(big.Int).SetBytes(sig[32:])

@@ -15,8 +15,8 @@ type Vote struct {
 	Signature Signature
 }
 
-// votePrefix begins what a vote signs. An event's ID hashes something that begins with the domain, itself a hash, of
-// which nobody can make one that begins with these 24 bytes: so no vote's signature passes for an event's.
+// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the domain, which is a hash that
+// nobody can make begin with these 24 bytes. So a vote's signature is never valid for an event.
 const votePrefix = "foxmq checkpoint vote 1\n"
 
 // Sign signs the vote with its creator's key.
@@ -25,12 +25,12 @@ func (v *Vote) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	return err
 }
 
-// Verify reports whether the signature is one of the vote's creator, whose key it is given, in low-s form.
+// Verify reports whether the vote was signed with the given key, in low-s form.
 func (v *Vote) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return v.Signature.verify(key, v.hash(domain))
 }
 
-// hash returns what is signed. It holds no creator: the key stands for it.
+// hash returns the hash that is signed. It omits the creator, whom the key identifies.
 func (v *Vote) hash(domain Domain) [sha256.Size]byte {
 	b := make([]byte, 0, len(votePrefix)+len(domain)+8+len(v.Digest))
 	b = append(b, votePrefix...)
@@ -56,7 +56,7 @@ func (d *decoder) vote() (v Vote) {
 	return v
 }
 
-// votes reads the votes of a message that says that it has some.
+// votes reads the votes of a message in which flagVotes is set.
 func (d *decoder) votes() []Vote {
 	n := d.count(MaxMessageVotes)
 	if n == 0 {

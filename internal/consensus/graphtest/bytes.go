@@ -1,30 +1,29 @@
 package graphtest
 
 const (
-	headBytes = 3   // the cluster
-	stepBytes = 6   // the making of one event
-	maxSteps  = 160 // more take the oracle too long
+	headBytes = 3   // bytes that describe the cluster
+	stepBytes = 6   // bytes that describe one event
+	maxSteps  = 160 // more events would take the reference implementation too long
 )
 
 // FromBytes returns the graph that a byte string encodes. Every string is valid, so that a fuzzer can change any byte.
-// Zero bytes give the simplest graph: members create events in turn, each with the latest event of every other member
+// Zero bytes give the simplest graph: members create events in rotation, each with the latest event of every other member
 // as a parent.
 //
 // The first three bytes describe the cluster:
 //
 //	0  members, 1 to 7
 //	1  coin period, 3 to 6; rounds kept; how long a step lasts
-//	2  in each half a member that may be faulty; 15 is all of them
+//	2  two members that may be faulty, 4 bits each; 15 means all members
 //
 // Each event is described by six bytes:
 //
-//	0  how many members are passed over, and in the upper half how many steps later the event comes to the node
-//	   whose view this is
+//	0  low 4 bits: how many members are skipped; high 4 bits: the delay, in steps, until the event reaches the observer
 //	1  a bit for each member that gives no other-parent
 //	2  a bit for each member that gives an older event than its latest
 //	3  how much older; the state of the clock; transactions
 //	4  coin
-//	5  what a faulty member does to it, and in the upper half where or by how much
+//	5  low 4 bits: how a faulty member falsifies the event; high 4 bits: where or by how much
 //
 // Correct members only use parents that they could insert together with all ancestors, and set the birth round
 // accordingly. Their clocks may be wrong and their choice of parents unusual, because consensus must not depend on
@@ -39,24 +38,24 @@ func FromBytes(data []byte, open Open) *Graph {
 	p := newPlay(g, head[2], open)
 	p.tick = []int64{1e6, 0, 1, 1000}[head[1]/16%4]
 	for ; len(data) >= stepBytes && p.now < maxSteps; data = data[stepBytes:] {
-		p.act(decodeStep(data))
+		p.createEvent(decodeStep(data))
 	}
 	p.end()
 	return g
 }
 
-// step is how one event is made.
+// step describes how one event is created.
 type step struct {
 	skip   int
-	delay  int  // until it comes to the observer, in steps
-	others byte // a bit per member
-	older  byte // likewise
+	delay  int  // steps until the event reaches the observer
+	others byte // a bit for each member that provides an other-parent
+	older  byte // a bit for each member whose parent is not its latest event
 	back   int  // how many events before the latest the older ones are
 	clock  int
 	txs    int
 	coin   byte
 	lie    lie
-	extent int // of the lie
+	extent int // where or by how much the event is falsified
 }
 
 func decodeStep(b []byte) step {

@@ -36,7 +36,7 @@ type Drawn struct {
 	RoundsKept int
 	Names      map[event.ID]string
 
-	rows   [][]string // of events, or the one word snapshot
+	rows   [][]string // each row has events, or only the word "snapshot"
 	byName map[string]*event.Event
 	latest map[byte]*event.Event
 }
@@ -118,7 +118,7 @@ func (d *Drawn) run(cells []string, time int64, s Scene) error {
 	return nil
 }
 
-// event makes the event that a cell describes. Its transaction is its name, so no two are the same event.
+// event creates the event that a cell describes. Its name is its transaction, so that all events have different IDs.
 func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, string, error) {
 	head, parents, _ := strings.Cut(cell, ":")
 	head, coin := cutNumber(head, "!", 0)
@@ -134,7 +134,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	}
 	if sp != nil {
 		ev.Seq = sp.Seq + 1
-		ev.Parents = append(ev.Parents, claim(sp))
+		ev.Parents = append(ev.Parents, sp.AsParent())
 	}
 	others, err := d.parents(parents)
 	if err != nil {
@@ -154,7 +154,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	return ev, name, nil
 }
 
-// cutNumber cuts a number and the sign before it off the end of a head.
+// cutNumber removes a suffix such as "@2" from head and returns the number. Without that suffix it returns otherwise.
 func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	before, digits, found := strings.Cut(head, sign)
 	if !found {
@@ -162,16 +162,16 @@ func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	}
 	number, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil {
-		return head, otherwise // the sign stays, and no event has such a name
+		return head, otherwise // the suffix stays, so the caller rejects the name
 	}
 	return before, number
 }
 
-// parents reads what stands behind the colon.
+// parents parses the list of other-parents that follows the colon.
 func (d *Drawn) parents(text string) (parents []event.Parent, err error) {
 	for _, word := range strings.Split(text, ",") {
 		if p := d.byName[word]; p != nil {
-			parents = append(parents, claim(p))
+			parents = append(parents, p.AsParent())
 			continue
 		}
 		for _, letter := range []byte(word) {
@@ -179,7 +179,7 @@ func (d *Drawn) parents(text string) (parents []event.Parent, err error) {
 			if p == nil {
 				return nil, fmt.Errorf("no event %q above", word)
 			}
-			parents = append(parents, claim(p))
+			parents = append(parents, p.AsParent())
 		}
 	}
 	return parents, nil

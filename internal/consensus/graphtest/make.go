@@ -7,39 +7,33 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// epoch is the time of the first step, ns.
-const epoch = 1_000_000_000_000
+// startTime is the time of the first step, in ns.
+const startTime = 1_000_000_000_000
 
 // create makes the next event of a member.
 func (w *world) create(n *node) *event.Event {
 	ev := &event.Event{Creator: n.creator, Seq: 1, BirthRound: n.view.Pending(), Coin: byte(w.rng.Uint32())}
 	if sp := w.selfParent(n); sp != nil {
 		ev.Seq = sp.Seq + 1
-		ev.Parents = append(ev.Parents, claim(sp))
+		ev.Parents = append(ev.Parents, sp.AsParent())
 	}
 	for _, p := range w.otherParents(n) {
-		ev.Parents = append(ev.Parents, claim(p))
+		ev.Parents = append(ev.Parents, p.AsParent())
 	}
-	for _, p := range ev.Parents {
-		ev.BirthRound = max(ev.BirthRound, p.BirthRound)
-	}
+	ev.BirthRound = max(ev.BirthRound, leastBirthRound(ev))
 	ev.Time = w.stamp(n)
 	ev.Payload = w.payload()
 	if n.faulty {
 		w.lie(n, ev)
 	}
 	if err := ev.Seal(domain); err != nil {
-		panic("graphtest: " + err.Error()) // every plan makes events of a valid shape
+		panic("graphtest: " + err.Error()) // every plan creates well-formed events
 	}
 	for i := range ev.Signature { // consensus verifies none, and must not look at any
 		ev.Signature[i] = byte(w.rng.Uint32())
 	}
 	n.own = append(n.own, ev)
 	return ev
-}
-
-func claim(p *event.Event) event.Parent {
-	return event.Parent{Creator: p.Creator, Seq: p.Seq, BirthRound: p.BirthRound, ID: p.ID()}
 }
 
 // selfParent returns the self-parent of the next event, or nil for a first event. A faulty member may start a new branch.
@@ -55,12 +49,12 @@ func (w *world) selfParent(n *node) *event.Event {
 		return nil
 	}
 	if len(tips) == 0 {
-		return n.own[len(n.own)-1] // its newest waits for something, or went ancient
+		return n.own[len(n.own)-1] // its latest event is not inserted yet, or is ancient
 	}
 	return tips[w.rng.IntN(len(tips))]
 }
 
-// otherParents draws from the tips that the member knows, one a creator.
+// otherParents chooses at random among the tips that the member knows, at most one for each creator.
 func (w *world) otherParents(n *node) []*event.Event {
 	share := w.fewest + (1-w.fewest)*w.rng.Float64()
 	lone := w.rng.Float64() < w.lone
@@ -82,9 +76,9 @@ func (w *world) otherParents(n *node) []*event.Event {
 
 // stamp reads the member's clock.
 func (w *world) stamp(n *node) int64 {
-	now := epoch + int64(w.step)*w.clock + n.skew
+	now := startTime + int64(w.step)*w.clock + n.skew
 	if n.frozen {
-		now = epoch
+		now = startTime
 	}
 	n.last = max(n.last+1, now)
 	return n.last
@@ -121,7 +115,7 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 	case 1: // a birth round that is not the parent's
 		p.BirthRound = 1 + w.rng.Uint64N(ev.BirthRound)
 	case 2: // a time that is not after the self-parent's
-		ev.Time -= w.rng.Int64N(ev.Time - epoch + 1)
+		ev.Time -= w.rng.Int64N(ev.Time - startTime + 1)
 	case 3: // a parent that does not exist, long ago
 		if ancient := n.view.Ancient(); ancient > 1 {
 			p.ID[0]++
@@ -134,11 +128,7 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 
 // misdateEvent draws a birth round from the lowest that the parents allow to two beyond the pending one.
 func (w *world) misdateEvent(ev *event.Event) {
-	least := uint64(1)
-	for _, p := range ev.Parents {
-		least = max(least, p.BirthRound)
-	}
-	ev.BirthRound = least
+	ev.BirthRound = leastBirthRound(ev)
 	if w.rng.IntN(2) == 0 {
 		ev.BirthRound += w.rng.Uint64N(3)
 	}

@@ -10,27 +10,27 @@ type plan struct {
 	roundsKept int
 	events     int
 
-	fewest   float64 // the least share of the others' tips that an event takes as parents, 0 to 1
+	fewest   float64 // minimum share of the other members' tips that an event takes as parents, 0 to 1
 	lone     float64 // probability of an event with at most one other-parent
-	delay    int     // longest way of an event from its creator to another member, in steps
-	lockstep bool    // members take turns instead of coming at random
+	delay    int     // maximum delay of an event from its creator to another member, in steps
+	lockstep bool    // members create events in round-robin order instead of at random
 	halves   float64 // probability that an event takes parents of its creator's own half of the members only
-	far      int     // how much longer the way to the other half is, in steps
+	far      int     // additional delay to the other half, in steps
 
-	silent int // members that never speak
-	slow   int // members whose events mostly stay with them for long
-	late   int // for how long, in steps
+	silent int // members that never create events
+	slow   int // members that send most of their events late
+	late   int // maximum additional delay of a slow member, in steps
 
-	faulty     int     // members that do what follows
+	faulty     int     // Byzantine members; the next five fields say what they do
 	fork       float64 // probability that a faulty member starts another branch
-	branches   int     // at most so many
+	branches   int     // maximum number of branches
 	deep       int     // how far below its tip a branch may start, in events
 	fabricate  float64 // probability of a claim about a parent that is not true
 	misdate    float64 // probability of a birth round that is not the pending one
 	clock      int64   // ns per step
-	skew       int64   // of the members' clocks, ns
+	skew       int64   // maximum offset of a member's clock, in ns
 	frozen     float64 // share of the members whose clock stands still
-	commonView bool    // all members share one idea of the pending round, to save time
+	commonView bool    // all members use the observer's pending round, to save time
 }
 
 // kinds are the kinds of graphs. Each modifies the default plan. Its weight is its relative frequency.
@@ -86,7 +86,7 @@ var kinds = []struct {
 	}},
 }
 
-// draw makes the plan of a seed: every 200th a long graph, every 500th one of many members.
+// draw generates the plan of a seed. Every 200th seed gives a long graph, and every 500th a large cluster.
 func draw(rng *rand.Rand, seed uint64) plan {
 	p := plan{
 		members:    members(rng),
@@ -150,7 +150,7 @@ func members(rng *rand.Rand) int {
 	return []int{1, 2, 3, 4, 4, 4, 4, 4, 5, 5, 6, 7}[rng.IntN(12)]
 }
 
-// upTo draws from 1 to most; 0 if most is.
+// upTo returns a random number from 1 to most, or 0 if most is less than 1.
 func upTo(rng *rand.Rand, most int) int {
 	if most < 1 {
 		return 0

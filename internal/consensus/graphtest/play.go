@@ -9,13 +9,13 @@ import (
 // play generates a graph step by step, as directed by its caller.
 type play struct {
 	*Graph
-	now      int   // step
-	tick     int64 // how long it lasts, ns
-	turn     int   // whose it is
+	now      int   // the current step
+	tick     int64 // duration of a step, in ns
+	next     int   // the member that creates the next event
 	authors  []*author
 	byID     map[event.ID]*event.Event
 	observer *Intake
-	late     [16][]*event.Event // on their way to the observer, by the step in which they come, modulo 16
+	late     [16][]*event.Event // events in transit to the observer, by step of arrival modulo 16
 }
 
 // author is a member with the events that it knows.
@@ -23,9 +23,9 @@ type author struct {
 	*Intake
 	creator int
 	offered map[event.ID]bool
-	made    []*event.Event // on every branch
+	made    []*event.Event // its events on all branches
 	mayLie  bool
-	lied    bool // did what a correct member would not
+	lied    bool // it has behaved as no correct member would
 }
 
 func newPlay(g *Graph, liars byte, open Open) *play {
@@ -41,10 +41,10 @@ func newPlay(g *Graph, liars byte, open Open) *play {
 
 func named(liar byte, member int) bool { return liar == 15 || int(liar) == member }
 
-// act makes one event and sends it to the observer.
-func (p *play) act(s step) {
-	a := p.authors[(p.turn+s.skip)%p.Members]
-	p.turn = a.creator + 1
+// createEvent makes one event and sends it to the observer.
+func (p *play) createEvent(s step) {
+	a := p.authors[(p.next+s.skip)%p.Members]
+	p.next = a.creator + 1
 	if !a.mayLie {
 		s.lie = honest
 	}
@@ -57,7 +57,7 @@ func (p *play) act(s step) {
 	copy(ev.Signature[:], id[16:]) // consensus verifies none, and must not look at any
 	p.byID[id] = ev
 	a.made = append(a.made, ev)
-	p.teach(a, ev)
+	p.offerWithAncestors(a, ev)
 	at := (p.now + s.delay) % len(p.late)
 	p.late[at] = append(p.late[at], ev)
 	p.arrive()
@@ -74,7 +74,7 @@ func (p *play) arrive() {
 	p.now++
 }
 
-// end lets everything arrive and counts the liars.
+// end delivers all events in transit and counts the faulty members.
 func (p *play) end() {
 	for range p.late {
 		p.arrive()
@@ -86,13 +86,13 @@ func (p *play) end() {
 	}
 }
 
-// teach offers an event and what it descends from to a member, and reports whether the member could insert it.
-func (p *play) teach(a *author, ev *event.Event) bool {
+// offerWithAncestors offers an event and what it descends from to a member, and reports whether the member could insert it.
+func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 	if id := ev.ID(); !a.offered[id] {
 		a.offered[id] = true
 		for _, claim := range ev.Parents {
 			if parent := p.byID[claim.ID]; parent != nil {
-				p.teach(a, parent)
+				p.offerWithAncestors(a, parent)
 			}
 		}
 		a.Offer(ev)
@@ -100,20 +100,20 @@ func (p *play) teach(a *author, ev *event.Event) bool {
 	return a.known[ev.ID()]
 }
 
-// event makes the next event of a member as a correct member would, but for the self-parent if it forks.
+// event creates the next event of a member as a correct member would, except that a fork has another self-parent.
 func (p *play) event(a *author, s step) *event.Event {
 	ev := &event.Event{Creator: a.creator, Seq: 1, Coin: s.coin, Time: p.clock(s.clock)}
 	if sp := p.selfParent(a, s); sp != nil {
 		ev.Seq = sp.Seq + 1
 		ev.Time = max(ev.Time, sp.Time+1)
-		ev.Parents = append(ev.Parents, claim(sp))
+		ev.Parents = append(ev.Parents, sp.AsParent())
 	}
 	for m, other := range p.authors {
 		if m == a.creator || s.others>>m&1 == 0 {
 			continue
 		}
-		if parent := other.latestBut(int(s.older>>m&1) * s.back); parent != nil && p.teach(a, parent) {
-			ev.Parents = append(ev.Parents, claim(parent))
+		if parent := other.latestBut(int(s.older>>m&1) * s.back); parent != nil && p.offerWithAncestors(a, parent) {
+			ev.Parents = append(ev.Parents, parent.AsParent())
 		}
 	}
 	ev.BirthRound = max(a.view.Pending(), leastBirthRound(ev))
@@ -123,7 +123,7 @@ func (p *play) event(a *author, s step) *event.Event {
 	return ev
 }
 
-// latestBut returns the event that a member made before its latest few, nil if there is none.
+// latestBut returns the member's latest event after skipping the given number, or nil if there is none.
 func (a *author) latestBut(few int) *event.Event {
 	if few >= len(a.made) {
 		return nil
@@ -131,7 +131,7 @@ func (a *author) latestBut(few int) *event.Event {
 	return a.made[len(a.made)-1-few]
 }
 
-// selfParent is the latest event, but for one that forks.
+// selfParent returns the member's latest event, unless the step forks.
 func (p *play) selfParent(a *author, s step) *event.Event {
 	switch s.lie {
 	case branch:
@@ -142,12 +142,12 @@ func (p *play) selfParent(a *author, s step) *event.Event {
 	return a.latestBut(0)
 }
 
-// clock is what a member's clock shows, ns: mostly the time.
+// clock returns a member's time in ns. For most values of state it is the true time.
 func (p *play) clock(state int) int64 {
-	now := epoch + int64(p.now)*p.tick
+	now := startTime + int64(p.now)*p.tick
 	switch state {
 	case 5:
-		return epoch // stands still
+		return startTime // stands still
 	case 6:
 		return now - 20*p.tick
 	case 7:
@@ -156,7 +156,7 @@ func (p *play) clock(state int) int64 {
 	return now
 }
 
-// leastBirthRound is the lowest that the event's parents allow.
+// leastBirthRound returns the lowest birth round that the event's parents allow.
 func leastBirthRound(ev *event.Event) uint64 {
 	least := uint64(1)
 	for _, p := range ev.Parents {
@@ -170,18 +170,18 @@ type lie int
 
 const (
 	honest       lie = 0
-	branch       lie = iota + 3 // goes on from an older event
-	start                       // begins anew
+	branch       lie = iota + 3 // forks from an older event
+	start                       // starts a new chain
 	wrongSeq                    // claims that a parent has another sequence number
 	wrongBirth                  // claims that a parent has another, lower birth round
 	wrongID                     // claims that a parent has another one's id
-	noSuchParent                // claims a parent that never was, in a round that is ancient
+	noSuchParent                // claims an ancient parent that does not exist
 	early                       // is not later than its self-parent
 	lowBirth                    // is of the lowest birth round that its parents allow
 	highBirth                   // is of a birth round that is not pending yet
 )
 
-// lie does to an event what the step says, and reports whether a correct member would not have.
+// lie falsifies an event as the step says, and reports whether that is faulty behaviour.
 func (p *play) lie(a *author, ev *event.Event, s step) bool {
 	switch extent := uint64(s.extent); s.lie {
 	case branch, start:

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// domain is that of every event made here.
+// domain is the signature domain of all generated events.
 var domain = event.Domain{'t', 'e', 's', 't'}
 
 // world is the simulated cluster that generates a graph. Time is counted in steps, and one member creates an event in each.
@@ -17,7 +17,7 @@ type world struct {
 	rng   *rand.Rand
 	step  int
 	nodes []*node
-	// observer is a member that makes no events; order is what it inserted. Its delays are its own.
+	// observer is an additional node that creates no events. The order in which it inserts them is the order of the graph.
 	observer *node
 	order    []*event.Event
 }
@@ -26,18 +26,18 @@ type world struct {
 type node struct {
 	*Intake
 	creator int
-	tips    [][]*event.Event // by creator, one a branch
-	own     []*event.Event   // all that it made, on every branch
-	inbox   []parcel
-	last    int64 // its clock never runs backwards on any branch, but where it lies
+	tips    [][]*event.Event // by creator: the last event of each branch
+	own     []*event.Event   // its events on all branches
+	inbox   []delivery
+	last    int64 // latest time of its clock, which never runs backwards
 	skew    int64
 	frozen  bool
 	slow    bool
 	faulty  bool
 }
 
-// parcel is an event on its way.
-type parcel struct {
+// delivery is an event in transit.
+type delivery struct {
 	at int // the step in which it arrives
 	ev *event.Event
 }
@@ -47,7 +47,7 @@ func newWorld(p plan, rng *rand.Rand, open Open) *world {
 	common := open(p.members, p.coinPeriod, p.roundsKept)
 	w.observer = w.newNode(-1, common)
 	for i := range p.members {
-		view := View(borrowed{common})
+		view := View(sharedView{common})
 		if !p.commonView {
 			view = open(p.members, p.coinPeriod, p.roundsKept)
 		}
@@ -86,7 +86,7 @@ func (w *world) run() {
 	w.order = append(w.order, w.observer.receive(end)...)
 }
 
-// send puts the event on its way to everyone else; its creator has it at once.
+// send sends the event to all other nodes. Its creator has it at once.
 func (w *world) send(from *node, ev *event.Event) {
 	from.take(ev)
 	wait := 0
@@ -105,11 +105,11 @@ func (w *world) send(from *node, ev *event.Event) {
 		if from.faulty && i%2 != favoured {
 			at += w.rng.IntN(3 * w.members)
 		}
-		to.inbox = append(to.inbox, parcel{at, ev})
+		to.inbox = append(to.inbox, delivery{at, ev})
 	}
 }
 
-// receive takes what has arrived and returns what was inserted.
+// receive processes the events that have arrived, and returns those that were inserted.
 func (n *node) receive(step int) (inserted []*event.Event) {
 	rest := n.inbox[:0]
 	for _, p := range n.inbox {
@@ -136,7 +136,7 @@ func (n *node) take(ev *event.Event) []*event.Event {
 	return inserted
 }
 
-// borrowed is a view that someone else fills.
-type borrowed struct{ View }
+// sharedView is a view that ignores Insert, because another node fills it.
+type sharedView struct{ View }
 
-func (borrowed) Insert(*event.Event) []consensus.Round { return nil }
+func (sharedView) Insert(*event.Event) []consensus.Round { return nil }

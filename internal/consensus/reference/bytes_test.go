@@ -95,8 +95,8 @@ func (y *tally) count(g *graphtest.Graph) {
 		y.unsound++
 	}
 	oracle := reference.New(g.Members, g.CoinPeriod, g.RoundsKept)
-	var minutes []reference.Minutes
-	oracle.Watch(func(m reference.Minutes) { minutes = append(minutes, m) })
+	var minutes []reference.Explanation
+	oracle.Watch(func(m reference.Explanation) { minutes = append(minutes, m) })
 	for _, ev := range g.Events {
 		for i, r := range oracle.Insert(ev) {
 			y.round(g, r)
@@ -117,7 +117,7 @@ func (y *tally) round(g *graphtest.Graph, r consensus.Round) {
 	}
 }
 
-func (y *tally) election(g *graphtest.Graph, r consensus.Round, m reference.Minutes) {
+func (y *tally) election(g *graphtest.Graph, r consensus.Round, m reference.Explanation) {
 	famous := 0
 	for _, c := range m.Candidates {
 		if c.Late {

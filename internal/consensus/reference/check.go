@@ -10,7 +10,7 @@ func (o *Oracle) Check() { o.check = true }
 func (o *Oracle) Violation() error { return o.violation }
 
 func (o *Oracle) verify() error {
-	strong := map[seat]*vertex{}
+	strong := map[witnessKey]*vertex{}
 	for _, x := range o.graph {
 		if err := o.verifyEvent(x, strong); err != nil {
 			return err
@@ -19,14 +19,14 @@ func (o *Oracle) verify() error {
 	return o.verifyElection()
 }
 
-// seat is the place among the witnesses of a round that one member has.
-type seat struct {
+// witnessKey identifies the witness of one member in one round.
+type witnessKey struct {
 	round   int64
 	creator int
 }
 
 // verifyEvent checks one event; strong collects the witnesses that any event strongly sees.
-func (o *Oracle) verifyEvent(x *vertex, strong map[seat]*vertex) error {
+func (o *Oracle) verifyEvent(x *vertex, strong map[witnessKey]*vertex) error {
 	if x.round < x.parentRound {
 		return fmt.Errorf("a child's round ≥ its parents': %s is of round %d, a parent of %d",
 			x.ID(), x.round, x.parentRound)
@@ -35,11 +35,11 @@ func (o *Oracle) verifyEvent(x *vertex, strong map[seat]*vertex) error {
 		if w == nil {
 			continue
 		}
-		place := seat{w.round, w.Creator}
-		if other := strong[place]; other != nil && other != w {
+		key := witnessKey{w.round, w.Creator}
+		if other := strong[key]; other != nil && other != w {
 			return fmt.Errorf("no two branches of a fork are both strongly seen: %s and %s are", w.ID(), other.ID())
 		}
-		strong[place] = w
+		strong[key] = w
 	}
 	return nil
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
-// TestFastEqualsLiteral compares the engine with the oracle after every event of every graph, and asserts what
+// TestEngineEqualsReference compares the engine with the oracle after every event of every graph, and asserts what
 // must hold of what they say.
-func TestFastEqualsLiteral(t *testing.T) {
+func TestEngineEqualsReference(t *testing.T) {
 	forEachGraph(t, graphs(), func(g *graphtest.Graph) error { return compare(g, consensus.NoMutation) })
 }
 
@@ -153,6 +153,9 @@ func sortedIDs(events []*event.Event) []event.ID {
 // TestPlantedBugsAreFound makes sure that the comparison would notice: each bug that others had, planted in the
 // engine, shows within the seeds of one run, and within a few graphs from bytes.
 func TestPlantedBugsAreFound(t *testing.T) {
+	if !consensus.MutationsBuilt {
+		t.Skip("needs -tags mutations")
+	}
 	for _, bug := range []struct {
 		name string
 		consensus.Mutation

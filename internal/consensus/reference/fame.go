@@ -18,7 +18,7 @@ const (
 // ballot is one witness's vote on another.
 type ballot struct{ voter, candidate *vertex }
 
-// candidate reports whether x stands for election: only the lowest undecided round is elected.
+// candidate reports whether x is a witness of the pending round, which is the only round whose fame is being decided.
 func (o *Oracle) candidate(x *vertex) bool { return x.witness() && x.round == int64(o.pending) }
 
 // elect returns the famous witnesses of the pending round and whether it is decided: it has candidates, and the fame of
@@ -109,8 +109,8 @@ func (o *Oracle) unanimous(last, c *vertex) Fame {
 	return Undecided
 }
 
-// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly saw. It is never taken
-// at v itself: with forks, v may strongly see other witnesses than the event that opened its round for it.
+// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees. It does not use what v
+// itself strongly sees: with forks, those may be other witnesses.
 func (o *Oracle) tally(v, c *vertex) (yes, no int) {
 	for _, w := range firstWitness(v).stronglySees {
 		switch {
@@ -146,7 +146,8 @@ func (o *Oracle) castVote(v, c *vertex) bool {
 	return yes >= no
 }
 
-// flips reports whether v votes with its coin: in every coinPeriod-th round of voting, without a clear tally.
+// flips reports whether v votes with its coin. It does so in every coinPeriod-th round of voting, unless a supermajority of
+// the votes that it counts agree.
 func (o *Oracle) flips(v, c *vertex) bool {
 	if (v.round-c.round)%int64(o.coinPeriod) != 0 {
 		return false
@@ -155,8 +156,8 @@ func (o *Oracle) flips(v, c *vertex) bool {
 	return max(yes, no) < o.quorum
 }
 
-// firstVote is YES if firstWitness(v) strongly saw c, and NO if it strongly saw another witness of that creator;
-// otherwise what v sees counts.
+// firstVote returns YES if firstWitness(v) strongly sees c, and NO if it strongly sees another witness of c's creator.
+// Otherwise it returns whether v sees c.
 func firstVote(v, c *vertex) bool {
 	if w := firstWitness(v).stronglySees[c.Creator]; w != nil {
 		return w == c
@@ -164,8 +165,8 @@ func firstVote(v, c *vertex) bool {
 	return sees(v, c)
 }
 
-// sees reports whether c is the witness of its creator, in its round, that v sees: the one that v sees may be of a
-// later round, and then c is looked for below it on the self-chain.
+// sees reports whether v sees c, rather than no or another witness of c's creator and round. If v sees a witness of a later
+// round, the search goes down that witness's self-chain.
 func sees(v, c *vertex) bool {
 	w := firstSee(v, c.Creator)
 	for w != nil && w.round > c.round {
@@ -174,7 +175,8 @@ func sees(v, c *vertex) bool {
 	return w == c
 }
 
-// onePerCreator returns the judges among the famous witnesses, by creator: of one creator's, the lowest id.
+// onePerCreator returns the judges, sorted by creator: the famous witnesses, and if a creator has several, the one with the
+// lowest ID.
 func onePerCreator(famous []*vertex) []*vertex {
 	slices.SortFunc(famous, func(a, b *vertex) int {
 		x, y := a.ID(), b.ID()

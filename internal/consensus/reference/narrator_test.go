@@ -19,9 +19,9 @@ type narrator struct {
 	err error // the first
 
 	grid      strings.Builder
-	row       []string            // the cells of the row that is being drawn, padded
-	elections strings.Builder     // all decided rounds
-	minutes   []reference.Minutes // of the rounds that the event being inserted decides
+	row       []string                // the cells of the row that is being drawn, padded
+	elections strings.Builder         // all decided rounds
+	minutes   []reference.Explanation // of the rounds that the event being inserted decides
 
 	twin     *consensus.Engine // restored from a snapshot, nil if none was taken
 	twinTold int               // rounds that it decided since
@@ -30,7 +30,7 @@ type narrator struct {
 func newNarrator(d *graphtest.Drawn) *narrator {
 	g := &graphtest.Graph{Members: d.Members, CoinPeriod: d.CoinPeriod, RoundsKept: d.RoundsKept}
 	n := &narrator{Drawn: d, pair: newPair(g, consensus.NoMutation)}
-	n.slow.Watch(func(m reference.Minutes) { n.minutes = append(n.minutes, m) })
+	n.slow.Watch(func(m reference.Explanation) { n.minutes = append(n.minutes, m) })
 	return n
 }
 
@@ -96,7 +96,7 @@ func (n *narrator) insertTwin(ev *event.Event, want []consensus.Round) error {
 }
 
 // tell writes down a decided round.
-func (n *narrator) tell(by string, r consensus.Round, m reference.Minutes) {
+func (n *narrator) tell(by string, r consensus.Round, m reference.Explanation) {
 	fmt.Fprintf(&n.elections, "\nround %d, decided by %s\n", r.Number, by)
 	n.tellVotes(m)
 	fmt.Fprintf(&n.elections, "  judges %s\n", n.names(r.Judges))
@@ -109,7 +109,7 @@ func (n *narrator) tell(by string, r consensus.Round, m reference.Minutes) {
 }
 
 // tellVotes writes a column per candidate and a row per voter.
-func (n *narrator) tellVotes(m reference.Minutes) {
+func (n *narrator) tellVotes(m reference.Explanation) {
 	table := tabwriter.NewWriter(&n.elections, 0, 0, 3, ' ', 0)
 	defer table.Flush()
 	fmt.Fprint(table, "  d\tvoter\topener\tstrongly saw")
@@ -158,7 +158,7 @@ func verdict(c reference.Candidate) string {
 }
 
 // tellOrder writes the events received, in order, with what they are ordered by.
-func (n *narrator) tellOrder(r consensus.Round, m reference.Minutes) {
+func (n *narrator) tellOrder(r consensus.Round, m reference.Explanation) {
 	if len(r.Events) == 0 {
 		fmt.Fprintln(&n.elections, "  receives nothing")
 		return

@@ -35,7 +35,7 @@ func (o *Oracle) decide(judges []*vertex) consensus.Round {
 	}
 	o.judges = judges
 	o.pending++
-	r.Stale = o.age()
+	r.Stale = o.expireAncient()
 	r.Ancient = o.ancient
 	return r
 }
@@ -43,14 +43,14 @@ func (o *Oracle) decide(judges []*vertex) consensus.Round {
 // receive returns the common ancestors of the judges that are neither ancient nor received before, in the order
 // of arrival.
 func (o *Oracle) receive(judges []*vertex) []received {
-	have := map[*vertex][]bool{} // which of the graph are ancestors of the judges and of their self-ancestors
+	have := map[*vertex][]bool{} // for each judge and its self-ancestors: which events are its ancestors
 	for _, j := range judges {
 		have[j] = o.ancestors(j)
 	}
 	var set []received
 	generation := map[*vertex]int{}
 	for _, x := range o.graph {
-		common := !slices.ContainsFunc(judges, func(j *vertex) bool { return !have[j][x.place] })
+		common := !slices.ContainsFunc(judges, func(j *vertex) bool { return !have[j][x.index] })
 		if !common || x.ordered || x.BirthRound < o.ancient {
 			continue
 		}
@@ -63,16 +63,16 @@ func (o *Oracle) receive(judges []*vertex) []received {
 	return set
 }
 
-// ancestors marks x and everything below it.
+// ancestors returns, by index in the graph, which events are x or its ancestors.
 func (o *Oracle) ancestors(x *vertex) []bool {
 	found := make([]bool, len(o.graph))
-	found[x.place] = true
+	found[x.index] = true
 	for todo := []*vertex{x}; len(todo) > 0; {
 		last := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
 		for _, p := range last.parents {
-			if !found[p.place] {
-				found[p.place] = true
+			if !found[p.index] {
+				found[p.index] = true
 				todo = append(todo, p)
 			}
 		}
@@ -80,13 +80,13 @@ func (o *Oracle) ancestors(x *vertex) []bool {
 	return found
 }
 
-// firstHad returns, for each judge, the time of its oldest self-ancestor that descends from x; ascending. It adds
-// to have what it has to look up.
+// firstHad returns, for each judge, the time of its oldest self-ancestor that descends from x, in ascending order. It caches
+// in have the ancestor sets that it computes.
 func (o *Oracle) firstHad(judges []*vertex, x *vertex, have map[*vertex][]bool) []int64 {
 	var times []int64
 	for _, j := range judges {
 		oldest := j
-		for s := j; s != nil && have[s][x.place]; s = s.self {
+		for s := j; s != nil && have[s][x.index]; s = s.self {
 			oldest = s
 			if s.self != nil && have[s.self] == nil {
 				have[s.self] = o.ancestors(s.self)
@@ -104,7 +104,7 @@ func (x *received) consensusTime() int64 { return x.times[len(x.times)/2] }
 // order sorts the events of one round: by consensus time, then by the other times from the median outwards, then
 // by generation, then by id, whitened with the judges' ids so that nobody can choose an id that comes early.
 func order(set []received, judges []*vertex) {
-	white := whiteness(judges)
+	white := whitener(judges)
 	slices.SortFunc(set, func(a, b received) int {
 		for i := range a.times {
 			k := outwards(i, len(a.times))
@@ -120,8 +120,8 @@ func order(set []received, judges []*vertex) {
 	})
 }
 
-// whiteness is what ids are whitened with: the judges' ids, XORed.
-func whiteness(judges []*vertex) (white event.ID) {
+// whitener returns the XOR of the judges' IDs, with which event IDs are whitened.
+func whitener(judges []*vertex) (white event.ID) {
 	for _, j := range judges {
 		white = xor(white, j.ID())
 	}
@@ -143,9 +143,9 @@ func xor(a, b event.ID) event.ID {
 	return a
 }
 
-// age raises the ancient threshold to the least birth round among the judges of the oldest round kept, and
-// returns the events that thereby went stale, in the order of arrival.
-func (o *Oracle) age() []*event.Event {
+// expireAncient raises the ancient threshold to the lowest birth round among the judges of the oldest round kept. It returns the events
+// that became ancient without being ordered, in the order of arrival.
+func (o *Oracle) expireAncient() []*event.Event {
 	least := o.judges[0].BirthRound
 	for _, j := range o.judges {
 		least = min(least, j.BirthRound)

@@ -5,9 +5,9 @@
 // leaves no state that could be outdated. Production code uses package consensus; tests compare its results with this
 // package event by event. To change the algorithm, change the page first, then both implementations.
 //
-// The graph is in literal.go, rounds and strongly seeing in seeing.go, elections in fame.go, and the order within a
-// decided round in order.go. check.go checks invariants that hold for every graph with at most f faulty members.
-// minutes.go records how a round was decided.
+// The graph is in reference.go, rounds and strongly seeing in seeing.go, elections in fame.go, and the order within a decided
+// round in order.go. check.go checks invariants that hold for every graph with at most f faulty members. explain.go records
+// how a round was decided.
 package reference
 
 import (
@@ -25,13 +25,13 @@ type Oracle struct {
 
 	pending uint64    // the round being elected; those below it are decided
 	judges  []*vertex // of the last decided round, by creator; nil before there is one
-	births  []uint64  // the least birth round of the judges of each round, the first one's first
+	births  []uint64  // the lowest birth round of the judges of each decided round, oldest first
 	ancient uint64    // events with a birth round below this are ancient
 	last    int64     // consensus time of the last transaction ordered, ns
 	err     error
 
-	votes     map[ballot]bool // of the election of the pending round, as counted in this evaluation
-	watch     func(Minutes)   // nil if nobody does
+	votes     map[ballot]bool   // cache of the votes in the pending round's election; reset by evaluate
+	watch     func(Explanation) // nil unless Watch was called
 	check     bool
 	violation error
 }
@@ -39,8 +39,8 @@ type Oracle struct {
 // vertex is one event in the graph.
 type vertex struct {
 	*event.Event
-	place   int       // in the graph
-	parents []*vertex // those to which a link exists, in the event's order
+	index   int       // index in Oracle.graph
+	parents []*vertex // the parents that match the event's claims, in the event's order
 	self    *vertex   // the self-parent, if a link to it exists
 	ordered bool      // received in a decided round
 	stale   bool      // went ancient before it was ordered
@@ -88,7 +88,7 @@ func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
 			return decided
 		}
 		if o.watch != nil {
-			o.watch(o.minutes(judges))
+			o.watch(o.explain(judges))
 		}
 		decided = append(decided, o.decide(judges))
 	}
@@ -96,7 +96,7 @@ func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
 
 // add adds the event and links it to those of its parents that match its claims.
 func (o *Oracle) add(ev *event.Event) {
-	x := &vertex{Event: ev, place: len(o.graph)}
+	x := &vertex{Event: ev, index: len(o.graph)}
 	for i := range ev.Parents {
 		claim := &ev.Parents[i]
 		p := o.byID[claim.ID]
@@ -120,7 +120,7 @@ func (o *Oracle) add(ev *event.Event) {
 func (o *Oracle) evaluate() {
 	o.votes = map[ballot]bool{}
 	for _, x := range o.graph {
-		o.settle(x)
+		o.computeFacts(x)
 	}
 }
 

@@ -8,16 +8,16 @@ import (
 
 // facts are the results computed for an event, given the judges of the latest decided round.
 type facts struct {
-	round        int64     // consensus.NegInf for an event that plays no part any more, or never will
+	round        int64     // consensus.NegInf if the event takes no part in elections
 	parentRound  int64     // the highest round of its parents
 	generation   int       // 0 for events of round −∞, else one more than the highest among its parents
-	descends     bool      // from a judge of the last decided round, or is one
+	descends     bool      // it is a judge of the last decided round or descends from one
 	lastSee      []*vertex // by member: the latest event of that member that it sees, on the canonical branch
 	stronglySees []*vertex // by member: the witness of its parent round that it strongly sees
 }
 
-// settle computes the facts of x from those of its parents.
-func (o *Oracle) settle(x *vertex) {
+// computeFacts computes the facts of x from those of its parents.
+func (o *Oracle) computeFacts(x *vertex) {
 	x.facts = facts{round: consensus.NegInf, parentRound: consensus.NegInf}
 	x.descends = slices.Contains(o.judges, x)
 	for _, p := range x.parents {
@@ -38,7 +38,8 @@ func (o *Oracle) settle(x *vertex) {
 	}
 }
 
-// round is the round of x by the cases 1 to 5, whose order counts, and the lower one of case 6.
+// round applies cases 1 to 5 of the definition of rounds in docs/consensus.md, in that order. Otherwise it returns the parent
+// round, which the caller may raise by one (case 6).
 func (o *Oracle) round(x *vertex) int64 {
 	switch {
 	case slices.Contains(o.judges, x) && x.parentRound == consensus.NegInf:
@@ -58,8 +59,8 @@ func (x *vertex) witness() bool {
 	return x.round > consensus.NegInf && (x.self == nil || x.self.round != x.round)
 }
 
-// firstSelfWitness goes down the self-chain of x to where the round of x begins. It is nil for no event and for
-// one of round −∞.
+// firstSelfWitness returns the witness with which the round of x begins on its self-chain. It returns nil if x is nil or has
+// round −∞.
 func firstSelfWitness(x *vertex) *vertex {
 	if x == nil || x.round == consensus.NegInf {
 		return nil
@@ -70,8 +71,8 @@ func firstSelfWitness(x *vertex) *vertex {
 	return x
 }
 
-// lastSeen is lastSee(x, m) for every m: over the parents of x, the candidate of the highest round; on a tie the
-// one of the higher generation, and only if both stand on one branch.
+// lastSeen computes lastSee(x, m) for every member m. Among the events of m that the parents of x see, it takes the one with
+// the highest round. On a tie it takes the higher generation, but only if both are on the same branch.
 func (o *Oracle) lastSeen(x *vertex) []*vertex {
 	seen := make([]*vertex, o.members)
 	for m := range seen {
@@ -104,8 +105,8 @@ func seeThru(x *vertex, m, k int) *vertex {
 	return firstSee(lastSee(x, k), m)
 }
 
-// stronglySeen is, for every member, the witness of the parent round of x that x strongly sees: what a parent of
-// the same parent round already did, or what x sees through a supermajority.
+// stronglySeen returns, for every member, the witness of the parent round that x strongly sees. Either a parent with the same
+// parent round already strongly sees it, or x sees it through a supermajority.
 func (o *Oracle) stronglySeen(x *vertex) []*vertex {
 	strongly := make([]*vertex, o.members)
 	if x.parentRound == consensus.NegInf {
@@ -140,7 +141,8 @@ func (o *Oracle) throughQuorum(x, w *vertex) bool {
 	return through >= o.quorum
 }
 
-// firstWitness is the event with which the round of x began for x: x itself, or its first parent's of that round.
+// firstWitness returns the ancestor of x, or x itself, that opened the round of x. It follows the first parent that has the
+// same round.
 func firstWitness(x *vertex) *vertex {
 	for x.round == x.parentRound {
 		x = x.parents[slices.IndexFunc(x.parents, func(p *vertex) bool { return p.round == x.round })]

@@ -4,11 +4,56 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"math/big"
+	"sync/atomic"
 
 	"filippo.io/nistec"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
+
+const (
+	// tableAfter is the number of valid signatures after which a member's key gets a table. Verifying that many costs about as
+	// much as building the table.
+	tableAfter = 128
+	// maxWidth is the largest digit width in bits. It gives tables of 1.2 MiB. One more bit would double that, and save only 2
+	// of 26 point additions.
+	maxWidth = 10
+	// maxPoints bounds the tables of all members together to 16 MiB.
+	maxPoints = 16 << 20 / 96
+)
+
+// widthFor returns the largest digit width with which the tables of all members stay within maxPoints.
+func widthFor(members int) int {
+	for width := maxWidth; ; width-- {
+		if rows, columns := shape(width); members*rows*columns <= maxPoints || width == 1 {
+			return width
+		}
+	}
+}
+
+// signer is a member's key, with its table once the member has signed enough.
+//
+// Concurrency: safe for use by many goroutines. While one builds the table, the others verify without it.
+type signer struct {
+	key   *ecdsa.PublicKey
+	width int
+	valid atomic.Uint64 // signatures that passed without a table
+	table atomic.Pointer[table]
+}
+
+// signed reports whether the event's signature is this member's.
+func (s *signer) signed(e *event.Event) bool {
+	if t := s.table.Load(); t != nil {
+		return t.verify(e.ID(), &e.Signature)
+	}
+	if !e.Verify(s.key) {
+		return false
+	}
+	if s.valid.Add(1) == tableAfter {
+		s.table.Store(newTable(s.key, s.width))
+	}
+	return true
+}
 
 var (
 	order     = elliptic.P256().Params().N

@@ -1,4 +1,5 @@
-// Package verify verifies what other members have signed, and remembers that.
+// Package verify checks the signatures of members' events and level promises. It caches the results, and speeds up ECDSA with
+// precomputed tables for the members' keys.
 package verify
 
 import (
@@ -18,9 +19,9 @@ import (
 type Verifier struct {
 	Refused atomic.Uint64 // invalid signatures; the caller adds those of votes
 
-	signers []signer // by member
-	events  memory[signed]
-	words   memory[[sha256.Size]byte] // hashes
+	signers  []signer // by member
+	events   cache[signed]
+	promises cache[[sha256.Size]byte] // hashes of valid level promises
 }
 
 // NewVerifier returns a Verifier for events of the members with these keys.
@@ -39,26 +40,27 @@ type signed struct {
 	signature event.Signature
 }
 
-// share is how many events one goroutine verifies, 0.3 to 1 ms of work, before another is worth its start.
-const share = 16
+// batchSize is how many events a goroutine verifies at a time. That is 0.3 to 1 ms of work, enough to justify starting a
+// goroutine.
+const batchSize = 16
 
-// Valid returns those of the events that their creators signed, also if they were verified before. It reuses the slice. A
-// node that catches up gets many events at once, which all processors verify.
+// Valid returns the events that have a valid signature, including those verified before. It reuses the slice. Large batches,
+// as during catch-up, are verified on all processors.
 func (v *Verifier) Valid(events []*event.Event) []*event.Event {
-	if len(events) <= share {
-		return slices.DeleteFunc(events, v.refuses)
+	if len(events) <= batchSize {
+		return slices.DeleteFunc(events, v.invalid)
 	}
 	good := make([]bool, len(events))
 	var next atomic.Int64
 	work := func() {
-		for end := int(next.Add(share)); end-share < len(events); end = int(next.Add(share)) {
-			for i := end - share; i < min(end, len(events)); i++ {
-				good[i] = !v.refuses(events[i])
+		for end := int(next.Add(batchSize)); end-batchSize < len(events); end = int(next.Add(batchSize)) {
+			for i := end - batchSize; i < min(end, len(events)); i++ {
+				good[i] = !v.invalid(events[i])
 			}
 		}
 	}
 	var helpers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/share) {
+	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/batchSize) {
 		helpers.Go(work)
 	}
 	work()
@@ -72,8 +74,7 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	return kept
 }
 
-// Known returns how many of the events were verified before and are remembered, and how many of the others were born in a
-// round before ancient.
+// Known counts the events that are in the cache (known), and the others whose birth round is below ancient (late).
 func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int) {
 	for _, e := range events {
 		switch {
@@ -86,8 +87,8 @@ func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int
 	return known, late
 }
 
-// refuses reports whether the event's signature is invalid, and counts it then.
-func (v *Verifier) refuses(e *event.Event) bool {
+// invalid reports whether the event's signature is invalid, and if so increments Refused.
+func (v *Verifier) invalid(e *event.Event) bool {
 	if v.verify(e) {
 		return false
 	}
@@ -110,16 +111,49 @@ func (v *Verifier) verify(e *event.Event) bool {
 	return true
 }
 
-// Word reports whether a word was signed by its creator under that domain. The machine calls it, so without the memory a malicious
-// member could keep all processors busy by submitting the words of all others again and again, with one forged.
+// ValidPromise reports whether a level promise was signed by its creator under the given domain. The state machine calls it on
+// every node. Valid promises are cached, or a malicious member could keep all nodes busy by repeatedly submitting the promises
+// of all others together with a forged one.
 func (v *Verifier) Word(w *event.Word, domain event.Domain) bool {
 	hash := sha256.Sum256(w.Append(nil))
-	if v.words.has(hash) {
+	if v.promises.has(hash) {
 		return true
 	}
 	if w.Creator >= len(v.signers) || !w.Verify(v.signers[w.Creator].key, domain) {
 		return false
 	}
-	v.words.add(hash)
+	v.promises.add(hash)
 	return true
+}
+
+// cacheSize is how many of the most recently added keys a cache is guaranteed to hold.
+const cacheSize = 8192
+
+// cache is a bounded set of the most recently added keys.
+//
+// Concurrency: safe for use by many goroutines.
+type cache[K comparable] struct {
+	mu     sync.Mutex
+	recent map[K]struct{} // guarded by mu
+	older  map[K]struct{} // guarded by mu
+}
+
+func (m *cache[K]) has(key K) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.recent[key]; ok {
+		return true
+	}
+	_, ok := m.older[key]
+	return ok
+}
+
+// add adds a key. When the recent generation is full, it replaces the older one.
+func (m *cache[K]) add(key K) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.recent) >= cacheSize || m.recent == nil {
+		m.older, m.recent = m.recent, map[K]struct{}{}
+	}
+	m.recent[key] = struct{}{}
 }

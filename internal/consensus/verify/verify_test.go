@@ -93,7 +93,7 @@ func TestManyAtOnce(t *testing.T) {
 	key := newKey(t)
 	v := NewVerifier([]*ecdsa.PublicKey{&key.PublicKey})
 	var events, want []*event.Event
-	for i := range 5*share + 1 {
+	for i := range 5*batchSize + 1 {
 		e := signedEvent(t, key, 0)
 		if i%7 == 0 {
 			e.Signature[5]++
@@ -108,15 +108,15 @@ func TestManyAtOnce(t *testing.T) {
 }
 
 func TestTheOldestAreForgotten(t *testing.T) {
-	var m memory[int]
-	const many = 5 * remembered
+	var m cache[int]
+	const many = 5 * cacheSize
 	for i := range many {
 		m.add(i)
 	}
-	if len(m.recent)+len(m.older) > 2*remembered {
+	if len(m.recent)+len(m.older) > 2*cacheSize {
 		t.Errorf("%d are remembered", len(m.recent)+len(m.older))
 	}
-	if m.has(0) || !m.has(many-1) || !m.has(many-remembered) {
+	if m.has(0) || !m.has(many-1) || !m.has(many-cacheSize) {
 		t.Error("others than the oldest are forgotten")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// graph is events as one node has taken them in, and what its engine said of them.
+// graph holds the events that one node has inserted, with its engine's results for them.
 type graph struct {
 	members int
 	nodes   []*node
@@ -18,23 +18,23 @@ type graph struct {
 
 // node is an event in the picture.
 type node struct {
-	event   *event.Event
-	parents []*node // of which there is a link
-	self    *node
-	branch  int   // of its creator, from 0 on
-	level   int   // one more than the highest of its parents
-	round   int64 // as it was when that was decided, or as it is; consensus.NegInf if it had none
-	witness bool
-	judge   bool
-	stale   bool
-	place   int // in the order, from 1 on; 0 if it has none
+	event    *event.Event
+	parents  []*node // the parents that it is linked to
+	self     *node
+	branch   int   // index of its branch among those of its creator
+	level    int   // one more than the highest of its parents
+	round    int64 // its round, frozen once that is decided; consensus.NegInf if it has none
+	witness  bool
+	judge    bool
+	stale    bool
+	position int // position in the order, from 1; 0 if it is not ordered
 }
 
-// newGraph hands the events to a new engine, in this order, and notes what it says.
+// newGraph inserts the events into a new engine, in this order, and records its results.
 func newGraph(events []*event.Event, cfg consensus.Config) *graph {
 	g := &graph{members: cfg.Members, byID: map[event.ID]*node{}, columns: make([][]*node, cfg.Members)}
 	engine := consensus.New(cfg)
-	place := 0
+	position := 0
 	for _, e := range events {
 		if g.byID[e.ID()] != nil {
 			continue
@@ -42,12 +42,12 @@ func newGraph(events []*event.Event, cfg consensus.Config) *graph {
 		g.add(e)
 		rounds := engine.Insert(e)
 		for i := range rounds {
-			place = g.decide(&rounds[i], place)
+			position = g.decide(&rounds[i], position)
 		}
 		if len(rounds) > 0 {
-			g.look(engine, g.nodes)
+			g.updateRounds(engine, g.nodes)
 		} else {
-			g.look(engine, g.nodes[len(g.nodes)-1:])
+			g.updateRounds(engine, g.nodes[len(g.nodes)-1:])
 		}
 	}
 	return g
@@ -72,7 +72,7 @@ func (g *graph) add(e *event.Event) {
 	g.branch(n)
 }
 
-// branch finds on which branch of its creator an event stands: its self-parent's, if that was the end of it.
+// branch assigns an event to the branch that ends with its self-parent, or to a new branch.
 func (g *graph) branch(n *node) {
 	ends := &g.columns[n.event.Creator]
 	for i, end := range *ends {
@@ -86,24 +86,25 @@ func (g *graph) branch(n *node) {
 	*ends = append(*ends, n)
 }
 
-// decide notes what a round brings, and returns the last place in the order.
-func (g *graph) decide(r *consensus.Round, place int) int {
+// decide records the judges, ordered events and stale events of a round. It returns the last position in the order.
+func (g *graph) decide(r *consensus.Round, position int) int {
 	for _, id := range r.Judges {
 		g.byID[id].judge, g.byID[id].witness = true, true
 		g.byID[id].round = int64(r.Number)
 	}
 	for _, o := range r.Events {
-		place++
-		g.byID[o.Event.ID()].place = place
+		position++
+		g.byID[o.Event.ID()].position = position
 	}
 	for _, e := range r.Stale {
 		g.byID[e.ID()].stale = true
 	}
-	return place
+	return position
 }
 
-// look notes the rounds of nodes. Once an event's round is decided, it keeps that: later it counts for less.
-func (g *graph) look(engine *consensus.Engine, nodes []*node) {
+// updateRounds copies the rounds of the nodes from the engine. A round that is decided is not updated, because the engine drops it
+// later.
+func (g *graph) updateRounds(engine *consensus.Engine, nodes []*node) {
 	for _, n := range nodes {
 		decided := n.round > consensus.NegInf && n.round < int64(engine.Pending())
 		if round := engine.RoundOf(n.event.ID()); !decided && round > consensus.NegInf {

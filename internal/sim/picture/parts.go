@@ -23,8 +23,8 @@ func Name(member int) string {
 // have the same name.
 func EventName(e *event.Event) string { return fmt.Sprintf("%s%d", Name(e.Creator), e.Seq) }
 
-// edges draws the links of an event to its parents, from rim to rim. Those to events that are not shown are left
-// out, but for a stub to the self-parent.
+// edges draws the links from an event to its parents. Links to events outside the picture are omitted, except for a stub
+// towards the self-parent.
 func (d *drawing) edges(n *node) {
 	for _, p := range n.parents {
 		class := "e"
@@ -46,16 +46,16 @@ func (d *drawing) edge(class string, n, p *node) {
 	d.printf(`<path class="%s" d="M%.0f %.0fL%.0f %.0f"/>`, class, x+dx*rim, y+dy*rim, x+dx*(1-rim), y+dy*(1-rim))
 }
 
-// node draws an event, and its place in the order beside it.
+// node draws an event, with its position in the order beside it.
 func (d *drawing) node(n *node) {
 	d.circle(d.x(n), d.y(n), n)
 	d.printf(`<text x="%d" y="%d"%s>%s</text>`, d.x(n), d.y(n)+4, ink(n), EventName(n.event))
-	if n.place > 0 {
-		d.printf(`<text class="n" x="%d" y="%d">%d</text>`, d.x(n)+radius+10, d.y(n)+4, n.place)
+	if n.position > 0 {
+		d.printf(`<text class="n" x="%d" y="%d">%d</text>`, d.x(n)+radius+10, d.y(n)+4, n.position)
 	}
 }
 
-// circle draws what stands for an event: light, with a ring if it is a witness, full if a judge, dashed if stale.
+// circle draws the circle of an event: with a thick ring for a witness, filled for a judge, and dashed if it is stale.
 func (d *drawing) circle(x, y int, n *node) {
 	c := colours(n)
 	fill, more := c.light, ""
@@ -79,7 +79,7 @@ func ink(n *node) string {
 	return ""
 }
 
-// legend says below the picture what the signs mean.
+// legend draws the legend below the picture.
 func (d *drawing) legend() {
 	y := d.bottom() + margin + 26
 	for i, sign := range []struct {

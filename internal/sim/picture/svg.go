@@ -12,14 +12,14 @@ import (
 // Sizes in pixels.
 const (
 	radius    = 15
-	laneWidth = 100 // of a branch
+	laneWidth = 100 // width of one branch
 	rowHeight = 60
 	margin    = 30
-	rounds    = 70 // of the column that names the rounds
+	rounds    = 70 // width of the column with the round numbers
 	legend    = 72
 )
 
-// hues are the colours of rounds, in turn: the light one of events, the full one of witnesses and judges.
+// hues are the colours of successive rounds: a light one for events, and a full one for witnesses and judges.
 var hues = [...]struct{ light, full string }{
 	{"#d9e8f6", "#22659e"},
 	{"#fbe3cd", "#b95e0d"},
@@ -29,10 +29,10 @@ var hues = [...]struct{ light, full string }{
 	{"#d8eeee", "#1c7a7c"},
 }
 
-// noRound is the colour of events without one.
+// noRound is the colour of events without a round.
 var noRound = struct{ light, full string }{"#eeeeee", "#777777"}
 
-// drawing is an SVG in the making.
+// drawing is an SVG under construction.
 type drawing struct {
 	strings.Builder
 	shown  map[*node]bool
@@ -42,8 +42,8 @@ type drawing struct {
 	levels int
 }
 
-// SVG draws the events of a range of rounds, as a node sees them that has inserted the given events in this order. Time
-// runs upwards.
+// SVG draws the events of a range of rounds, as seen by a node that has inserted the given events in this order. Time runs
+// upwards.
 func SVG(events []*event.Event, cfg consensus.Config, from, to int64) string {
 	g := newGraph(events, cfg)
 	nodes := g.within(from, to)
@@ -81,7 +81,7 @@ func newDrawing(g *graph, nodes []*node) *drawing {
 	return d
 }
 
-// number gives each branch that is shown its lane, and each member one at least.
+// number assigns a lane to each branch that is shown, and at least one to each member.
 func (d *drawing) number() {
 	for _, branches := range d.lanes {
 		if slices.Max(branches) < 0 {

@@ -1,5 +1,5 @@
-// Package graph shows the recent hashgraph as one node sees it. The node tells a Recorder what it does with events (record.go), which
-// costs an atomic load unless somebody has looked lately (look.go).
+// Package graph shows the recent hashgraph as one node sees it. The node reports its events to a Recorder (record.go).
+// Recording is only on for a while after a query (query.go) or during a trace; otherwise each report costs one atomic load.
 package graph
 
 import (
@@ -15,13 +15,14 @@ type Graph struct {
 	Events []Event   `json:"events" jsonschema:"in the order in which the node inserted them, so parents come first"`
 }
 
-// Ref names an event. Only a member that forks has two events of one name.
+// Ref identifies an event. Only a member that forks has two events with the same Ref.
 type Ref struct {
 	Creator int    `json:"creator" jsonschema:"the member that made the event"`
 	Seq     uint64 `json:"seq" jsonschema:"its number among that member's events"`
 }
 
-// Event is an event and what has become of it. Of the time before the first look, only what the engine still knows is told.
+// Event is an event with its consensus results. For events from before recording began, it has only what the engine still
+// knew.
 type Event struct {
 	Ref
 	Parents      []Ref     `json:"parents" jsonschema:"the creator's previous event first. They may be older than the events listed"`
@@ -33,7 +34,7 @@ type Event struct {
 	Round      uint64 `json:"round,omitempty" jsonschema:"its own round, which may change until that is decided. Missing if unknown"`
 	Witness    bool   `json:"witness,omitempty" jsonschema:"it is its creator's first event in that round"`
 	Judge      bool   `json:"judge,omitempty" jsonschema:"it is a famous witness. A round orders what all its judges descend from"`
-	Ordered    bool   `json:"ordered,omitempty" jsonschema:"it has its place in the order"`
+	Ordered    bool   `json:"ordered,omitempty" jsonschema:"it has its position in the order"`
 	Stale      bool   `json:"stale,omitempty" jsonschema:"it came too late to be ordered. Another event carries its transactions"`
 
 	OrderedIn     uint64    `json:"ordered_in,omitempty" jsonschema:"the round that ordered it. Missing before the first look, like all that follows"`
@@ -46,12 +47,12 @@ type Event struct {
 
 // Message is a message in an event.
 type Message struct {
-	Index    uint64 `json:"index" jsonschema:"its place in the order"`
+	Index    uint64 `json:"index" jsonschema:"its position in the order"`
 	Topic    string `json:"topic" jsonschema:"cut after 256 bytes"`
 	ClientID string `json:"clientid" jsonschema:"its publisher, cut after 256 bytes"`
 }
 
-// Clip shortens a topic or client id, which may have 64 KiB, to what is kept of it.
+// Clip shortens a topic or client ID, which may have 64 KiB, to the 256 bytes that are recorded.
 func Clip(name string) string {
 	const most = 256
 	if len(name) <= most {

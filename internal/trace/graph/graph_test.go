@@ -72,7 +72,7 @@ func TestRecordsOnlyWhileSomebodyLooks(t *testing.T) {
 			!last.Seen.IsZero() {
 			t.Errorf("the first look has %d of %d events, from %+v to %+v", len(g.Events), r.engine.Held(), first, last)
 		}
-		time.Sleep(lookLasts + 1)
+		time.Sleep(stayOn + 1)
 		r.grow(t, 10)
 		if r.on.Load() || r.inserted.Len() > 0 {
 			t.Error("it still records")

@@ -14,16 +14,16 @@ import (
 
 const (
 	keptEvents   = 8192 // some seconds of a busy cluster
-	keptMessages = 3    // of an event
-	keptAround   = 24   // sightings of a round
+	keptMessages = 3    // per event
+	keptAround   = 24   // sightings per round
 )
 
-// Recorder keeps the latest events, without their payloads, while somebody looks.
+// Recorder keeps the latest events, without their payloads, while recording is on (see Watch).
 //
-// Concurrency: the node's loop calls Seen and Turn, its applier Applying and Applied. The other methods are safe for use by many
-// goroutines, and hold the lock only to copy.
+// Concurrency: the node's loop calls Seen and Record, and its applier calls Applying and Applied. The other methods are safe
+// for use by many goroutines, and hold the lock only to copy.
 type Recorder struct {
-	wake func() // makes the loop call Turn
+	wake func() // makes the loop call Record
 	on   atomic.Bool
 
 	mu        sync.Mutex
@@ -32,24 +32,24 @@ type Recorder struct {
 	recording         // guarded by mu
 }
 
-// recording is zero while nobody looks.
+// recording is the recorded data. It is zero while recording is off.
 type recording struct {
 	until   time.Time
-	begun   chan struct{} // closed by the first Turn
-	pending uint64        // the round that is being decided; 0 before the first Turn
+	begun   chan struct{} // closed by the first Record
+	pending uint64        // the round that is being decided; 0 before the first Record
 
-	arrived  map[event.ID]*Vertex // since the last Turn; not all of them will be inserted
-	byID     map[event.ID]*Vertex // of inserted
+	arrived  map[event.ID]*Vertex // since the last Record; not all of them will be inserted
+	byID     map[event.ID]*Vertex // index of inserted
 	inserted container.FIFO[*Vertex]
 	applied  container.FIFO[*Vertex] // those with transactions, by index
-	open     []*Vertex               // their rounds may still change
+	open     []*Vertex               // vertices whose rounds may still change
 }
 
-// NewRecorder returns the recorder of a member. It calls wake when it needs a call of Turn.
+// NewRecorder returns the recorder of a member. It calls wake when it needs a call of Record.
 func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
 
-// Seat begins the graph of another list, whose members have these numbers. Sequence numbers begin anew with it, so the events of
-// the last one are dropped.
+// SetMembers starts the graph of a new member list. The argument members has the member number of each slot. Sequence numbers
+// restart with a new list, so the recorded events are dropped.
 func (r *Recorder) Seat(self int, members []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,8 +57,8 @@ func (r *Recorder) Seat(self int, members []int) {
 	clear(r.byID)
 }
 
-// record calls f with the lock held, if somebody looks.
-func (r *Recorder) record(f func(now time.Time)) {
+// ifOn calls f with the lock held, if recording is on.
+func (r *Recorder) ifOn(f func(now time.Time)) {
 	if !r.on.Load() {
 		return
 	}
@@ -71,7 +71,7 @@ func (r *Recorder) record(f func(now time.Time)) {
 
 // Seen records that events have been received or made.
 func (r *Recorder) Seen(events ...*event.Event) {
-	r.record(func(now time.Time) {
+	r.ifOn(func(now time.Time) {
 		for _, e := range events {
 			if id := e.ID(); r.arrived[id] == nil && r.byID[id] == nil {
 				r.arrived[id] = r.newVertex(e, now)
@@ -80,13 +80,13 @@ func (r *Recorder) Seen(events ...*event.Event) {
 	})
 }
 
-// Turn records the events that the engine has inserted and the rounds that it has decided. The events are in the log, and own ones are
-// sent next.
+// Record records the events that the engine has inserted and the rounds that it has decided. It must be called after the
+// events were written to the log and before own events are sent.
 func (r *Recorder) Turn(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
-	r.record(func(now time.Time) {
+	r.ifOn(func(now time.Time) {
 		if r.pending == 0 {
 			r.begin(engine)
-		} else if len(inserted) > 0 && now.After(r.until) { // the graph of an idle cluster stays
+		} else if len(inserted) > 0 && now.After(r.until) { // an idle cluster keeps its recorded graph
 			r.on.Store(false)
 			r.recording = recording{}
 			return
@@ -160,7 +160,7 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 	}
 }
 
-// findRounds asks the engine for the rounds of some open vertices, and closes those whose rounds are decided.
+// findRounds asks the engine for the rounds of the given vertices, and removes those with a decided round from open.
 func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	for _, v := range some {
 		switch round := engine.RoundOf(v.id); {
@@ -175,8 +175,9 @@ func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
 }
 
-// inheritRound is for an event that came as its round was decided, or later, so that the engine has no round for it. It gets the
-// highest of its parents, which is one too low if it opened a round without becoming a judge.
+// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has
+// none for it. It uses the highest round of its parents. That is one too low if the event opened a round without becoming a
+// judge.
 func (r *Recorder) inheritRound(v *Vertex) {
 	for _, claim := range v.parents {
 		if parent := r.byID[claim.ID]; parent != nil {
@@ -185,12 +186,12 @@ func (r *Recorder) inheritRound(v *Vertex) {
 	}
 }
 
-// Applying records that an event's transactions are applied next, from an index on.
+// Applying records that an event's transactions are applied next, starting at the given stream position.
 func (r *Recorder) Applying(e *event.Event, index uint64) {
 	if e.Transactions() == 0 {
 		return
 	}
-	r.record(func(now time.Time) {
+	r.ifOn(func(now time.Time) {
 		v := r.byID[e.ID()]
 		if v == nil {
 			return
@@ -205,7 +206,7 @@ func (r *Recorder) Applying(e *event.Event, index uint64) {
 
 // Applied records the first messages of each event among consecutive results.
 func (r *Recorder) Applied(results []replica.Result) {
-	r.record(func(time.Time) {
+	r.ifOn(func(time.Time) {
 		for len(results) > 0 {
 			n := 1
 			if v := r.carrier(results[0].Index); v != nil {

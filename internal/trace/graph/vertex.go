@@ -13,21 +13,21 @@ type Vertex struct {
 	Event
 	Sent    time.Time  // of an own event: when it was in the log and about to leave
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // made when it was ordered
+	Around  []Sighting // sightings from the time at which it was ordered
 
 	id      event.ID
 	parents []event.Parent
 	numbers numbers
 }
 
-// numbers are those of the members, by the places that events name. Nil: they are the same.
+// numbers maps the slots that events name to member numbers. If it is nil, they are equal.
 type numbers []int
 
-func (n numbers) of(place int) int {
-	if place < len(n) { // a liar may claim any parent
-		return n[place]
+func (n numbers) of(slot int) int {
+	if slot < len(n) { // a faulty member may claim any parent
+		return n[slot]
 	}
-	return place
+	return slot
 }
 
 func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
@@ -37,7 +37,7 @@ func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
 	}}
 }
 
-// nameParents completes a copy. Most vertices are never looked at.
+// nameParents fills in Parents, on a copy of a vertex. It is done late because most vertices are never read.
 func (v *Vertex) nameParents() {
 	v.Parents = make([]Ref, len(v.parents))
 	for i, p := range v.parents {
@@ -58,14 +58,15 @@ func (v *Vertex) addMessages(results []replica.Result) {
 	}
 }
 
-// Sighting tells when an own event left, or another one arrived. No event arrives before it has left, so the sightings of two nodes
-// bound the difference of their clocks.
+// Sighting records when an own event left this node, or another member's event arrived. No event arrives before it has left,
+// so the sightings of two nodes bound the offset between their clocks.
 type Sighting struct {
 	Ref
 	Before time.Duration // how long before the list was made
 }
 
-// sightings returns those of the latest events, and of the judges, which every node lists for this round.
+// sightings returns the sightings of the latest events and of the judges. Every node lists the judges of a round, so the lists
+// of two nodes overlap.
 func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
 	list := make([]Sighting, 0, latest+len(judges))
 	add := func(v *Vertex) {
@@ -82,7 +83,7 @@ func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sig
 	return list
 }
 
-// Sighted returns when the event left or arrived; zero if that was before the first look.
+// Sighted returns when the event left or arrived, or zero if that was before recording began.
 func (v *Vertex) Sighted() time.Time {
 	if v.Sent.IsZero() {
 		return v.Seen

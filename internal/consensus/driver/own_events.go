@@ -1,0 +1,119 @@
+package driver
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Memory says whether a node still has all events that it ever created, as far as it has found out since its start.
+type Memory int
+
+// Values of Memory.
+const (
+	Unsettled Memory = iota // too few members have reported the node's chain, or one reported an event that no peer has sent yet
+	Whole                   // the node has all own events that n−f members know, itself included, or it already creates events
+	Forgotten               // a peer sent an event that the node created and has lost
+)
+
+// unsynced is the time, in ns, before a power failure during which own events may have been sent without reaching the disk.
+const unsynced = 2e9
+
+// ownEventsStatus returns the current Memory value.
+func (d *Driver) ownEventsStatus() Memory {
+	answered, met := d.answers()
+	switch {
+	case d.boot.active:
+		return Whole
+	case d.boot.forgotten:
+		return Forgotten
+	case met == answered && answered >= len(d.peers)-d.faults:
+		return Whole
+	}
+	return Unsettled
+}
+
+// detectLostEvents checks whether a peer has sent own events that this node has lost. All events on disk have been replayed
+// before a peer sends any. The peer that has a lost event may be the last to answer, so if this node has not created an
+// event yet, it starts to observe again.
+func (d *Driver) detectLostEvents(events []*event.Event) {
+	b, c := &d.boot, &d.creator
+	if b.active && c.seq < c.first && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }) {
+		*b = boot{founded: true, due: never}
+	}
+	if b.active || len(events) == 0 {
+		return
+	}
+	b.kept = cmp.Or(b.kept, d.Own(), &event.Event{})
+	for _, e := range events {
+		excused := d.cfg.Unsure && e.Time <= b.kept.Time+unsynced
+		b.forgotten = b.forgotten || e.Creator == d.self && e.Seq > b.kept.Seq && !excused
+	}
+}
+
+// Hold stops the node from creating events, or lets it create them again from the next Tick on. Everything else continues.
+func (d *Driver) Hold(held bool) {
+	if held != d.held {
+		d.held, d.boot.due = held, d.time
+	}
+}
+
+// restartStrandedTimer restarts the timer of stranded when a peer connects, because that peer may have the missing events. Each peer can do
+// that only once between two inserted events. Otherwise a peer that keeps restarting would keep this node waiting for ever.
+func (d *Driver) restartStrandedTimer(peer int) {
+	if p := &d.peers[peer]; p.timerResetAt != d.changes+1 {
+		p.timerResetAt, d.progressAt = d.changes+1, d.time
+	}
+}
+
+// stranded reports whether a node that is held (see Hold) lacks events that its peers no longer have. If no member creates
+// events, no new round shows that the node is behind. The sign is that events of correct members wait here for missing
+// parents, and none was inserted for a while.
+func (d *Driver) stranded() bool {
+	if !d.held || d.time < d.progressAt+bootTimeout {
+		return false
+	}
+	var creators members
+	for _, w := range d.waiting.byID {
+		creators.add(w.event.Creator)
+	}
+	return creators.count() > d.faults
+}
+
+// Two processes may run with the same key, for instance after a machine was copied. Both create events with the same sequence
+// numbers, so the member forks although neither process is faulty. A process that receives an event of the other one stops
+// creating events.
+//
+// An own event that this process did not create is no proof by itself. An earlier run may have created it and the node
+// may have lost it, because of a restored backup or a power failure, and the only peer that has it may have returned
+// late. Birth rounds and incarnations cannot tell the two cases apart, because a lost event may be ahead of everything
+// that other nodes know. So one of these is required:
+//
+//   - The event descends from one that this process created. It was then created while this process ran, as an earlier run's
+//     events cannot descend from later ones.
+//   - Another process has proved possession of this node's key to a peer while this one ran. The caller reports that with KeyInUse.
+
+// Double is an event that another process has signed with this node's key.
+type Double struct {
+	Seq    uint64 // its sequence number; 0: there is none
+	Member int    // the peer that sent it
+}
+
+// KeyInUse tells the driver that another process uses this node's key. It only has an effect together with
+// [Status].Foreign, when the node has received an event that may be from that process.
+func (d *Driver) KeyInUse() {
+	d.keyInUse = true
+	d.double = d.foreign
+}
+
+// checkAuthor checks whether another process created an own event that a peer has sent.
+func (d *Driver) checkAuthor(v *vertex, from int) {
+	if !d.cfg.Exclusive || !d.boot.active || d.double.Seq > 0 {
+		return
+	}
+	d.foreign = Double{v.event.Seq, from}
+	if v.mine || d.keyInUse {
+		d.double = d.foreign
+	}
+}

@@ -1,0 +1,288 @@
+package driver
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+const (
+	// maxWants bounds the outstanding requests for events that one peer reported, so that a peer that invents
+	// thousands of events does not delay other requests. All of them fit into one message. Events beyond the limit
+	// are requested when the peer sends its tips again.
+	maxWants = event.MaxMessageIDs
+	// maxTipAsks is how often an event is requested that is only known from a peer's tips. The next tips start over.
+	maxTipAsks = 3
+	// maxAskDelay bounds, in ns, how long the node waits for an event to be pushed before it requests it.
+	maxAskDelay = 100e6
+	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the same event.
+	minAskTimeout, maxAskTimeout = 20e6, 5e9
+	// maxSilence bounds, in ns, how long no requests are sent to a peer that does not answer, unless the delay to
+	// it is long. The peer may be correct: faulty members may have invented all events that were requested from it.
+	maxSilence = 500e6
+)
+
+// want is an event to request.
+type want struct {
+	id    event.ID
+	from  int   // the peer that reported the event
+	tip   bool  // it is only known from a peer's tips; otherwise a waiting event needs it
+	next  int   // the peer to ask next
+	last  int   // the peer asked last; -1 if none was
+	asked int   // how often it was asked for
+	due   int64 // when to ask, or to ask again, in the driver's own time
+}
+
+// wants holds the events to request, in the order in which they became known.
+type wants struct {
+	byID map[event.ID]*want
+	list []*want
+	due  int64 // the earliest due time, or before it
+
+	heavyTill int64 // until when requests wait for heavy events in transit
+}
+
+// want schedules a request for the event with this ID, to the given peer first. It leaves time for a push of the event
+// that may be in transit.
+func (d *Driver) want(id event.ID, peer int, tip bool) {
+	if w := d.wants.byID[id]; w != nil {
+		w.tip = w.tip && tip
+		return
+	}
+	if d.peers[peer].wants >= maxWants {
+		d.peers[peer].unasked = true
+		return
+	}
+	d.peers[peer].wants++
+	due := d.time + min(d.lossTimeout(peer), maxAskDelay)
+	w := &want{id: id, from: peer, tip: tip, next: peer, last: -1, due: due}
+	d.wants.byID[id] = w
+	d.wants.list = append(d.wants.list, w)
+	d.wants.due = min(d.wants.due, w.due)
+}
+
+// wantAll schedules requests for the missing parents of an event that the peer sent, except those that are already waiting.
+func (d *Driver) wantAll(missing []event.ID, peer int) {
+	for _, id := range missing {
+		if d.waiting.byID[id] == nil {
+			d.want(id, peer, false)
+		}
+	}
+}
+
+// wantUnasked schedules requests that maxWants has prevented before, if the events are still needed.
+func (d *Driver) wantUnasked(peer int) {
+	p := &d.peers[peer]
+	if !p.unasked || p.wants >= maxWants {
+		return
+	}
+	p.unasked = false
+	for _, w := range d.waiting.peers[peer].list {
+		d.wantAll(d.missing(w.event), peer)
+	}
+}
+
+// allowRequests allows requests to the peer again.
+func (d *Driver) allowRequests(peer int) {
+	p := &d.peers[peer]
+	p.asked, p.nextRequest = 0, 0
+	d.wants.due = min(d.wants.due, d.time)
+}
+
+// recordAnswered allows requests to the peer again if the events contain an answer.
+func (d *Driver) recordAnswered(from int, events []*event.Event) {
+	if d.peers[from].asked == 0 {
+		return
+	}
+	answers := func(e *event.Event) bool {
+		w := d.wants.byID[e.ID()]
+		return w != nil && w.last == from
+	}
+	if d.isLongAnswer(events) || slices.ContainsFunc(events, answers) {
+		d.allowRequests(from)
+	}
+}
+
+// needed reports whether w still has to be requested.
+func (d *Driver) needed(w *want) bool {
+	if d.window.byID[w.id] != nil || d.waiting.byID[w.id] != nil {
+		return false
+	}
+	if w.tip {
+		return w.asked < maxTipAsks && !d.expired.has(w.id)
+	}
+	for _, c := range d.waiting.children[w.id] {
+		if d.lacks(c.event, w.id) {
+			return true
+		}
+	}
+	return false
+}
+
+// sendRequests sends the requests that are due and still needed. It sends no further request to a peer before that has answered
+// or has had the time to.
+//
+// A node that catches up needs hundreds of answers, and every event that is pushed to it names more missing ones.
+// Without this limit it would send many requests for the same events. Peers that throttle it would then reach the
+// latest request, which matters, much later.
+func (d *Driver) sendRequests() {
+	if d.time < d.wants.due {
+		return
+	}
+	if free := d.nextRequestTime(0); d.time < free {
+		d.wants.due = free
+		return
+	}
+	due, late := make([][]event.ID, len(d.peers)), false
+	d.wants.due = never
+	d.wants.list = slices.DeleteFunc(d.wants.list, func(w *want) bool {
+		if w.due <= d.time {
+			if !d.needed(w) {
+				delete(d.wants.byID, w.id)
+				d.peers[w.from].wants--
+				return true
+			}
+			if at := d.requestTime(w); at > d.time {
+				d.wants.due = min(d.wants.due, at)
+				return false
+			}
+			if d.waitsForReporter(w) {
+				late = true
+				d.wants.due = min(d.wants.due, w.due+maxSilence)
+				return false
+			}
+			if !d.assignRequest(w, due) {
+				late = true
+				return false
+			}
+		}
+		d.wants.due = min(d.wants.due, w.due)
+		return false
+	})
+	var landmarks []event.Tip // the same for all
+	for p, ids := range due {
+		if len(ids) > 0 {
+			if landmarks == nil {
+				landmarks = d.window.landmarks()
+			}
+			d.send(p, &event.Message{Want: ids, Tips: landmarks})
+			d.peers[p].nextRequest = d.time + min(d.requestTimeout(p, d.peers[p].asked), max(d.requestTimeout(p, 0), maxSilence))
+			d.peers[p].asked++
+		}
+	}
+	if late {
+		d.wants.due = min(d.wants.due, d.nextRequestTime(d.time+1))
+	}
+}
+
+// nextRequestTime returns the earliest time, from the given one on, at which a request to a connected peer is allowed, in the
+// driver's own time.
+func (d *Driver) nextRequestTime(from int64) int64 {
+	at := int64(never)
+	for p := range d.peers {
+		if d.peers[p].connected && d.peers[p].nextRequest >= from {
+			at = min(at, d.peers[p].nextRequest)
+		}
+	}
+	return at
+}
+
+// requestTimeout returns how many ns to wait for the peer's answer. Asked is the number of requests that it has not answered.
+func (d *Driver) requestTimeout(peer, asked int) int64 {
+	timeout := max(int64(minAskTimeout), 8*d.peers[peer].delay)
+	return min(timeout<<min(asked, 8), maxAskTimeout)
+}
+
+// waitsForReporter reports whether the first request for w has to wait until the peer that reported the event may be asked again. That
+// peer has the event if it is correct, and the others may not. The rule does not apply if another peer has connected since.
+func (d *Driver) waitsForReporter(w *want) bool {
+	p := &d.peers[w.from]
+	first := w.last < 0 && w.next%len(d.peers) == w.from
+	return first && p.connected && d.time < p.nextRequest && d.time < w.due+maxSilence
+}
+
+// assignRequest adds w to the request for the next peer, in rotation, that may be asked, and reports whether there is such a peer. It
+// avoids the peer that was asked last, unless there is no other.
+func (d *Driver) assignRequest(w *want, due [][]event.ID) bool {
+	for range d.peers {
+		w.next %= len(d.peers)
+		to := w.next
+		w.next++
+		p := &d.peers[to]
+		if p.connected && d.time >= p.nextRequest && len(due[to]) < event.MaxMessageIDs && (to != w.last || d.onlyPeer(to)) {
+			due[to] = append(due[to], w.id)
+			w.last = to
+			w.due = d.time + d.requestTimeout(to, w.asked)
+			w.asked++
+			return true
+		}
+	}
+	return false
+}
+
+// onlyPeer reports whether no other peer is connected.
+func (d *Driver) onlyPeer(peer int) bool {
+	for p := range d.peers {
+		if p != peer && d.peers[p].connected {
+			return false
+		}
+	}
+	return true
+}
+
+// requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the
+// size of a message. The request goes to the next peer, so that a faulty one cannot keep it by sending other events. It
+// must only be called if some of the received events were inserted. Otherwise two nodes could exchange requests and
+// refused events without end.
+func (d *Driver) requestRest(peer int) {
+	for _, w := range d.wants.list {
+		if w.last == peer {
+			w.asked, w.due = 0, d.time
+			d.wants.due = d.time
+		}
+	}
+}
+
+// requestAllNow makes all requests due at once, starting with the given peer.
+func (d *Driver) requestAllNow(peer int) {
+	for _, w := range d.wants.list {
+		w.next, w.asked, w.due = peer, 0, d.time
+		d.wants.due = d.time
+	}
+}
+
+// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest
+// echoes. Small events of other members overtake it. If it were forwarded or requested as early as a small one, it would be
+// sent several times, and the copies would delay the next events.
+const (
+	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.
+	heavyPayload = 16 << 10
+	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
+	heavyGap = 150e6
+	// maxTransit bounds, in ns, how much later an event is forwarded or requested for this reason.
+	maxTransit = 200e6
+)
+
+// transit returns how many ns more than the delay an event may need to reach a peer.
+func transit(e *event.Event) int64 {
+	if len(e.Payload) < heavyPayload {
+		return 0
+	}
+	return maxTransit
+}
+
+// noteTransit delays requests for a while if a heavy event has arrived directly from its creator.
+func (d *Driver) noteTransit(a arrival) {
+	if a.from == a.event.Creator && transit(a.event) > 0 {
+		d.wants.heavyTill = d.time + heavyGap
+	}
+}
+
+// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their
+// creators. That also holds if w is small, because the answer would include its ancestors.
+func (d *Driver) requestTime(w *want) int64 {
+	if w.last >= 0 && w.asked == 0 { // the rest of a long answer is requested at once
+		return w.due
+	}
+	return max(w.due, min(d.wants.heavyTill, w.due+maxTransit))
+}

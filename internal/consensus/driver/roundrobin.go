@@ -1,0 +1,112 @@
+package driver
+
+// Members that share too few processors gain nothing by creating events at the same time. If they create them in round-robin
+// order instead, each event descends from all earlier ones, and a round needs half as many. The next creator is the member
+// whose latest event is lowest in the graph. So no message is needed to agree on it, and the order restores itself after a
+// disturbance.
+//
+// A member that is late is skipped until its next event. After maxMisses skips the usual rules apply until the next span of
+// rounds begins. Then all members try round robin again together.
+const (
+	spanRounds = 128 // rounds
+	maxMisses  = 16  // skips that are tolerated in one span
+)
+
+// roundRobin is the state needed for creating events in round-robin order.
+type roundRobin struct {
+	begun  int64  // when the wait for the next creator began, in the driver's own time
+	span   uint64 // the span in which misses were counted
+	misses int
+}
+
+// SetRoundRobinWait changes Policy.RoundRobinWait.
+func (d *Driver) SetTurn(ns int64) { d.policy.Turn = ns }
+
+// nextCreator returns the latest event of the member that is to create the next one, or nil if the usual rules apply.
+func (d *Driver) nextCreator() (lowest *vertex) {
+	t, own := &d.roundRobin, d.creator.own
+	if d.policy.Turn == 0 || d.creator.err != nil || own == nil || own.ancient || own.skipped || d.creator.undecided > maxUndecided ||
+		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
+		return nil
+	}
+	present := 0
+	for member, tips := range d.window.tips {
+		latest := own
+		if member != d.self {
+			if len(tips) == 0 || !d.peers[member].connected {
+				continue
+			}
+			latest = tips[len(tips)-1]
+		}
+		if latest.ancient || latest.skipped {
+			continue
+		}
+		if present++; lowest == nil || latest.height < lowest.height {
+			lowest = latest
+		}
+	}
+	if present < d.quorum {
+		return nil
+	}
+	return lowest
+}
+
+// roundRobinDue returns when this node has to create an event or to skip the next creator, in the driver's own time. In an idle
+// cluster, any member with payload goes first.
+func (d *Driver) roundRobinDue(next *vertex) int64 {
+	switch work := d.window.unorderedEvents > 0; {
+	case !work && !d.cfg.Source.Waiting():
+		return never
+	case !work, next == d.creator.own && len(d.otherParents()) > 0:
+		return d.time
+	}
+	return d.roundRobin.begun + d.policy.Turn
+}
+
+// planRoundRobin plans the next own event in round-robin order, and reports whether there is a reason to create it now. The last
+// result is false if the usual rules apply instead.
+func (d *Driver) planRoundRobin() (p plan, reason, enabled bool) {
+	for next := d.nextCreator(); next != nil; next = d.nextCreator() {
+		if d.time < d.roundRobinDue(next) {
+			return plan{}, false, true
+		}
+		if p.others = d.otherParents(); d.window.unorderedEvents == 0 || next == d.creator.own && len(p.others) > 0 {
+			p.preview = d.preview(p.others)
+			return p, true, true
+		}
+		d.skipCreator(next)
+	}
+	return plan{}, false, false
+}
+
+// skipCreator skips a member that is late.
+func (d *Driver) skipCreator(next *vertex) {
+	t := &d.roundRobin
+	if span := d.engine.Pending() / spanRounds; span != t.span {
+		t.span, t.misses = span, 0
+	}
+	t.misses++
+	t.begun, next.skipped = d.time, true
+}
+
+// updateRoundRobin is called before an event is inserted. It restarts the wait only for an event of the expected creator or for new
+// work, so that no other member can prolong the wait by creating events.
+func (d *Driver) updateRoundRobin(creator int) {
+	if next := d.nextCreator(); next == nil || next.event.Creator == creator || d.window.unorderedEvents == 0 {
+		d.roundRobin.begun = d.time
+	}
+}
+
+// lossTimeout returns after how many ns an event to or from the peer is presumed lost. With round robin it is longer while all
+// members are connected, because an event of a process that waits for a processor is more likely late than lost.
+func (d *Driver) lossTimeout(peer int) int64 {
+	if d.policy.Turn == 0 {
+		return d.peers[peer].delay
+	}
+	for p := range d.peers {
+		if p != d.self && !d.peers[p].connected {
+			return d.peers[peer].delay
+		}
+	}
+	return max(d.peers[peer].delay, 3*d.policy.Turn)
+}

@@ -1,0 +1,88 @@
+package reference
+
+import "github.com/foxmq/foxmq/internal/consensus/event"
+
+// Explanation describes how a round was decided, in enough detail to follow each step.
+type Explanation struct {
+	Round      uint64
+	Candidates []Candidate // in the order of arrival, like Voters
+	Voters     []Voter
+	Received   []Received // in their final order
+}
+
+// Candidate is a witness of the round.
+type Candidate struct {
+	ID   event.ID
+	Fame Fame
+	Late bool // not famous, without an election
+}
+
+// Voter is a witness of a later round.
+type Voter struct {
+	ID       event.ID
+	Distance int64      // its round minus that of the candidates
+	Opener   event.ID   // firstWitness(voter), at which votes are counted
+	Saw      []event.ID // the witnesses of the round before its own that the opener strongly saw, by creator
+	Votes    []Vote     // one for each candidate
+}
+
+// Vote is a voter's vote on a candidate.
+type Vote struct {
+	Yes, No int  // electors' votes; 0 at distance 1
+	Vote    bool // the voter's own vote
+	Coin    bool // the vote was decided by the coin
+	Verdict Fame // what the vote decides
+}
+
+// Received is an event with its sort keys.
+type Received struct {
+	ID         event.ID
+	Times      []int64 // when the judges' creators first had it, ns, ascending
+	Generation int     // among the events received
+	Whitened   event.ID
+}
+
+// Watch makes the oracle call f with the explanation of each round that it decides.
+func (o *Oracle) Watch(f func(Explanation)) { o.watch = f }
+
+// explain describes the finished election and the events that it orders.
+func (o *Oracle) explain(judges []*vertex) Explanation {
+	m := Explanation{Round: o.pending}
+	var candidates []*vertex
+	for _, c := range o.graph {
+		if o.candidate(c) {
+			candidates = append(candidates, c)
+			m.Candidates = append(m.Candidates, Candidate{ID: c.ID(), Fame: o.fame(c), Late: o.late(c)})
+		}
+	}
+	for _, v := range o.graph {
+		if v.witness() && v.round > int64(o.pending) {
+			m.Voters = append(m.Voters, o.voter(v, candidates))
+		}
+	}
+	set := o.receive(judges)
+	order(set, judges)
+	for _, x := range set {
+		m.Received = append(m.Received, Received{x.ID(), x.times, x.generation, xor(x.ID(), whitener(judges))})
+	}
+	return m
+}
+
+func (o *Oracle) voter(v *vertex, candidates []*vertex) Voter {
+	opener := firstWitness(v)
+	voter := Voter{ID: v.ID(), Distance: v.round - int64(o.pending), Opener: opener.ID()}
+	for _, w := range opener.stronglySees {
+		if w != nil {
+			voter.Saw = append(voter.Saw, w.ID())
+		}
+	}
+	for _, c := range candidates {
+		vote := Vote{Vote: o.vote(v, c), Verdict: o.verdict(v, c)}
+		if voter.Distance > 1 {
+			vote.Yes, vote.No = o.tally(v, c)
+			vote.Coin = o.flips(v, c)
+		}
+		voter.Votes = append(voter.Votes, vote)
+	}
+	return voter
+}

@@ -1,0 +1,391 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// equivocator forks at selected events and sends a different branch to each half of the members. Both branches continue
+// for a while. Then the second one ends, and all members receive both.
+type equivocator struct {
+	open
+	begins func(l *liar, e *event.Event) bool // whether to fork at this event
+	differ bool                               // the second branch omits one member's events, so that it may vote differently
+
+	start  uint64       // sequence number at which the branches part
+	end    uint64       // sequence number at which the second one ends
+	second *event.Event // the latest of the second branch, nil between two forks
+	branch map[event.ID]bool
+	sides  []bool // by member: sees the second branch
+}
+
+// made implements scheme.
+func (q *equivocator) made(l *liar, e *event.Event) {
+	var f *event.Event
+	switch {
+	case q.second != nil && e.Seq >= q.end:
+		q.second = nil
+		return
+	case q.second != nil:
+		f = l.forge(e, func(f *event.Event) { setSelfParent(f, q.second); l.randomPayload(f) })
+	case q.begins(l, e):
+		q.start, q.end = e.Seq, e.Seq+1+l.w.rng.Uint64N(12)
+		q.sides, q.branch = l.splitMembers(), make(map[event.ID]bool)
+		f = q.fork(l, e)
+	}
+	if f == nil {
+		return
+	}
+	q.second = f
+	q.branch[f.ID()] = true
+	l.adopt(f)
+	l.tellAll(func(to int) bool { return q.sides[to] }, f)
+}
+
+// fork creates the first event of the second branch, as a sibling of e. If the branches are to vote differently, it omits one
+// other-parent of e, provided that the round stays the same.
+func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
+	others := e.OtherParents()
+	if !q.differ || len(others) == 0 {
+		return l.sibling(e)
+	}
+	for _, skip := range l.w.rng.Perm(len(others)) {
+		without := slices.DeleteFunc(slices.Clone(e.Parents), func(p event.Parent) bool { return p == others[skip] })
+		if l.preview(without).Round == l.roundOf(e) {
+			return l.forge(e, func(f *event.Event) { f.Parents = without; l.randomPayload(f) })
+		}
+	}
+	return l.sibling(e)
+}
+
+// preview returns the engine's preview of an own event with these parents.
+func (l *liar) preview(parents []event.Parent) consensus.Preview {
+	ids := make([]event.ID, len(parents))
+	for i := range parents {
+		ids[i] = parents[i].ID
+	}
+	return l.driver.Engine().Preview(l.index, ids)
+}
+
+// show implements scheme.
+func (q *equivocator) show(l *liar, e *event.Event, to int) *event.Event {
+	if q.second != nil && e.Creator == l.index && e.Seq >= q.start && q.branch[e.ID()] != q.sides[to] {
+		return nil
+	}
+	return e
+}
+
+// atFirst forks at the very first event, and never again.
+func atFirst(_ *liar, e *event.Event) bool { return e.Seq == 1 }
+
+// atWitness forks at witnesses.
+func atWitness(l *liar, e *event.Event) bool { return l.isWitness(e) && l.w.chance(0.7) }
+
+// atVote forks at witnesses that vote in the running election.
+func atVote(l *liar, e *event.Event) bool {
+	return l.isWitness(e) && l.roundOf(e) > int64(l.driver.Engine().Pending())
+}
+
+// bomber creates many forks at a time, starting from its recent events, and sends each to some members.
+type bomber struct {
+	open
+	late []*event.Event // its latest events, genuine and forged
+}
+
+// made implements scheme.
+func (b *bomber) made(l *liar, e *event.Event) {
+	b.late = append(b.late, e)
+	if len(b.late) > 4*puppetMemory {
+		b.late = b.late[1:]
+	}
+	if l.w.chance(0.5) {
+		return
+	}
+	for range 1 + l.w.rng.IntN(6) {
+		self := pick(l.w.rng, b.late...)
+		if l.w.chance(0.1) {
+			self = nil
+		}
+		f := l.forge(e, func(f *event.Event) { setSelfParent(f, self); l.randomPayload(f) })
+		if l.w.chance(0.5) {
+			l.adopt(f)
+			b.late = append(b.late, f)
+		}
+		share := pick(l.w.rng, 0.3, 0.6, 1)
+		l.tellAll(func(int) bool { return l.w.chance(share) }, f)
+	}
+}
+
+// withholder withholds its witnesses and all later events until it receives a witness that is lead rounds higher. With
+// a lead of 1, its vote arrives after the others. With 2, its witness is late, and only some members have it when they
+// receive the first witness of that higher round.
+type withholder struct {
+	lead  int64
+	half  bool           // withheld events are released to only half of the members
+	held  []*event.Event // own events that were not sent yet
+	round int64          // round of the first of them
+}
+
+// forever is a lead that is never reached, so events are withheld for ever.
+const forever = 1 << 40
+
+// made implements scheme.
+func (h *withholder) made(l *liar, e *event.Event) {
+	if len(h.held) == 0 {
+		if !l.isWitness(e) {
+			return
+		}
+		h.round = l.roundOf(e)
+	}
+	h.held = append(h.held, e)
+}
+
+// received implements scheme.
+func (h *withholder) received(l *liar, e *event.Event) {
+	if len(h.held) == 0 || l.roundOf(e) < h.round+h.lead || !l.isWitness(e) {
+		return
+	}
+	chosen := everyone
+	if h.half {
+		sides := l.splitMembers()
+		chosen = func(to int) bool { return sides[to] }
+	}
+	l.tellAll(chosen, h.held...)
+	h.held = nil
+}
+
+// show implements scheme.
+func (h *withholder) show(l *liar, e *event.Event, _ int) *event.Event {
+	if len(h.held) > 0 && e.Creator == l.index && e.Seq >= h.held[0].Seq {
+		return nil
+	}
+	return e
+}
+
+// onePeerSender sends its events to a single member, and changes that member now and then.
+type onePeerSender struct {
+	open
+	confidant int
+}
+
+// made implements scheme.
+func (c *onePeerSender) made(l *liar, _ *event.Event) {
+	if c.confidant == l.index || l.w.chance(0.05) {
+		c.confidant = (l.index + 1 + l.w.rng.IntN(len(l.w.members)-1)) % len(l.w.members)
+	}
+}
+
+// show implements scheme.
+func (c *onePeerSender) show(l *liar, e *event.Event, to int) *event.Event {
+	if e.Creator == l.index && to != c.confidant {
+		return nil
+	}
+	return e
+}
+
+// signer sends each member a different signature of the same event.
+type signer struct{ open }
+
+// show implements scheme.
+func (signer) show(l *liar, e *event.Event, to int) *event.Event {
+	if e.Creator != l.index {
+		return e
+	}
+	other := *e
+	other.Signature[0] = byte(37 * to)
+	return &other
+}
+
+// rewriter never sends its driver's own events. Instead it sends a modified version of each, on a separate chain.
+type rewriter struct {
+	open
+	alter func(l *liar, e, f *event.Event) // changes f, the replacement of the driver's event e
+	last  *event.Event                     // the last event of the chain that it sends
+}
+
+// made implements scheme.
+func (m *rewriter) made(l *liar, e *event.Event) {
+	f := l.forge(e, func(f *event.Event) {
+		setSelfParent(f, m.last)
+		m.alter(l, e, f)
+	})
+	if f == nil {
+		return
+	}
+	m.last = f
+	l.adopt(f)
+	l.tellAll(everyone, f)
+}
+
+// show implements scheme.
+func (m *rewriter) show(l *liar, e *event.Event, _ int) *event.Event {
+	if e.Creator == l.index && !l.forged[e.ID()] {
+		return nil
+	}
+	return e
+}
+
+// fabricate falsifies a claim about a parent, in a way that still lets every node insert the event.
+func fabricate(l *liar, _, f *event.Event) {
+	others := f.OtherParents()
+	if len(others) == 0 || l.w.chance(0.5) {
+		return
+	}
+	p := &others[l.w.rng.IntN(len(others))]
+	switch l.w.rng.IntN(4) {
+	case 0: // a sequence number that is not the parent's
+		p.Seq++
+	case 1: // a birth round that is not the parent's
+		p.BirthRound = 1 + l.w.rng.Uint64N(f.BirthRound)
+	case 2: // an ancient parent that does not exist
+		if ancient := l.driver.Engine().Ancient(); ancient > 1 {
+			p.ID[0]++
+			p.BirthRound = 1 + l.w.rng.Uint64N(ancient-1)
+		}
+	case 3: // another member's event
+		p.ID = pick(l.w.rng, others...).ID
+	}
+}
+
+// misdate claims a birth round that is too low, or a little too high.
+func misdate(l *liar, _, f *event.Event) {
+	switch l.w.rng.IntN(4) {
+	case 0, 1:
+		f.BirthRound = lowestBirth(f)
+	case 2:
+		f.BirthRound = max(f.BirthRound, l.driver.Engine().Pending()+l.w.rng.Uint64N(4))
+	}
+}
+
+// lieAboutTime returns a function that falsifies event times in one of five ways: an hour ahead, an hour behind, frozen,
+// random, or sometimes not after the self-parent, which breaks the link to it.
+func lieAboutTime(w *World) func(l *liar, e, f *event.Event) {
+	way := w.rng.IntN(5)
+	return func(l *liar, _, f *event.Event) {
+		least := int64(1)
+		if f.Seq > 1 {
+			if self := l.driver.Engine().Get(f.Parents[0].ID); self != nil {
+				least = self.Time + 1
+			}
+		}
+		switch way {
+		case 0:
+			f.Time = max(least, l.w.now+3600e9)
+		case 1:
+			f.Time = max(least, l.w.now-3600e9)
+		case 2:
+			f.Time = max(least, startTime)
+		case 3:
+			f.Time = max(least, l.w.now+l.w.between(-1e9, 1e9))
+		case 4:
+			if l.w.chance(0.1) {
+				f.Time = max(1, least-1-l.w.between(0, 1e9))
+			}
+		}
+	}
+}
+
+// coinSplitter chooses the coins of its witnesses after it has seen those of others in the same round. It joins the minority, so
+// that coin votes stay split.
+type coinSplitter struct {
+	rewriter
+	coins map[int64]int // by round: YES coins minus NO coins
+}
+
+func newCoinSplitter() *coinSplitter {
+	c := &coinSplitter{coins: make(map[int64]int)}
+	c.alter = func(l *liar, e, f *event.Event) {
+		f.Coin &^= 1
+		if c.coins[l.roundOf(e)] < 0 {
+			f.Coin |= 1
+		}
+	}
+	return c
+}
+
+// received implements scheme.
+func (c *coinSplitter) received(l *liar, e *event.Event) {
+	if l.isWitness(e) && e.Creator != l.index {
+		c.coins[l.roundOf(e)] += 2*int(e.Coin&1) - 1
+	}
+}
+
+// flooder creates additional events that no node can insert.
+type flooder struct {
+	open
+	spoil func(l *liar, f *event.Event)
+}
+
+// flood is the number of such events for each valid one.
+const flood = 10
+
+// made implements scheme.
+func (d *flooder) made(l *liar, e *event.Event) {
+	events := make([]*event.Event, 0, flood)
+	for range flood {
+		f := l.forge(e, func(f *event.Event) { d.spoil(l, f); l.randomPayload(f) })
+		if f != nil {
+			events = append(events, f)
+		}
+	}
+	l.tellAll(everyone, events...)
+}
+
+// orphan adds a parent that does not exist.
+func orphan(l *liar, f *event.Event) {
+	if len(f.Parents) > 0 {
+		p := &f.Parents[l.w.rng.IntN(len(f.Parents))]
+		p.ID[l.w.rng.IntN(len(p.ID))] ^= byte(1 + l.w.rng.IntN(255))
+		p.BirthRound = f.BirthRound
+	}
+}
+
+// fromFuture sets a birth round far in the future.
+func fromFuture(l *liar, f *event.Event) { f.BirthRound += 1 + l.w.rng.Uint64N(1<<20) }
+
+// colluder creates the events of two Byzantine members that share their keys. It sends events of both in one message to
+// all members, so that each member receives both at the same time and their consensus times are equal. Neither ever
+// becomes a judge, because their chains have no other-parents.
+//
+// They create events about once a round, the second half as often as the first. When an event arrives, the self-parent
+// of the first member's event is already ordered at some nodes and not at others, while that of the second is ordered
+// at all of them.
+type colluder struct {
+	open
+	ends  [2]*event.Event // of the two chains
+	next  int64           // when to create the next events
+	count int
+}
+
+// made implements scheme.
+func (c *colluder) made(l *liar, e *event.Event) {
+	if l.index > 0 || l.w.now < c.next {
+		return
+	}
+	c.next = l.w.now + l.w.between(3*l.w.sc.Delay, 15*l.w.sc.Delay)
+	c.count++
+	var pair []*event.Event
+	for i := range c.ends {
+		if i > 0 && c.count%2 > 0 {
+			continue
+		}
+		c.ends[i] = l.forge(e, func(f *event.Event) {
+			f.Creator, f.Seq, f.Parents = i, 1, nil
+			setSelfParent(f, c.ends[i])
+			l.randomPayload(f)
+		})
+		pair = append(pair, c.ends[i])
+	}
+	l.adopt(pair...)
+	l.tellAll(everyone, pair...)
+}
+
+// show implements scheme.
+func (c *colluder) show(l *liar, e *event.Event, _ int) *event.Event {
+	if e.Creator == l.index && !l.forged[e.ID()] {
+		return nil
+	}
+	return e
+}

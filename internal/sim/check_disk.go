@@ -1,0 +1,79 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// expected tracks what a log must contain when it is opened: all records appended since the start, without a gap, at least up to
+// the last one that no fault can have removed.
+type expected struct {
+	written  []event.ID // must be in the log, except for those removed at the front
+	begun    []event.ID // may follow them in the log, completely or in part
+	safe     int        // how many of written survive a power failure
+	kept     uint64     // number of the first segment that was not removed; 0: unknown
+	doubtful bool       // a sync has failed, so later syncs prove nothing
+}
+
+// begin records that events are about to be appended. If that succeeds, done must be called.
+func (l *expected) begin(events []*event.Event) {
+	l.begun = l.begun[:0]
+	for _, e := range events {
+		l.begun = append(l.begun, e.ID())
+	}
+}
+
+func (l *expected) done(synced bool) {
+	l.written = append(l.written, l.begun...)
+	l.begun = l.begun[:0]
+	if synced {
+		l.safe = len(l.written)
+	}
+}
+
+// flushed records the result of a sync.
+func (l *expected) flushed(err error) {
+	l.doubtful = l.doubtful || err != nil
+	if !l.doubtful {
+		l.safe = len(l.written)
+	}
+}
+
+// powerLost records a power failure.
+func (l *expected) powerLost() { l.unsure(l.safe) }
+
+// corrupted records that any byte may have been corrupted.
+func (l *expected) corrupted(from int) {
+	l.unsure(from)
+	l.kept = 0
+}
+
+// unsure moves the written records from the given index on to begun, because they may have been lost.
+func (l *expected) unsure(from int) {
+	l.begun = slices.Concat(l.written[from:], l.begun)
+	l.written = l.written[:from]
+}
+
+// reopened checks the contents of a log that was opened, and continues with them. From is the index at which the
+// checkpoint's segment starts.
+func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
+	wanted := slices.Concat(l.written[from:], l.begun)
+	older := l.written[:from]
+	switch {
+	case len(f.tail) < len(l.written)-from:
+		return fmt.Errorf("%d events were written since the checkpoint, %d are there", len(l.written)-from, len(f.tail))
+	case len(f.tail) > len(wanted) || !slices.EqualFunc(f.tail, wanted[:len(f.tail)], isEvent):
+		return fmt.Errorf("%d events since the checkpoint are not the first of the %d written", len(f.tail), len(wanted))
+	case len(f.older) > len(older) || !slices.EqualFunc(f.older, older[len(older)-len(f.older):], isEvent):
+		return fmt.Errorf("%d events before the checkpoint are not the last ones of the %d written", len(f.older), len(older))
+	case l.kept > 0 && oldest > l.kept:
+		return fmt.Errorf("segment %d is the oldest, %d was kept", oldest, l.kept)
+	}
+	l.written = append(l.written[:from:from], wanted[:len(f.tail)]...)
+	l.begun, l.safe, l.doubtful = nil, len(l.written), false
+	return nil
+}
+
+func isEvent(e *event.Event, id event.ID) bool { return e.ID() == id }

@@ -1,0 +1,263 @@
+package sim
+
+import (
+	"bytes"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/reference"
+)
+
+const (
+	// oracleEvery selects the seeds that are compared with the reference implementation (the oracle): its multiples.
+	oracleEvery = 20
+	// oracleMembers is the largest cluster that is compared. The oracle recomputes the definitions for every event, which takes
+	// time proportional to the square of the graph.
+	oracleMembers = 7
+	// oracleEvents limits the compared events for the same reason. With four members that is usually the whole run.
+	oracleEvents = 1500
+	// shuffleEvery selects the seeds in which a node's graph is inserted again in another order.
+	shuffleEvery = 5
+)
+
+// crossCheck checks the graph of one correct node with the oracle and with engines that receive it in another order.
+func (w *World) crossCheck() {
+	l := w.completeRecord()
+	if l == nil || w.check.failure != nil {
+		return
+	}
+	if w.sc.Seed%oracleEvery == 0 && w.sc.Members <= oracleMembers {
+		w.compareWithReference(l.events)
+	}
+	if w.sc.Seed%shuffleEvery == 0 {
+		w.shuffle(l)
+	}
+}
+
+// completeRecord returns the log of a correct node that saw the whole run, or all of the last epoch. It returns nil if there is none.
+func (w *World) completeRecord() *nodeRecord {
+	for _, l := range w.check.logs {
+		if (!l.host.crashed || l.host.away) && l.host.started && !l.forgot {
+			return l
+		}
+	}
+	return nil
+}
+
+// engine returns an engine without events of the current epoch.
+func (w *World) engine() *consensus.Engine {
+	e, err := consensus.Restore(consensus.Config{Members: w.sc.Members, Mutation: w.sc.Mutation}, w.check.base.Snapshot)
+	if err != nil {
+		panic(err) // a valid start of a graph
+	}
+	return e
+}
+
+// compareWithReference compares the engine with the reference implementation after each event.
+func (w *World) compareWithReference(events []*event.Event) {
+	fast := w.engine()
+	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
+	slow.Begin(w.check.base.Round, w.check.base.Time)
+	slow.Check()
+	var f, s event.ID // digests of what they ordered
+	for i, e := range events[:min(len(events), oracleEvents)] {
+		f, s = insert(fast, e, f), insert(slow, e, s)
+		if err := slow.Violation(); err != nil {
+			w.check.fail(MatchesReference, "event %d, %v: %v", i, e.ID(), err)
+		}
+		if f != s || fast.Pending() != slow.Pending() {
+			w.check.fail(MatchesReference, "after event %d, %v, the engine decided up to %d, the definitions up to %d",
+				i, e.ID(), fast.Pending()-1, slow.Pending()-1)
+		}
+		w.compareRounds(fast, slow, events[max(0, i-oracleRecent):i+1])
+		if w.check.failure != nil {
+			return
+		}
+	}
+}
+
+// oracleRecent is the number of latest events whose rounds are compared after each new one.
+const oracleRecent = 100
+
+func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, events []*event.Event) {
+	for _, e := range events {
+		id := e.ID()
+		if fast.RoundOf(id) != slow.RoundOf(id) || fast.Witness(id) != slow.Witness(id) {
+			w.check.fail(MatchesReference, "to the engine %v is of round %d, a witness %t; by the definitions %d, %t",
+				id, fast.RoundOf(id), fast.Witness(id), slow.RoundOf(id), slow.Witness(id))
+		}
+	}
+}
+
+// inserter is the engine or the reference implementation.
+type inserter interface {
+	Insert(e *event.Event) []consensus.Round
+}
+
+// insert adds an event and returns the digest of the log with the rounds that it decided.
+func insert(in inserter, e *event.Event, digest event.ID) event.ID {
+	for _, r := range in.Insert(e) {
+		digest = extended(digest, &r)
+	}
+	return digest
+}
+
+// shuffle inserts a node's graph into a new engine in another order and compares the two logs.
+func (w *World) shuffle(l *nodeRecord) {
+	s := newShuffler(l.events, w.engine(), rand.New(rand.NewPCG(w.sc.Seed, 4)))
+	digest, rounds := w.check.digestAt(w.check.base.Round), int(w.check.base.Round)
+	for e := s.next(); e != nil; e = s.next() {
+		for _, r := range s.engine.Insert(e) {
+			digest = extended(digest, &r)
+			if rounds >= len(w.check.digests) || digest != w.check.digests[rounds] {
+				w.check.fail(AnyArrival, "round %d differs", r.Number)
+				return
+			}
+			rounds++
+		}
+	}
+	if rounds < l.rounds {
+		w.check.fail(AnyArrival, "%d rounds are decided, not %d", rounds, l.rounds)
+	}
+}
+
+// shuffler returns a graph's events in a random order in which a driver might insert them: after their parents, unless these
+// are claimed to be ancient, and not before their round is pending.
+type shuffler struct {
+	engine  *consensus.Engine
+	rng     *rand.Rand
+	given   map[event.ID]bool
+	ready   []*event.Event
+	waiting map[event.ID][]*event.Event // events that wait for a parent, by its ID
+	early   []*event.Event              // events that wait for their birth round
+	pending uint64
+}
+
+func newShuffler(events []*event.Event, engine *consensus.Engine, rng *rand.Rand) *shuffler {
+	s := &shuffler{engine: engine, rng: rng, given: map[event.ID]bool{}, waiting: map[event.ID][]*event.Event{}}
+	s.enqueue(events)
+	return s
+}
+
+// enqueue adds each event to ready, waiting or early.
+func (s *shuffler) enqueue(events []*event.Event) {
+	for _, e := range events {
+		if p := s.missing(e); p != nil {
+			s.waiting[p.ID] = append(s.waiting[p.ID], e)
+		} else if e.BirthRound > s.engine.Pending() {
+			s.early = append(s.early, e)
+		} else {
+			s.ready = append(s.ready, e)
+		}
+	}
+}
+
+// missing returns a parent that must come before the event, or nil.
+func (s *shuffler) missing(e *event.Event) *event.Parent {
+	for i := range e.Parents {
+		if p := &e.Parents[i]; !s.given[p.ID] && p.BirthRound >= s.engine.Ancient() {
+			return p
+		}
+	}
+	return nil
+}
+
+// next returns an event to insert next, or nil if none can be.
+func (s *shuffler) next() *event.Event {
+	if p := s.engine.Pending(); p != s.pending {
+		s.pending = p
+		s.sweep()
+	}
+	if len(s.ready) == 0 {
+		return nil
+	}
+	i, last := s.rng.IntN(len(s.ready)), len(s.ready)-1
+	e := s.ready[i]
+	s.ready[i] = s.ready[last]
+	s.ready = s.ready[:last]
+	s.given[e.ID()] = true
+	children := s.waiting[e.ID()]
+	delete(s.waiting, e.ID())
+	s.enqueue(children)
+	return e
+}
+
+// sweep checks all waiting events again after a round was decided.
+func (s *shuffler) sweep() {
+	all := s.early
+	for _, id := range slices.SortedFunc(maps.Keys(s.waiting), compareIDs) {
+		all = append(all, s.waiting[id]...)
+	}
+	s.early = nil
+	clear(s.waiting)
+	s.enqueue(all)
+}
+
+func compareIDs(a, b event.ID) int { return bytes.Compare(a[:], b[:]) }
+
+// shadow is an engine that was restored from a snapshot of a node's engine. It receives the same events and must decide
+// the same rounds.
+type shadow struct {
+	host   *host
+	life   int
+	engine *consensus.Engine
+	rounds int // rounds that are still to be compared
+}
+
+// shadowRounds is the number of rounds for which a restored engine is compared.
+const shadowRounds = 8
+
+// updateShadow compares a node with its shadow, or takes a snapshot for a new one.
+func (c *checker) updateShadow(h *host, r *driver.Ready) {
+	s := &c.shadow
+	switch {
+	case h.replaying:
+	case s.engine == nil:
+		if len(r.Ordered) > 0 && c.rng.IntN(4*len(c.logs)) == 0 {
+			c.startShadow(h)
+		}
+	case s.host == h && s.life == h.life:
+		s.follow(c, r)
+	case s.host.life != s.life:
+		s.engine = nil
+	}
+}
+
+// startShadow starts a shadow of a node.
+func (c *checker) startShadow(h *host) {
+	cfg := consensus.Config{Members: c.w.sc.Members, Mutation: c.w.sc.Mutation}
+	engine, err := consensus.Restore(cfg, h.driver.Engine().Snapshot())
+	if err != nil {
+		c.fail(RestoredAlike, "from a snapshot of node %d: %v", h.index, err)
+		return
+	}
+	c.shadow = shadow{h, h.life, engine, shadowRounds}
+}
+
+func (s *shadow) follow(c *checker, r *driver.Ready) {
+	var rounds []consensus.Round
+	for _, e := range r.Persist {
+		rounds = append(rounds, s.engine.Insert(e)...)
+	}
+	if !slices.EqualFunc(rounds, r.Ordered, equalRounds) {
+		c.fail(RestoredAlike, "node %d decides %d rounds from %d on, an engine restored from its snapshot %d, or others",
+			s.host.index, len(r.Ordered), s.host.driver.Engine().Pending()-uint64(len(r.Ordered)), len(rounds))
+	}
+	if s.rounds -= len(rounds); s.rounds <= 0 {
+		s.engine = nil
+	}
+}
+
+// equalRounds reports whether two decided rounds are equal, including their stale events.
+func equalRounds(a, b consensus.Round) bool {
+	return extended(event.ID{}, &a) == extended(event.ID{}, &b) &&
+		slices.EqualFunc(a.Stale, b.Stale, func(x, y *event.Event) bool { return x.ID() == y.ID() })
+}
+
+// newShadowRand returns the random numbers that decide when a snapshot is taken. They are separate from those of the world, so
+// that a run is the same without shadows.
+func newShadowRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 5)) }

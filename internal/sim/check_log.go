@@ -1,0 +1,246 @@
+package sim
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// order compares a round that a node has decided with the common log, or appends it if it is new.
+func (c *checker) order(l *nodeRecord, r *consensus.Round) {
+	digest := extended(l.digest, r)
+	one := c.historyOf(l.host)
+	if l.rounds == len(one.decided) {
+		c.extend(l.host, r, digest)
+	}
+	if l.rounds >= len(one.decided) {
+		return
+	}
+	if digest != one.digests[l.rounds] {
+		want := &one.decided[l.rounds]
+		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, others with %v and %d",
+			l.host.index, r.Number, r.Judges, len(r.Events), want.Judges, len(want.Events))
+	}
+	l.digest = digest
+	l.rounds++
+	if r.Ancient < l.ancient {
+		c.fail(AncientRises, "node %d lowers it from %d to %d", l.host.index, l.ancient, r.Ancient)
+	}
+	l.ancient = r.Ancient
+	for _, e := range r.Stale {
+		c.recordStale(l, e)
+	}
+}
+
+// extend appends a round to the common log.
+func (c *checker) extend(h *host, r *consensus.Round, digest event.ID) {
+	if h.number < c.number && c.leftOut(h) {
+		c.extendPast(r, digest)
+		return
+	}
+	if h.number < c.number {
+		c.fail(OneEpoch, "node %d decides round %d in epoch %d, which is over", h.index, r.Number, h.number)
+		return
+	}
+	if r.Number != c.rounds()+1 {
+		c.fail(RoundsInOrder, "round %d follows %d", r.Number, c.rounds())
+		return
+	}
+	if c.at > 0 && !c.w.ended {
+		c.longest = max(c.longest, time.Duration(c.w.now-c.at))
+	}
+	c.at = c.w.now
+	c.decided = append(c.decided, *r)
+	c.digests = append(c.digests, digest)
+	c.judges(r)
+	for i := range r.Events {
+		c.orderEvent(r.Number, &r.Events[i])
+	}
+	c.takeEffect(r)
+}
+
+// extended returns the digest of a log after another round. It covers everything on which nodes must agree.
+func extended(digest event.ID, r *consensus.Round) event.ID {
+	b := make([]byte, 0, 64+len(digest)*(len(r.Judges)+2*len(r.Events)))
+	b = binary.BigEndian.AppendUint64(append(b, digest[:]...), r.Number)
+	b = binary.BigEndian.AppendUint64(b, r.Ancient)
+	b = binary.BigEndian.AppendUint64(b, uint64(len(r.Judges)))
+	for i := range r.Judges {
+		b = append(b, r.Judges[i][:]...)
+	}
+	for _, o := range r.Events {
+		id := o.Event.ID()
+		b = append(b, id[:]...)
+		b = binary.BigEndian.AppendUint64(b, uint64(o.Time))
+	}
+	return sha256.Sum256(b)
+}
+
+func (c *checker) judges(r *consensus.Round) {
+	var creators []int
+	for _, id := range r.Judges {
+		f := c.events[id]
+		if f == nil {
+			c.fail(EnoughJudges, "round %d has a judge that no correct node has taken in", r.Number)
+			return
+		}
+		if slices.Contains(creators, f.event.Creator) {
+			c.fail(EnoughJudges, "round %d has two judges by %d", r.Number, f.event.Creator)
+		}
+		creators = append(creators, f.event.Creator)
+	}
+	if len(creators) < quorum(c.w.sc.Members) {
+		c.fail(EnoughJudges, "round %d has %d", r.Number, len(creators))
+	}
+}
+
+// orderEvent checks an event that is added to the common log.
+func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
+	f := c.events[o.Event.ID()]
+	switch {
+	case f == nil:
+		c.fail(OrderedIsHeld, "round %d orders %v, which no correct node holds", round, o.Event.ID())
+		return
+	case f.ordered:
+		c.fail(OrderedOnce, "round %d orders %v again", round, o.Event.ID())
+	case f.stale:
+		c.fail(StaleNotOrdered, "round %d orders %v", round, o.Event.ID())
+	}
+	f.ordered, c.resumed = true, c.resumed || f.anew
+	for _, p := range f.parents {
+		if !p.ordered && p.event.BirthRound >= c.decidedAncient() {
+			c.fail(ParentFirst, "round %d orders %v before its parent", round, o.Event.ID())
+		}
+	}
+	if o.Time <= c.last {
+		c.fail(TimesIncrease, "round %d: %d after %d", round, o.Time, c.last)
+	}
+	c.timeInRange(f, o.Time)
+	c.last = o.Time + int64(max(0, o.Event.Transactions()-1))*1000
+	id := o.Event.ID()
+	c.w.addToTrace('o', int(round), 0, id[:])
+}
+
+// decidedAncient returns the ancient threshold before the round that is being added.
+func (c *checker) decidedAncient() uint64 {
+	if len(c.decided) < 2 {
+		return 1
+	}
+	return c.decided[len(c.decided)-2].Ancient
+}
+
+// timeInRange checks that a consensus time lies within the times at which correct nodes first built on the event, unless it
+// was raised to follow the previous transaction. The check is skipped if nodes may lose their own events, because such a node
+// builds on the event again later.
+func (c *checker) timeInRange(f *eventInfo, t int64) {
+	if c.w.sc.forgets() || c.w.lost && c.number == 0 {
+		return
+	}
+	lo, hi := int64(math.MaxInt64), int64(0)
+	for _, a := range f.acked {
+		if a > 0 {
+			lo, hi = min(lo, a), max(hi, a)
+		}
+	}
+	if t < lo || t > max(hi, c.last+1000) {
+		c.fail(TimeInRange, "%v at %d, acknowledged from %d to %d, after %d", f.event.ID(), t, lo, hi, c.last)
+	}
+}
+
+// recordStale records that an event is stale for a node.
+func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
+	f := c.events[e.ID()]
+	if f == nil {
+		c.fail(StaleIsHeld, "node %d has a stale event that it never took in", l.host.index)
+		return
+	}
+	f.stale = true
+	if f.ordered {
+		c.fail(StaleNotOrdered, "to node %d %v is stale", l.host.index, e.ID())
+	}
+}
+
+// rejoin resets the checker's record of a restarted node to what is on its disk. The node may not have sent all of that.
+func (c *checker) rejoin(h *host, f *diskEvents) {
+	l, s := h.log, h.disk.snapshot()
+	before := l.persisted
+	l.persisted = make(map[event.ID]bool)
+	l.rounds, l.digest, l.ancient, l.own = 0, event.ID{}, 0, 0
+	if s.Round > 0 {
+		l.rounds = int(s.Round)
+		one := c.historyOf(h)
+		l.digest, l.ancient = one.digests[s.Round-1], one.decided[s.Round-1].Ancient
+	}
+	for _, e := range h.disk.all(f) {
+		switch {
+		case l.persisted[e.ID()]: // it is in the snapshot and in the log
+		case e.BirthRound >= max(1, l.ancient) && slices.ContainsFunc(s.Last, func(x *event.Event) bool { return x.ID() == e.ID() }):
+			l.persisted[e.ID()] = false
+		case !before[e.ID()]:
+			c.persist(l, e)
+			continue
+		default:
+			l.persisted[e.ID()] = true
+		}
+		if e.Creator == h.index {
+			l.own = max(l.own, e.Seq)
+		}
+	}
+	l.born = 0
+}
+
+// dropUnwritten drops the intermediate results that a crashed node computed from events that it had not written. This only matters
+// in a single-node cluster. In larger ones nothing is decided before other members have the events.
+func (c *checker) dropUnwritten() {
+	if c.w.sc.Members == 1 {
+		clear(c.strong)
+		clear(c.fame)
+	}
+}
+
+// takeEffect applies the transactions of a round that is new to the common log, once for all nodes.
+func (c *checker) takeEffect(r *consensus.Round) {
+	before := c.common.level
+	c.common.apply(r, func(tx transaction) {
+		if tx.node < c.w.sc.liars() {
+			return
+		}
+		call := &c.w.members[tx.node].hosts[0].source.calls[tx.client]
+		if call.effects++; call.effects > call.tries {
+			c.fail(EffectOnce, "transaction %d of node %d was submitted %d times and takes effect %d times", tx.client,
+				tx.node, call.tries, call.effects)
+		}
+	})
+	if c.common.level > before {
+		c.checkNoDowngrade()
+	}
+	c.sequences = append(c.sequences, slices.Clone(c.common.sequences))
+	if c.oneList(); c.common.ended && c.w.next == nil {
+		c.w.startNextWorld()
+	}
+}
+
+// effect records that a transaction took effect at a node.
+func (c *checker) effect(h *host, tx transaction) {
+	if tx.node >= c.w.sc.liars() && !c.w.ended && h.life == 0 {
+		at := c.w.members[tx.node].hosts[0].source.calls[tx.client].at
+		c.latency = append(c.latency, time.Duration(c.w.now-at))
+	}
+}
+
+// applied checks the state of a node that has applied a round.
+func (c *checker) applied(h *host) {
+	one := c.historyOf(h)
+	if at := h.state.round; at > uint64(len(one.decided)) || !slices.Equal(h.state.sequences, one.sequences[at-1]) {
+		invariant := StateFollowsLog
+		if h.state.decided() || c.w.before != nil {
+			invariant = OneStream
+		}
+		c.fail(invariant, "node %d after round %d", h.index, at)
+	}
+}

@@ -1,0 +1,243 @@
+package sim
+
+import (
+	"math/rand/v2"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/sim/picture"
+)
+
+// minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time everything that it sent to any
+// node reaches all.
+const minDowntime = 3e9
+
+// outageBefore is the latest time at which an outage begins, in ns from the start.
+const outageBefore = 3e9
+
+// scheduleCrashes schedules crashes.
+func (w *World) scheduleCrashes() {
+	for i := range w.sc.Stopped {
+		victim := w.members[w.sc.liars()+i].hosts[0]
+		w.after(w.between(200*w.sc.Delay, 400*w.sc.Delay), victim.crash)
+	}
+	if w.sc.Blackouts {
+		w.repeatUnderLoad(w.blackout)
+	}
+	if w.sc.Rolling {
+		next := 0
+		w.repeatUnderLoad(func() {
+			w.check.logs[next%len(w.check.logs)].host.crashAndRestart()
+			next++
+		})
+	}
+	if w.sc.Full {
+		w.repeatUnderLoad(w.fill)
+	}
+	if w.sc.Outage > 0 {
+		w.after(w.between(0, outageBefore), w.outage)
+	}
+}
+
+// repeatUnderLoad calls do repeatedly, at random times, until the load ends.
+func (w *World) repeatUnderLoad(do func()) {
+	w.after(w.between(10*w.sc.Delay, 100*w.sc.Delay), func() {
+		if !w.ended {
+			do()
+			w.repeatUnderLoad(do)
+		}
+	})
+}
+
+// mayCrash reports whether one more node may crash.
+func (w *World) mayCrash() bool {
+	down := 0
+	for _, l := range w.check.logs {
+		h := l.host
+		if h.crashed && !h.away {
+			down++
+		}
+		whole := h.up() && h.driver.State() == driver.Active
+		if !whole && (w.sc.forgets() || w.sc.Kept > 0) {
+			return false
+		}
+	}
+	return down < w.sc.Down
+}
+
+// crashAndRestart ends the process, and restarts it after a while with what is left on its disk.
+func (h *host) crashAndRestart() {
+	if !h.started || h.crashed {
+		return
+	}
+	sc := &h.w.sc
+	h.crash()
+	h.damageDisk(sc.Fate)
+	away := h.w.between(sc.Away/2, sc.Away+1)
+	if sc.forgets() {
+		away += minDowntime
+	}
+	h.returnAfter(away)
+}
+
+// damageDisk damages the disk as the scenario says.
+func (h *host) damageDisk(fate Fate) {
+	switch fate {
+	case PowerLost:
+		h.disk.stop(true)
+		if w := h.w; w.sc.SwitchBug == SwitchesUnsynced && w.before != nil && h.disk.round == w.first.round {
+			h.installInitialState(h.disk.state) // it reaches the end of the old graph again, and switches again
+		}
+	case Wiped:
+		h.disk = h.newDisk()
+	case RolledBack:
+		h.disk = h.backup.copied(h.w.rng.Uint64())
+	case Rotten:
+		if err := h.disk.corrupt(h.w.rng); err != nil {
+			h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
+		}
+	}
+	h.log.forgot = h.log.forgot || h.w.sc.forgets()
+}
+
+// returnAfter restarts a crashed node after so many ns.
+func (h *host) returnAfter(ns int64) {
+	h.returns = true
+	life := h.life
+	h.w.after(ns, func() {
+		if h.crashed && h.life == life {
+			h.returns = false
+			h.restart()
+		}
+	})
+}
+
+// blackout crashes all nodes at the same time, if all are up. They restart one by one.
+func (w *World) blackout() {
+	for _, l := range w.check.logs {
+		if !l.host.up() {
+			return
+		}
+	}
+	for _, l := range w.check.logs {
+		l.host.crashAndRestart()
+	}
+}
+
+// outage stops more than f nodes, so that the cluster has no quorum.
+func (w *World) outage() {
+	n := len(w.check.logs)
+	count := w.between(int64(faults(w.sc.Members))+1, int64(n))
+	for _, i := range w.rng.Perm(n)[:count] {
+		if h := w.check.logs[i].host; !h.away && !w.ended {
+			h.crash()
+			h.returnAfter(w.sc.Outage + w.between(0, 50*w.sc.Delay))
+		}
+	}
+}
+
+// fill lets a node's disk fill up and fail for a while.
+func (w *World) fill() {
+	for _, l := range w.check.logs {
+		if l.host.disk.full {
+			return
+		}
+	}
+	h := w.check.logs[w.rng.IntN(len(w.check.logs))].host
+	h.disk.full = true
+	h.disk.files.SetCapacity(h.disk.files.Used() + w.between(0, 4096))
+	w.after(w.between(10*w.sc.Delay, 150*w.sc.Delay), h.makeSpace)
+}
+
+// makeSpace ends the faults of a full disk.
+func (h *host) makeSpace() {
+	h.disk.full = false
+	h.disk.files.SetCapacity(-1)
+}
+
+// repair restarts all nodes that are down only temporarily, and ends the faults of full disks.
+func (w *World) repair() {
+	for _, l := range w.check.logs {
+		if h := l.host; h.returns {
+			h.returnAfter(minDowntime)
+		}
+		l.host.makeSpace()
+	}
+}
+
+// lost reports whether the node needs a checkpoint of another one.
+func (h *host) lost() bool {
+	return h.lacksState() || h.driver.State() == driver.Lost && !h.state.ended
+}
+
+// fetchCheckpoint fetches another node's checkpoint if this node cannot catch up from events.
+func (h *host) fetchCheckpoint() {
+	w := h.w
+	if !h.correct || h.fetching || !h.lost() {
+		return
+	}
+	h.fetching = true
+	life := h.life
+	w.after(w.between(2*w.sc.Delay, 20*w.sc.Delay), func() {
+		if h.life != life {
+			return
+		}
+		h.fetching = false
+		if giver := w.checkpointSource(h); giver != nil && h.lost() {
+			h.adopt(giver)
+		} else if !h.fetchBeginning() {
+			h.fetchCheckpoint()
+		}
+	})
+}
+
+// Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine. Every PauseGap ns, one
+// correct node after another is paused for Pause ns.
+type Pauses struct {
+	Pause, PauseGap int64
+}
+
+// pauseKinds generate scenarios with paused processes.
+var pauseKinds = []kind{{"pauses", 1, func(s *Scenario, r *rand.Rand) {
+	s.size(r)
+	s.Pause = s.Delay * pick[int64](r, 3, 30, 150)
+	s.PauseGap = 2*s.Pause + 20*s.Delay
+}}}
+
+// schedulePauses schedules the pauses.
+func (w *World) schedulePauses() {
+	if w.sc.Pause == 0 {
+		return
+	}
+	w.after(w.sc.PauseGap, func() {
+		if w.ended {
+			return
+		}
+		l := w.check.logs[w.rng.IntN(len(w.check.logs))]
+		l.host.pause()
+		w.schedulePauses()
+	})
+}
+
+// pause pauses the node's process. Messages wait in its sockets.
+func (h *host) pause() {
+	h.paused = true
+	h.w.addToTrace('p', h.index, 0, nil)
+	h.w.say("%s stands still", picture.Name(h.index))
+	h.w.after(h.w.sc.Pause, func() {
+		h.paused = false
+		held := h.held
+		h.held = nil
+		for _, do := range held {
+			do()
+		}
+	})
+}
+
+// whenAwake calls a function now, or at the end of the node's pause.
+func (h *host) whenAwake(do func()) {
+	if h.paused {
+		h.held = append(h.held, do)
+		return
+	}
+	do()
+}

@@ -1,0 +1,126 @@
+package sim
+
+import (
+	"errors"
+	"syscall"
+
+	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/store/faultfs"
+)
+
+// Disk faults, and how a node reacts to them.
+
+const (
+	// flushGap is the time after which written data is synced, unless every write is, in ns.
+	flushGap = 100e6
+	// retryGap is the time after which a failed write is repeated, in ns.
+	retryGap = 250e6
+	// failing is the probability that an operation on a full disk also fails with an I/O error.
+	failing = 0.1
+)
+
+// newDisk returns an empty disk.
+func (h *host) newDisk() disk {
+	h.disks++
+	d := newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
+	if d.state = h.w.newState(); h.w.before != nil {
+		d.epoch, d.domain = h.number, h.domain
+	}
+	return d
+}
+
+// openDisk reads the disk of a starting process. That may reveal a violation or crash the process.
+func (h *host) openDisk() (f diskEvents, ok bool) {
+	h.watchDisk()
+	f, err := h.disk.open()
+	corrupt := (*store.CorruptError)(nil)
+	switch {
+	case h.crashedInIO():
+		return f, false
+	case err == nil:
+		return f, true
+	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
+		h.crashAndRestart()
+		return f, false
+	case errors.As(err, &corrupt) && h.w.sc.Fate == Rotten:
+		h.w.say("%s cannot use what its disk holds: %v", picture.Name(h.index), err)
+		h.disk = h.newDisk()
+		return h.openDisk()
+	}
+	h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
+	return f, false
+}
+
+// watchDisk installs the fault hook: each change to the files may fail, or the process may crash in the middle of it.
+func (h *host) watchDisk() {
+	files := h.disk.files
+	files.SetHook(func(op faultfs.Op) error {
+		switch {
+		case op.Kind == faultfs.Open || op.Kind == faultfs.Read:
+		case h.disk.full && h.w.chance(failing):
+			return syscall.EIO
+		case h.dies():
+			files.CutAt(files.Points() + 1)
+		}
+		return nil
+	})
+	if h.disk.full {
+		files.SetCapacity(files.Used())
+	}
+}
+
+// crashedInIO reports whether the process crashed during its last disk operation, and if so handles the crash.
+func (h *host) crashedInIO() bool {
+	if !h.disk.files.Lost() {
+		return false
+	}
+	h.crashAndRestart()
+	return true
+}
+
+// flushLater syncs what was written after a while.
+func (h *host) flushLater() {
+	if h.w.sc.Sync || h.flushing {
+		return
+	}
+	h.flushing = true
+	life := h.life
+	h.w.after(flushGap, func() {
+		h.whenAwake(func() {
+			if h.life != life {
+				return
+			}
+			h.flushing = false
+			if err := h.disk.flush(); !h.crashedInIO() && err != nil {
+				h.flushLater()
+			}
+		})
+	})
+}
+
+// retryLater retries a failed write after a pause. The node ignores all messages in the meantime.
+func (h *host) retryLater() {
+	life := h.life
+	h.w.after(retryGap, func() {
+		h.whenAwake(func() {
+			if h.life != life {
+				return
+			}
+			h.stuck = false
+			if h.handleReady(); h.up() {
+				h.reconnect()
+			}
+		})
+	})
+}
+
+// reconnect re-establishes all connections of the node.
+func (h *host) reconnect() {
+	for p := range h.w.members {
+		if p != h.index {
+			h.connect(p, false)
+			h.connect(p, true)
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/sim/picture"
+)
+
+// crashPoint marks a moment at which a process may crash, between any two steps with durable effects. It reports whether the
+// process has crashed.
+func (h *host) crashPoint() bool {
+	if !h.dies() {
+		return false
+	}
+	h.crashAndRestart()
+	return true
+}
+
+// dies reports whether the process crashes at this moment.
+func (h *host) dies() bool {
+	w := h.w
+	if !h.correct || w.ended {
+		return false
+	}
+	w.points++
+	return w.points == w.sc.KillAt || w.sc.Kill > 0 && w.chance(w.sc.Kill) && w.mayCrash()
+}
+
+// write appends the driver's new events to the log before the node acts on them. It returns false if the process
+// crashes or the write fails. After a failed write, the node does nothing until it succeeds.
+func (h *host) write(events []*event.Event) bool {
+	if !h.correct {
+		return true
+	}
+	urgent := h.urgent(events)
+	if len(events) > 0 || urgent && len(h.disk.held) > 0 {
+		err := h.disk.append(events, urgent)
+		if h.crashedInIO() {
+			return false
+		}
+		if h.stuck = err != nil; h.stuck {
+			h.retryLater()
+			return false
+		}
+		h.flushLater()
+	}
+	return !h.stopForCopy(urgent) && !h.crashPoint()
+}
+
+// applyReady applies the decided rounds, at once or, if applying is slow, later.
+func (h *host) applyReady(r *driver.Ready) {
+	if !h.correct {
+		return
+	}
+	idle := len(h.backlog) == 0
+	h.backlog = append(h.backlog, h.dropAfterEpochEnd(r.Ordered)...)
+	for _, s := range r.Snapshots {
+		h.snapshots[s.Round] = &s
+	}
+	if h.w.sc.Apply == 0 {
+		for len(h.backlog) > 0 {
+			h.apply()
+		}
+	} else if idle {
+		h.applyLater()
+	}
+	if len(r.Stale) > 0 {
+		h.source.rewind(h.state.sequences[h.index])
+	}
+}
+
+// applyLater applies the rounds one after the other, each after a delay.
+func (h *host) applyLater() {
+	if len(h.backlog) == 0 {
+		return
+	}
+	life := h.life
+	h.w.after(h.w.between(0, h.w.sc.Apply), func() {
+		if h.life == life {
+			h.apply()
+			h.applyLater()
+		}
+	})
+}
+
+// apply applies the next decided round.
+func (h *host) apply() {
+	r := &h.backlog[0]
+	h.backlog = h.backlog[1:]
+	if h.state.ended {
+		return
+	}
+	if r.Number != h.state.round+1 {
+		h.w.check.fail(StateFollowsLog, "node %d applies round %d after %d", h.index, r.Number, h.state.round)
+	}
+	h.state.apply(r, func(tx transaction) {
+		if tx.node == h.index {
+			h.source.answer(tx)
+		}
+		h.w.check.effect(h, tx)
+	})
+	h.w.check.applied(h)
+	if !h.state.ended {
+		h.reportSnapshot(r.Number)
+	}
+}
+
+// crash ends the process.
+func (h *host) crash() {
+	h.crashed, h.returns = true, false // unless the caller schedules a restart
+	h.stuck, h.flushing, h.paused, h.fetching, h.held = false, false, false, false, nil
+	if len(h.disk.held) > 0 {
+		h.log.forgot = true
+	}
+	h.disk.stop(false)
+	h.replaying, h.taking, h.switchState = false, nil, switchState{}
+	h.life++
+	h.w.members[h.index].life++
+	h.timer++
+	h.w.check.dropUnwritten()
+	h.w.addToTrace('c', h.index, 0, nil)
+	h.w.say("%s stops", picture.Name(h.index))
+	h.w.eachHost(func(o *host) { o.connect(h.index, false) })
+}
+
+// restart starts a new process with the data on disk.
+func (h *host) restart() {
+	if h.away {
+		return
+	}
+	h.crashed = false
+	h.w.addToTrace('r', h.index, 0, nil)
+	h.w.say("%s starts again", picture.Name(h.index))
+	clear(h.connected)
+	f, ok := h.openDisk()
+	if !ok {
+		return
+	}
+	h.openEpoch(h.disk.round == 0 && len(f.tail) == 0)
+	h.state, h.backlog = h.disk.state.clone(), nil
+	h.state.supports = h.program.supports
+	h.resetProgram()
+	clear(h.snapshots)
+	h.w.check.rejoin(h, &f)
+	if h.carried {
+		h.source.rewind(h.state.sequences[h.index])
+	} else {
+		h.incarnation = 0
+		h.source.resubmit()
+	}
+	if h.replay(&f); h.crashed {
+		return
+	}
+	h.w.check.recovered(h)
+	if h.outdated() {
+		h.beginNextEpoch()
+		return
+	}
+	h.scheduleRecoveryCheck(0)
+	h.connectAll()
+	h.w.eachHost(func(o *host) { o.connect(h.index, true) })
+	h.handleReady()
+}
+
+// replay creates a driver from the checkpoint and the log on the disk.
+func (h *host) replay(f *diskEvents) {
+	h.driver = driver.New(h.config())
+	if h.disk.round > 0 {
+		d, err := driver.Restore(h.config(), *h.disk.snapshot(), h.clock())
+		if err != nil {
+			h.w.check.fail(RestoredAlike, "node %d: %v", h.index, err)
+			return
+		}
+		h.driver = d
+	}
+	h.hold()
+	life := h.life
+	h.replaying = true
+	for piece := range slices.Chunk(f.tail, 64) {
+		h.driver.Replay(piece, h.clock())
+		if h.handleReady(); h.life != life {
+			return
+		}
+	}
+	h.replaying = false
+	for piece := range slices.Chunk(f.older, 64) {
+		h.driver.Recollect(piece)
+	}
+}

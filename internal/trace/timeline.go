@@ -1,0 +1,108 @@
+package trace
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/trace/graph"
+)
+
+// Bounds on a Timeline.
+const (
+	maxReceivers = 10
+	maxEvents    = 4 // a message is packed again if its event goes stale
+)
+
+// Timeline records the steps that one node has taken with a message. The methods of a nil Timeline do nothing.
+type Way struct {
+	tracer *Tracer
+
+	// Guarded by tracer.mu. Elements of the slices never change, so a copy of the Timeline can be read without the lock.
+	key       key
+	content   Content
+	payload   []byte
+	marks     []mark
+	events    []*graph.Vertex
+	receivers int
+	omitted   int
+}
+
+// mark is a step as it is recorded.
+type mark struct {
+	kind     Kind
+	at       time.Time
+	detail   string
+	delivery *Delivery // nil: the step is not for one receiver
+}
+
+// Mark records a step on the publisher's node.
+func (w *Way) Mark(kind Kind, detail string) {
+	if w == nil {
+		return
+	}
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	w.marks = append(w.marks, mark{kind, time.Now(), detail, nil})
+}
+
+// Packed records that an event of this node carries the message.
+func (w *Way) Packed(id event.ID) {
+	if w == nil {
+		return
+	}
+	v := w.tracer.graph.Find(id)
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	w.carriedBy(v)
+}
+
+// carriedBy adds an event, unless it is nil or known. The caller holds tracer.mu.
+func (w *Way) carriedBy(v *graph.Vertex) {
+	if v != nil && !slices.Contains(w.events, v) {
+		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)
+	}
+}
+
+// Delivery is the part of a Timeline that concerns one receiver. The methods of a nil Delivery do nothing.
+type Delivery struct {
+	timeline *Way
+	receiver string
+	last     Kind // guarded by timeline.tracer.mu
+}
+
+// deliver returns a new Delivery, or nil if the timeline already has the given maximum.
+func (w *Way) deliver(receiver string, most int) *Delivery {
+	if w == nil {
+		return nil
+	}
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	if w.receivers >= most {
+		w.omitted++
+		return nil
+	}
+	w.receivers++
+	return &Delivery{timeline: w, receiver: graph.Clip(receiver)}
+}
+
+// Mark records a step, unless the delivery has already reached that step or a later one.
+func (d *Delivery) Mark(kind Kind, detail string) {
+	if d != nil {
+		d.mark(kind, detail)
+	}
+}
+
+func (d *Delivery) mark(kind Kind, detail string) {
+	w := d.timeline
+	w.tracer.mu.Lock()
+	defer w.tracer.mu.Unlock()
+	if kind.rank() <= d.last.rank() {
+		return
+	}
+	now := time.Now()
+	if kind == Acknowledged && d.last == Queued { // the acknowledgement arrived before the write call returned
+		w.marks = append(w.marks, mark{Written, now, "", d})
+	}
+	w.marks, d.last = append(w.marks, mark{kind, now, detail, d}), kind
+}
