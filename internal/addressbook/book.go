@@ -19,17 +19,17 @@ import (
 // Member is one node of the cluster.
 type Member struct {
 	Key  *ecdsa.PublicKey // P-256
-	Addr string           // host:port (UDP) for its peers, in canonical form
+	Addr string           // UDP host:port at which peers reach it, in canonical form
 }
 
-// Book is the list of members; in a founding book a member's index is its number. A book returned by Load or Generate is valid. It is
-// immutable and safe for concurrent use.
+// Book is the list of members. The founding book is the one that the cluster was created with; there, a member's index is its member
+// number. A book returned by Load or Generate is valid. It is immutable and safe for concurrent use.
 type Book struct {
 	Members []Member
-	Later   *Later // nil: the book names no cluster; it is no part of the encoding
+	Later   *Later // nil unless the members have changed; not part of the canonical encoding
 }
 
-// Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash names the cluster.
+// Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash identifies the cluster.
 func (b *Book) Hash() [sha256.Size]byte { return sha256.Sum256(b.Encode()) }
 
 // Domain returns the domain under which the events of the book's cluster are signed.
@@ -109,8 +109,8 @@ func (b *Book) check(i int) error {
 	return nil
 }
 
-// CanonicalAddr checks that addr is a host name, an IPv4 address or an IPv6 address in brackets, followed by a port,
-// and returns its canonical form: addresses are equal iff their canonical forms are.
+// CanonicalAddr checks that addr is a host name, an IPv4 address or an IPv6 address in brackets, followed by a port, and returns its
+// canonical form: addresses are equal if and only if their canonical forms are.
 func CanonicalAddr(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A cluster is identified by the hash of its founding book, and its members by their keys and their places in that
-// book. Later books may have other addresses and another order; Relocate combines the two.
+// A cluster is identified by the hash of its founding book, and its members by their keys and their indexes in that book. Later books
+// may have other addresses and another order; Relocate combines the two.
 
 // hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
 const hashLabel = "foxmq address book 1\n"
@@ -37,10 +37,10 @@ func (b *Book) Encode() []byte {
 	return dst
 }
 
-// errEncoding reports bytes that are not a canonical encoding.
+// errEncoding is returned for bytes that are not a canonical encoding.
 var errEncoding = errors.New("malformed address book")
 
-// Decode decodes exactly what Encode returns, so a decoded book has the hash of b.
+// Decode accepts only what Encode returns, so the hash of the decoded book is the SHA-256 of b.
 func Decode(b []byte) (*Book, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(hashLabel))
 	if !ok || len(rest) < 4 {

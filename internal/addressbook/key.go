@@ -72,12 +72,12 @@ func parseKeyPEM(data []byte) (*ecdsa.PrivateKey, error) {
 func parseKeyDER(der []byte) (*ecdsa.PrivateKey, error) {
 	key, err := x509.ParseECPrivateKey(der)
 	if err != nil {
-		any, err := x509.ParsePKCS8PrivateKey(der)
+		parsed, err := x509.ParsePKCS8PrivateKey(der)
 		if err != nil {
 			return nil, errNotAKey
 		}
 		var ok bool
-		if key, ok = any.(*ecdsa.PrivateKey); !ok {
+		if key, ok = parsed.(*ecdsa.PrivateKey); !ok {
 			return nil, errNotP256
 		}
 	}
@@ -100,11 +100,11 @@ func parsePublicKey(text string) (*ecdsa.PublicKey, error) {
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, errNoPubPEM
 	}
-	any, err := x509.ParsePKIXPublicKey(block.Bytes)
+	parsed, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
 		return nil, errors.New("the PEM block is not a public key")
 	}
-	key, ok := any.(*ecdsa.PublicKey)
+	key, ok := parsed.(*ecdsa.PublicKey)
 	if !ok || key.Curve != elliptic.P256() {
 		return nil, errNotP256
 	}

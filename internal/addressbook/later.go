@@ -9,16 +9,16 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Later is what a book says besides keys and addresses once the members of its cluster have changed. With it a node that has
-// only the book and its key knows which cluster it joins, and founds none.
+// Later holds the additional content of a book once the cluster's members have changed. It tells a node that has only the book and
+// its key which cluster to join, so that the node does not found a new one.
 type Later struct {
-	Founding *Book  // names the cluster
-	List     uint64 // number of the list of members that the book has
+	Founding *Book  // identifies the cluster
+	List     uint64 // sequence number of this list of members
 	Proposed bool   // the book was written before the cluster had decided on the list
-	Numbers  []int  // of the members, in the order of the book
+	Numbers  []int  // member numbers, in the order of the book
 }
 
-// Origin returns the founding book as far as this one tells.
+// Origin returns the founding book. A book without Later is taken to be the founding book itself.
 func (b *Book) Origin() *Book {
 	if b.Later != nil {
 		return b.Later.Founding
@@ -26,7 +26,7 @@ func (b *Book) Origin() *Book {
 	return b
 }
 
-// Number returns the number of the member with the index, as far as the book tells.
+// Number returns the member number of the member at an index of the book.
 func (b *Book) Number(index int) int {
 	if b.Later != nil {
 		return b.Later.Numbers[index]
@@ -42,12 +42,12 @@ type laterTable struct {
 	Founding string `toml:"founding-book"`
 }
 
-// later checks the table [cluster] and the members' numbers, which count only with it.
+// later parses the table [cluster] and the member numbers. Without that table the numbers are ignored.
 func (f *file) later() (*Later, error) {
 	if f.Cluster == nil {
 		return nil, nil
 	}
-	encoded, _ := base64.StdEncoding.DecodeString(f.Cluster.Founding) // Decode refuses a part
+	encoded, _ := base64.StdEncoding.DecodeString(f.Cluster.Founding) // after an error the data is incomplete, and Decode refuses it
 	founding, err := Decode(encoded)
 	if err != nil || f.Cluster.List < 2 {
 		return nil, errors.New("[cluster] is not as foxmq wrote it; copy the address book of a member")

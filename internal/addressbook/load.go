@@ -27,7 +27,7 @@ func Load(path string) (*Book, error) {
 	return Parse(path, data)
 }
 
-// Parse is Load for the text of a book. The path is for errors.
+// Parse parses and checks the text of an address book. The path is only used in errors.
 func Parse(path string, data []byte) (*Book, error) {
 	var f file
 	if err := tomlfile.Decode(path, data, &f); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all
-// files or none. Existing files are replaced, or without replace cause an error for which IsExist is true.
+// Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all files or none.
+// If replace is false, an existing file is an error that wraps fs.ErrExist.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	written, err := encode(dir, b, keys)
 	if err != nil {
@@ -25,7 +25,7 @@ func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 }
 
 // WriteKey writes a private key into dir, which it creates if necessary, and returns the file's path and the public key as PEM. The
-// file is named by the key's fingerprint, since its member has no number yet, and so replaces no other key.
+// member has no number yet, so the file is named by the key's fingerprint. It never replaces another key.
 func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, err error) {
 	private, err := encodeKey(key)
 	if err != nil {
@@ -44,7 +44,7 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 // IsExist reports whether an error of Write is about an existing file.
 func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 
-// encode returns the files. The book is the last one, since it needs its keys.
+// encode returns the files to write. The book comes last, so that it never exists without its keys.
 func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File, _ error) {
 	for _, key := range keys {
 		private, err := encodeKey(key)

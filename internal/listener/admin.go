@@ -6,12 +6,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// adminShares reports whether the admin listener shows the certificate of the MQTT listeners.
+// adminShares reports whether the admin listener uses the certificate of the MQTT listeners.
 func (c *Config) adminShares() bool {
 	return c.AdminAddr != "" && c.AdminTLS && c.AdminTLSCertFile == ""
 }
 
-// adminCertificates reads the certificate that is for the admin listener alone. It returns nil if there is none.
+// adminCertificates reads the admin listener's own certificate. It returns nil if there is none.
 func (c *Config) adminCertificates() (*Certificates, error) {
 	if c.AdminAddr == "" || c.AdminTLSCertFile == "" {
 		return nil, nil
@@ -25,7 +25,7 @@ func (c *Config) adminCertificates() (*Certificates, error) {
 	return own, nil
 }
 
-// AdminTLS returns the TLS configuration of the admin listener, or nil if that speaks plain HTTP.
+// AdminTLS returns the TLS configuration of the admin listener, or nil if it serves plain HTTP.
 func (s *Set) AdminTLS() *tls.Config {
 	switch {
 	case s.adminCertificates != nil:

@@ -15,13 +15,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// ErrNone says that there is no certificate, neither in files nor of the node's own.
-var ErrNone = errors.New("no certificate")
+// errNoCertificate is returned if there are neither certificate files nor generated certificates.
+var errNoCertificate = errors.New("no certificate")
 
 // CertificateConfig configures Certificates.
 type CertificateConfig struct {
 	CertFile, KeyFile string      // PEM, both or neither
-	Own               *Own        // used without files
+	Generated         *Generated  // used if there are no files
 	AuthoritiesFile   string      // PEM with the authorities for clients' certificates; "": clients are not asked for one
 	Log               *zap.Logger // nil: silent
 }
@@ -47,7 +47,7 @@ func NewCertificates(config CertificateConfig) (*Certificates, error) {
 			c.files = append(c.files, watched)
 		}
 	}
-	c.look()
+	c.poll()
 	current, err := c.read()
 	if err != nil {
 		return nil, err
@@ -62,8 +62,8 @@ func (c *Certificates) TLS(protocols ...string) *tls.Config {
 	return c.derive(func(config *tls.Config) { config.NextProtos = protocols })
 }
 
-// WebTLS is TLS for browsers. It does not ask for certificates: Chromium would abort, since it has none to show for a
-// WebSocket.
+// WebTLS returns the configuration of a listener for browsers. It does not ask for client certificates: Chromium would abort, since
+// it has none to show for a WebSocket.
 func (c *Certificates) WebTLS() *tls.Config {
 	return c.derive(func(config *tls.Config) {
 		config.ClientAuth, config.ClientCAs, config.SessionTicketsDisabled = tls.NoClientCert, nil, false
@@ -101,8 +101,8 @@ func (c *Certificates) Run(ctx context.Context) error {
 // Reload makes Run reload the files now.
 func (c *Certificates) Reload() { c.watcher.Reload() }
 
-// look reports whether a file has changed or disappeared since the last look.
-func (c *Certificates) look() (changed bool) {
+// poll reports whether a file has changed or disappeared since the last call.
+func (c *Certificates) poll() (changed bool) {
 	for _, file := range c.files {
 		one, _ := file.Look()
 		changed = changed || one
@@ -110,11 +110,11 @@ func (c *Certificates) look() (changed bool) {
 	return changed
 }
 
-// refresh reloads the files if one has changed, and renews the node's own certificate if it is time. If the files are
-// invalid, the old ones stay in force; that is logged once, and tried again at the next change.
+// refresh reloads the files if one has changed, and renews the generated certificate if that is due. If the files are invalid, the
+// old ones stay in force; that is logged once, and tried again at the next change.
 func (c *Certificates) refresh(force bool) {
-	renewed := c.config.Own != nil && c.config.Own.renew(time.Now())
-	reload := c.look() || force && len(c.files) > 0
+	renewed := c.config.Generated != nil && c.config.Generated.renew(time.Now())
+	reload := c.poll() || force && len(c.files) > 0
 	if !renewed && !reload {
 		return
 	}
@@ -141,10 +141,10 @@ func (c *Certificates) read() (*tls.Config, error) {
 		return nil, err
 	}
 	if c.config.CertFile == "" {
-		if c.config.Own == nil {
-			return nil, ErrNone
+		if c.config.Generated == nil {
+			return nil, errNoCertificate
 		}
-		return c.config.Own.tls(authorities), nil
+		return c.config.Generated.tls(authorities), nil
 	}
 	cert, err := loadPair(c.config.CertFile, c.config.KeyFile, c.config.Log)
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 )
 
-// Config says which listeners there are. The fields that are settings are named and explained as in foxmq.Options.
+// Config says which listeners to open. Fields without a comment are settings, which foxmq.Options explains under the same names.
 type Config struct {
-	Key    *ecdsa.PrivateKey // the node's
-	KeyDir string            // where its certificates are kept
-	Node   int               // its number
-	Guard  *iplimit.Guard    // of all listeners
-	Silent func() bool       // who is refused is told nothing
+	Key    *ecdsa.PrivateKey // the node's private key
+	KeyDir string            // directory for generated certificates
+	Node   int               // the node's member number
+	Guard  *iplimit.Guard    // shared by all listeners
+	Silent func() bool       // reports whether refused clients get no response
 	Log    *zap.Logger
 
 	MQTTAddr             string
@@ -49,7 +49,7 @@ type Config struct {
 	AdminTLSKeyFile  string
 }
 
-// certificates returns the files with certificates.
+// certificates returns the configuration of the MQTT listeners' certificates.
 func (c *Config) certificates() CertificateConfig {
 	return CertificateConfig{
 		CertFile: c.TLSCertFile, KeyFile: c.TLSKeyFile, AuthoritiesFile: c.TLSClientCAFile, Log: c.Log.Named("tls"),

@@ -1,11 +1,9 @@
-// Package listener provides listeners for MQTT clients: TCP, Unix sockets, TLS over either, and TCP behind a proxy that
-// uses the PROXY protocol. Each is a net.Listener and may wrap another one. [Certificates] has the certificates of the
-// TLS listeners.
+// Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix socket, also behind a proxy that uses
+// the PROXY protocol. [Open] builds a [Set] of them. Each is a net.Listener and may wrap another one. [Certificates] loads or
+// generates the certificates for TLS, and [ExplainInUse] finds the process that occupies a port.
 //
-// From Accept on, RemoteAddr of a connection is the client's own address, as far as it is known. ClientName, if there
-// is such a method, is the name that the client has proven by a certificate, and is valid after the first Read.
+// From Accept on, RemoteAddr of a connection is the client's own address, as far as it is known. If a connection has the method
+// ClientName, that returns the name in the client's verified certificate, and is valid after the first Read.
 //
-// # Concurrency
-//
-// As for any net.Listener. Goroutines that a listener starts end with its Close.
+// The listeners are safe for concurrent use. Goroutines that a listener starts end with its Close.
 package listener

@@ -4,30 +4,29 @@ import (
 	"go.uber.org/zap"
 )
 
-// ownFiles is how many files a node may need beside those of its clients' connections: its store's, and the admin
-// listener's connections.
+// ownFiles is how many file descriptors are reserved for the store and for connections to the admin listener.
 const ownFiles = 256
 
-// enoughConnections is for how many connections files are enough, unless somebody wants another number than usual.
+// If the connection limit is at its default, lowering it is logged only when fewer than enoughConnections remain.
 const (
-	enoughConnections = 10_000
-	usualConnections  = 100_000
+	enoughConnections  = 10_000
+	defaultConnections = 100_000
 )
 
-// Affordable returns how many connections a node takes that may take so many: no more than it can open files for.
-// At start Go has raised the process's limit as far as the system lets it.
+// ConnectionLimit lowers the wanted number of connections to what the limit of open files allows. Go has already raised that limit as
+// far as the system permits.
 func Affordable(wanted int, log *zap.Logger) int {
 	files, bounded := fileLimit()
 	if !bounded {
 		return wanted
 	}
 	affordable := min(wanted, connectionsWith(files))
-	if affordable < wanted && (affordable < enoughConnections || wanted != usualConnections) {
+	if affordable < wanted && (affordable < enoughConnections || wanted != defaultConnections) {
 		log.Info("the system's limit of open files (ulimit -n) leaves room for fewer connections than are allowed",
 			zap.Int("files", files), zap.Int("allowed", wanted), zap.Int("connections", affordable))
 	}
 	return affordable
 }
 
-// connectionsWith returns for how many connections so many files are enough.
+// connectionsWith returns how many connections fit into a limit of open files.
 func connectionsWith(files int) int { return max(1, files-min(ownFiles, files/2)) }

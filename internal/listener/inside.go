@@ -7,21 +7,21 @@ import (
 	"sync"
 )
 
-// Inside hands connections that the program makes or accepts itself to whoever serves the node's clients at the moment. While nobody
-// does, they wait.
+// Handoff passes connections that the embedding program makes or accepts to the node's present broker. While no broker runs, as
+// during a restart of the node, the connections wait.
 type Inside struct {
 	conns chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 }
 
-// NewInside returns an Inside that nobody serves yet.
+// NewHandoff returns a Handoff without a listener.
 func NewInside() *Inside { return &Inside{conns: make(chan net.Conn), done: make(chan struct{})} }
 
-// Close has everything fail from now on.
+// Close makes waiting and future calls of Offer fail, and ends Serve.
 func (i *Inside) Close() { i.once.Do(func() { close(i.done) }) }
 
-// Take returns when somebody has accepted the connection. After an error the connection is closed.
+// Offer waits until a listener has accepted the connection. After an error the connection is closed.
 func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
 	var err error
 	select {
@@ -36,7 +36,8 @@ func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
 	return err
 }
 
-// Serve takes what a listener accepts, until that fails or the Inside is closed, which is no error. It closes the listener.
+// Serve offers every connection that l accepts, until l fails or the Handoff is closed. In the second case it returns nil. It closes
+// l.
 func (i *Inside) Serve(l net.Listener) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -64,17 +65,17 @@ func (i *Inside) Serve(l net.Listener) error {
 	}
 }
 
-// Listen returns a listener that accepts the connections until it is closed.
-func (i *Inside) Listen() net.Listener { return &inside{from: i, closed: make(chan struct{})} }
+// Listen returns a listener that accepts the offered connections until it is closed.
+func (i *Inside) Listen() net.Listener { return &handoffListener{from: i, closed: make(chan struct{})} }
 
-type inside struct {
+type handoffListener struct {
 	from   *Inside
 	closed chan struct{}
 	once   sync.Once
 }
 
 // Accept implements net.Listener.
-func (l *inside) Accept() (net.Conn, error) {
+func (l *handoffListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.from.conns:
 		return conn, nil
@@ -84,16 +85,16 @@ func (l *inside) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (l *inside) Close() error {
+func (l *handoffListener) Close() error {
 	err := errors.New("closed already")
 	l.once.Do(func() { close(l.closed); err = nil })
 	return err
 }
 
 // Addr implements net.Listener.
-func (*inside) Addr() net.Addr { return insideAddr{} }
+func (*handoffListener) Addr() net.Addr { return handoffAddr{} }
 
-type insideAddr struct{}
+type handoffAddr struct{}
 
-func (insideAddr) Network() string { return "program" }
-func (insideAddr) String() string  { return "program" }
+func (handoffAddr) Network() string { return "program" }
+func (handoffAddr) String() string  { return "program" }

@@ -1,4 +1,3 @@
-// Package listener finds out who has the port that a listener wants.
 package listener
 
 import (
@@ -18,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// ExplainInUse adds to the error of a listener that does not get its port who has it, or why, and the flag that sets another one.
+// ExplainInUse adds a hint to an error about a port that is occupied or privileged. The hint names the process that has the port, and
+// the flag that sets another port.
 func ExplainInUse(err error, flag string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -29,8 +29,8 @@ func ExplainInUse(err error, flag string) error {
 	return err
 }
 
-// PortHolder names the process that has the port which an error of a listener is about. Linux tells that of the user's own processes, and
-// root of all.
+// PortHolder names the process that occupies the port in a listener's error. That works on Linux, for processes of the same user or
+// as root.
 func PortHolder(err error) string {
 	if at, ok := errors.AsType[*net.OpError](err); ok && at.Addr != nil {
 		listened := at.Addr.String()
@@ -38,7 +38,7 @@ func PortHolder(err error) string {
 			listened = "[::]" + listened
 		}
 		if addr, err := netip.ParseAddrPort(listened); err == nil {
-			if name := holder(sockets(at.Net, addr)); name != "" {
+			if name := holder(socketLinks(at.Net, addr)); name != "" {
 				return name
 			}
 		}
@@ -46,17 +46,17 @@ func PortHolder(err error) string {
 	return "the program that uses it"
 }
 
-// sockets returns links to the sockets that keep a listener from the address, as they are in /proc/PID/fd [proc_pid_net(5)].
-func sockets(network string, wanted netip.AddrPort) (links []string) {
+// socketLinks returns the sockets that occupy an address, named as by the links in /proc/PID/fd [proc_pid_net(5)].
+func socketLinks(network string, wanted netip.AddrPort) (links []string) {
 	network = strings.TrimRight(network, "46")
 	for _, file := range []string{network, network + "6"} {
-		table, _ := os.ReadFile("/proc/net/" + file) // there is none on other systems
+		table, _ := os.ReadFile("/proc/net/" + file) // the file exists only on Linux
 		for line := range strings.Lines(string(table)) {
 			fields := strings.Fields(line)
 			if len(fields) < 10 || network == "tcp" && fields[3] != "0A" { // TCP_LISTEN
 				continue
 			}
-			if has, ok := parse(fields[1]); ok && has.Port() == wanted.Port() &&
+			if has, ok := parseProcAddr(fields[1]); ok && has.Port() == wanted.Port() &&
 				(has.Addr() == wanted.Addr().Unmap() || has.Addr().IsUnspecified() || wanted.Addr().IsUnspecified()) {
 				links = append(links, "socket:["+fields[9]+"]")
 			}
@@ -65,8 +65,8 @@ func sockets(network string, wanted netip.AddrPort) (links []string) {
 	return links
 }
 
-// parse reads an address like 0100007F:075B: words of four bytes in the machine's order, and the port.
-func parse(s string) (netip.AddrPort, bool) {
+// parseProcAddr parses an address like 0100007F:075B: words of four bytes in the machine's byte order, and the port.
+func parseProcAddr(s string) (netip.AddrPort, bool) {
 	host, port, _ := strings.Cut(s, ":")
 	words, err := hex.DecodeString(host)
 	number, portErr := strconv.ParseUint(port, 16, 16)
@@ -81,7 +81,7 @@ func parse(s string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(number)), ok
 }
 
-// holder returns the name and number of a process that has one of the sockets, "" if none is seen.
+// holder returns the name and ID of a process that has one of the sockets open, or "" if none is visible.
 func holder(links []string) string {
 	if len(links) == 0 {
 		return ""

@@ -22,37 +22,37 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// lookEvery is how often Own checks whether its certificate needs to be renewed.
-const lookEvery = time.Minute
+// renewCheckEvery is how often Generated checks whether its certificate needs to be renewed.
+const renewCheckEvery = time.Minute
 
-// OwnConfig configures Own.
-type OwnConfig struct {
-	Dir     string // where its files are
-	Node    int    // the node's number
+// GeneratedConfig configures Generated.
+type GeneratedConfig struct {
+	Dir     string // directory of the certificate files
+	Node    int    // the node's member number
 	Key     *ecdsa.PrivateKey
-	NoFile  bool     // the key is in no file, so nothing that is written in Dir can be relied on
+	NoFile  bool     // the key was given without a file, so files in Dir may not last: use no authority
 	Names   []string // host names and IP addresses
-	Machine bool     // the listeners also have all addresses of the machine, which may change
+	Machine bool     // a listener is bound to all addresses of the machine, which may change
 	Log     *zap.Logger
 }
 
-// Own makes the certificates of a node that was given none. An authority of its own, whose key is in authority_N.pem,
-// signs them, and clients trust the authority by key_N.crt.
+// Generated makes the certificates of a node that was given none. The node's own authority, whose key is in authority_N.pem, signs
+// them, and clients trust the authority through key_N.crt.
 //
-// Earlier releases showed a self-signed certificate, and wrote that to key_N.crt. Clients that trust it accept no other,
-// so a node whose key_N.crt has one goes on showing it, except to clients that ask for a name which it lacks.
-type Own struct {
-	config     OwnConfig
+// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust it accept no other. So a node whose
+// key_N.crt has such a certificate keeps using it, except for clients that ask for a name which it lacks.
+type Generated struct {
+	config     GeneratedConfig
 	authority  *tlsutil.Authority // nil: there is only the self-signed certificate
-	selfSigned *tls.Certificate   // nil: no client knows one
-	issued     *tls.Certificate   // by the authority
-	looked     time.Time          // last check whether issued is still right
+	selfSigned *tls.Certificate   // nil: no client trusts one
+	issued     *tls.Certificate   // signed by the authority
+	checked    time.Time          // when issued was last checked for renewal
 }
 
-// NewOwn reads the files, and writes those that are missing.
-func NewOwn(config OwnConfig) (*Own, error) {
-	o := &Own{config: config}
-	path := filepath.Join(config.Dir, SelfSignedFile(config.Node))
+// NewGenerated reads the certificate files, and writes those that are missing.
+func NewGenerated(config GeneratedConfig) (*Generated, error) {
+	o := &Generated{config: config}
+	path := filepath.Join(config.Dir, selfSignedFile(config.Node))
 	var err error
 	if !config.NoFile {
 		if o.authority, err = loadAuthority(config); err != nil {
@@ -60,7 +60,7 @@ func NewOwn(config OwnConfig) (*Own, error) {
 		}
 	}
 	if o.authority == nil {
-		o.selfSigned, err = SelfSigned(path, config.Key, config.Names, config.Log)
+		o.selfSigned, err = loadSelfSigned(path, config.Key, config.Names, config.Log)
 		return o, err
 	}
 	trusted := [][]byte{o.authority.Certificate.Raw}
@@ -70,17 +70,17 @@ func NewOwn(config OwnConfig) (*Own, error) {
 		trusted = [][]byte{der, o.authority.Certificate.Raw}
 	}
 	publish(path, trusted, config.Log)
-	publish(filepath.Join(config.Dir, AuthorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
+	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
 	now := time.Now()
 	if o.issued, err = o.authority.Issue(config.Key, o.names(), now); err != nil {
 		return nil, err
 	}
-	o.looked = now
+	o.checked = now
 	return o, nil
 }
 
-// loadAuthority reads the authority's key, or makes it. It returns nil if the key cannot be kept.
-func loadAuthority(config OwnConfig) (*tlsutil.Authority, error) {
+// loadAuthority reads the authority's key, or creates it. It returns nil if the key cannot be written.
+func loadAuthority(config GeneratedConfig) (*tlsutil.Authority, error) {
 	path := filepath.Join(config.Dir, fmt.Sprintf("authority_%d.pem", config.Node))
 	data, err := files.ReadPEM(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -104,7 +104,7 @@ func loadAuthority(config OwnConfig) (*tlsutil.Authority, error) {
 	return tlsutil.NewAuthority(key)
 }
 
-func makeAuthority(path string, config OwnConfig) (*tlsutil.Authority, error) {
+func makeAuthority(path string, config GeneratedConfig) (*tlsutil.Authority, error) {
 	key, err := tlsutil.DeriveAuthorityKey(config.Key)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func makeAuthority(path string, config OwnConfig) (*tlsutil.Authority, error) {
 	return tlsutil.NewAuthority(key)
 }
 
-// publish writes certificates to a file for clients to trust, unless they are there. Failure is only logged.
+// publish writes certificates to a file for clients to trust, unless the file already has them. Failure is only logged.
 func publish(path string, certificates [][]byte, log *zap.Logger) {
 	var text []byte
 	for _, der := range certificates {
@@ -138,7 +138,7 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 }
 
 // names returns the names for the issued certificate.
-func (o *Own) names() []string {
+func (o *Generated) names() []string {
 	names := slices.Clone(o.config.Names)
 	if o.config.Machine {
 		names = append(names, machineAddresses()...)
@@ -149,7 +149,7 @@ func (o *Own) names() []string {
 // machineAddresses returns the addresses by which others can reach this machine, in order.
 func machineAddresses() []string {
 	const most = 64                  // a machine with many containers has thousands, and clients read the certificate at each handshake
-	found, _ := net.InterfaceAddrs() // none if the system does not tell
+	found, _ := net.InterfaceAddrs() // on an error there are none
 	var all []netip.Addr
 	for _, addr := range found {
 		if prefix, err := netip.ParsePrefix(addr.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
@@ -164,12 +164,12 @@ func machineAddresses() []string {
 	return names
 }
 
-// renew issues a new certificate if it is time, or the machine's addresses have changed, and reports whether it did.
-func (o *Own) renew(now time.Time) bool {
-	if since := now.Sub(o.looked); o.authority == nil || since >= 0 && since < lookEvery {
+// renew issues a new certificate if that is due or the machine's addresses have changed, and reports whether it did.
+func (o *Generated) renew(now time.Time) bool {
+	if since := now.Sub(o.checked); o.authority == nil || since >= 0 && since < renewCheckEvery {
 		return false
 	}
-	o.looked = now
+	o.checked = now
 	issued, err := o.authority.Issue(o.config.Key, o.names(), now)
 	if err != nil {
 		o.config.Log.Error("certificate not renewed; the old one stays in force", zap.Error(err))
@@ -183,8 +183,8 @@ func (o *Own) renew(now time.Time) bool {
 	return true
 }
 
-// tls returns the configuration of a server with the present certificates.
-func (o *Own) tls(authorities *x509.CertPool) *tls.Config {
+// tls returns the TLS configuration with the present certificates.
+func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
 	selfSigned, issued, names := o.selfSigned, o.issued, o.config.Names
 	switch {
 	case selfSigned == nil:
@@ -195,7 +195,7 @@ func (o *Own) tls(authorities *x509.CertPool) *tls.Config {
 	config := tlsutil.Server(*selfSigned, authorities)
 	config.Certificates = nil // so that GetCertificate is also called for clients that name no server
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		name := wanted(hello)
+		name := requestedName(hello)
 		given := slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
 		if given && !tlsutil.Serves(selfSigned.Leaf, o.config.Key, []string{name}) {
 			return issued, nil
@@ -205,8 +205,9 @@ func (o *Own) tls(authorities *x509.CertPool) *tls.Config {
 	return config
 }
 
-// wanted returns the name of the server that a client asks for. Clients that connect to an IP address name none.
-func wanted(hello *tls.ClientHelloInfo) string {
+// requestedName returns the server name that a client asks for. A client that connects to an IP address sends none, so the
+// connection's local address is used.
+func requestedName(hello *tls.ClientHelloInfo) string {
 	if hello.ServerName != "" || hello.Conn == nil {
 		return hello.ServerName
 	}
@@ -217,5 +218,5 @@ func wanted(hello *tls.ClientHelloInfo) string {
 	return addr.Addr().Unmap().WithZone("").String()
 }
 
-// AuthorityFile returns the name of the file with the certificate of a node's authority.
-func AuthorityFile(node int) string { return fmt.Sprintf("authority_%d.crt", node) }
+// authorityFile returns the name of the file with the certificate of a node's authority.
+func authorityFile(node int) string { return fmt.Sprintf("authority_%d.crt", node) }

@@ -16,9 +16,9 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-func newOwn(t *testing.T, dir string, key *ecdsa.PrivateKey, names ...string) *Own {
+func newOwn(t *testing.T, dir string, key *ecdsa.PrivateKey, names ...string) *Generated {
 	t.Helper()
-	own, err := NewOwn(OwnConfig{Dir: dir, Node: 3, Key: key, Names: names, Log: zap.NewNop()})
+	own, err := NewGenerated(GeneratedConfig{Dir: dir, Node: 3, Key: key, Names: names, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,9 +40,9 @@ func content(t *testing.T, dir, file string) *x509.CertPool {
 }
 
 // reaches lets a client connect by a name, or by the address that it dials if the name is 127.0.0.1.
-func reaches(t *testing.T, own *Own, trusted *x509.CertPool, name string) error {
+func reaches(t *testing.T, own *Generated, trusted *x509.CertPool, name string) error {
 	t.Helper()
-	c, err := NewCertificates(CertificateConfig{Own: own})
+	c, err := NewCertificates(CertificateConfig{Generated: own})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,12 +54,12 @@ func reaches(t *testing.T, own *Own, trusted *x509.CertPool, name string) error 
 func TestOwnAuthorityStays(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
 	own := newOwn(t, dir, key, "old")
-	forClients, forPhones := content(t, dir, SelfSignedFile(3)), content(t, dir, AuthorityFile(3))
+	forClients, forPhones := content(t, dir, selfSignedFile(3)), content(t, dir, authorityFile(3))
 	info, err := os.Stat(filepath.Join(dir, "authority_3.pem"))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the authority's key: %v, %v", info, err)
 	}
-	check := func(when string, own *Own, name string) {
+	check := func(when string, own *Generated, name string) {
 		t.Helper()
 		for _, trusted := range []*x509.CertPool{forClients, forPhones} {
 			if err := reaches(t, own, trusted, name); err != nil {
@@ -78,12 +78,12 @@ func TestOwnAuthorityStays(t *testing.T) {
 // added, and phones reach it by these names.
 func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
-	path := filepath.Join(dir, SelfSignedFile(3))
-	before, err := SelfSigned(path, key, []string{"old"}, zap.NewNop())
+	path := filepath.Join(dir, selfSignedFile(3))
+	before, err := loadSelfSigned(path, key, []string{"old"}, zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	given := content(t, dir, SelfSignedFile(3))
+	given := content(t, dir, selfSignedFile(3))
 	for range 2 { // the second time with the files that the first has written
 		own := newOwn(t, dir, key, "old", "new", "127.0.0.1")
 		for _, test := range []struct {
@@ -93,11 +93,11 @@ func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 		}{
 			{given, "old", true},
 			{given, "new", false},
-			{content(t, dir, SelfSignedFile(3)), "old", true},
-			{content(t, dir, SelfSignedFile(3)), "new", true},
-			{content(t, dir, SelfSignedFile(3)), "127.0.0.1", true},
-			{content(t, dir, AuthorityFile(3)), "new", true},
-			{content(t, dir, AuthorityFile(3)), "127.0.0.1", true},
+			{content(t, dir, selfSignedFile(3)), "old", true},
+			{content(t, dir, selfSignedFile(3)), "new", true},
+			{content(t, dir, selfSignedFile(3)), "127.0.0.1", true},
+			{content(t, dir, authorityFile(3)), "new", true},
+			{content(t, dir, authorityFile(3)), "127.0.0.1", true},
 		} {
 			if err := reaches(t, own, test.trusted, test.name); (err == nil) != test.good {
 				t.Errorf("%s: %v", test.name, err)
@@ -125,7 +125,7 @@ func TestOwnWithoutFiles(t *testing.T) {
 	if err := reaches(t, newOwn(t, filepath.Join(t.TempDir(), "nowhere"), key, "a"), pool, "a"); err != nil {
 		t.Error(err)
 	}
-	own, err := NewOwn(OwnConfig{Dir: t.TempDir(), Key: key, NoFile: true, Names: []string{"a"}, Log: zap.NewNop()})
+	own, err := NewGenerated(GeneratedConfig{Dir: t.TempDir(), Key: key, NoFile: true, Names: []string{"a"}, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestBrokenAuthorityIsNotReplaced(t *testing.T) {
 	if err := os.WriteFile(path, []byte("broken"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewOwn(OwnConfig{Dir: dir, Node: 3, Key: newKey(t), Names: []string{"a"}, Log: zap.NewNop()}); err == nil {
+	if _, err := NewGenerated(GeneratedConfig{Dir: dir, Node: 3, Key: newKey(t), Names: []string{"a"}, Log: zap.NewNop()}); err == nil {
 		t.Error("a broken key is taken")
 	}
 	if data, err := os.ReadFile(path); err != nil || string(data) != "broken" {
@@ -152,16 +152,16 @@ func TestBrokenAuthorityIsNotReplaced(t *testing.T) {
 func TestRenewal(t *testing.T) {
 	own := newOwn(t, t.TempDir(), newKey(t), "a")
 	first := own.issued
-	if own.renew(own.looked.Add(lookEvery)) && first.Leaf.NotAfter.Equal(own.issued.Leaf.NotAfter) {
+	if own.renew(own.checked.Add(renewCheckEvery)) && first.Leaf.NotAfter.Equal(own.issued.Leaf.NotAfter) {
 		t.Error("renewed without need")
 	}
-	c, err := NewCertificates(CertificateConfig{Own: own})
+	c, err := NewCertificates(CertificateConfig{Generated: own})
 	if err != nil {
 		t.Fatal(err)
 	}
 	before := c.current.Load()
 	own.config.Names = append(own.config.Names, "b") // as when the machine's addresses change
-	own.looked = time.Time{}
+	own.checked = time.Time{}
 	c.refresh(false)
 	if c.current.Load() == before || !slices.Contains(c.current.Load().Certificates[0].Leaf.DNSNames, "b") {
 		t.Error("the old certificate is still shown")

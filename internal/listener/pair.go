@@ -30,8 +30,9 @@ func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, erro
 	return &pair, nil
 }
 
-// soon is how long before its end a certificate should have been renewed; of one that lives for less than twelve weeks, a sixth of that.
-const soon = 14 * 24 * time.Hour
+// expiryWarning is how long before its expiry a certificate causes a warning. For one that is valid for less than twelve weeks, a
+// sixth of its lifetime applies.
+const expiryWarning = 14 * 24 * time.Hour
 
 // warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept
 // it.
@@ -40,7 +41,7 @@ func warnOfDates(pair *tls.Certificate, file string, now time.Time, log *zap.Log
 	switch leaf := pair.Leaf; {
 	case now.After(leaf.NotAfter):
 		log.Warn("the certificate has expired, clients will refuse it", zap.Time("expired", leaf.NotAfter))
-	case leaf.NotAfter.Sub(now) < min(soon, leaf.NotAfter.Sub(leaf.NotBefore)/6):
+	case leaf.NotAfter.Sub(now) < min(expiryWarning, leaf.NotAfter.Sub(leaf.NotBefore)/6):
 		log.Warn("the certificate expires soon", zap.Time("expires", leaf.NotAfter),
 			zap.String("hint", "renew it; the node reads the file again when it changes"))
 	case now.Before(leaf.NotBefore):

@@ -1,4 +1,3 @@
-// Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix socket.
 package listener
 
 import (
@@ -20,25 +19,25 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Set is the listeners that are open.
+// Set holds the open listeners of a node.
 type Set struct {
 	cfg          Config
 	open         []net.Listener
-	addrs        map[string]net.Addr   // by the names of Addr
+	addrs        map[string]net.Addr   // by the names that Addr takes
 	certificates *Certificates         // nil: no listener needs any
-	handshakes   *Handshakes           // of the listeners with TLS
-	proxied      []*Proxied            // below the listeners
-	websockets   []*websocket.Listener // of the listeners, those that have to be run
-	quic         *quic.Listener        // the same; nil: off
+	handshakes   *Handshakes           // shared by the TLS listeners
+	proxied      []*ProxyListener      // the PROXY protocol layers within the listeners
+	websockets   []*websocket.Listener // started by Run
+	quic         *quic.Listener        // started by Run; nil: off
 
 	adminCertificates *Certificates // nil: the admin listener has none of its own
 }
 
-// Open opens the listeners that the configuration asks for, or none.
+// Open opens all listeners that the configuration asks for. After an error none is open.
 func Open(cfg Config) (*Set, error) {
 	s := &Set{
 		cfg: cfg, addrs: map[string]net.Addr{},
-		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // the other half is for who is in
+		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // half of the processors stay free for connected clients
 	}
 	if err := s.openAll(); err != nil {
 		s.Close()
@@ -47,14 +46,14 @@ func Open(cfg Config) (*Set, error) {
 	return s, nil
 }
 
-// Check reads the certificates that Open would read, but for the node's own, which it may have to make.
+// CheckCertificates reads the certificate files that Open would read. It generates no certificate.
 func Check(cfg Config) error {
 	_, adminErr := cfg.adminCertificates()
 	if !cfg.tls() {
 		return adminErr
 	}
 	_, err := NewCertificates(cfg.certificates())
-	if errors.Is(err, ErrNone) {
+	if errors.Is(err, errNoCertificate) {
 		return adminErr
 	}
 	return errors.Join(err, adminErr)
@@ -65,7 +64,7 @@ func (s *Set) openAll() (err error) {
 		return err
 	}
 	if s.cfg.tls() {
-		if err := s.certify(); err != nil {
+		if err := s.loadCertificates(); err != nil {
 			return err
 		}
 	}
@@ -75,7 +74,7 @@ func (s *Set) openAll() (err error) {
 	cfg := &s.cfg
 	for _, kind := range []struct {
 		name   string
-		flag   string // of its port
+		flag   string // the flag that sets its address
 		wanted bool
 		open   func() error
 	}{
@@ -102,10 +101,10 @@ func (s *Set) openAll() (err error) {
 	return nil
 }
 
-// certify gets what the TLS listeners show.
-func (s *Set) certify() (err error) {
+// loadCertificates reads or generates the certificates of the TLS listeners.
+func (s *Set) loadCertificates() (err error) {
 	cfg, log := &s.cfg, s.cfg.Log.Named("tls")
-	var own *Own
+	var own *Generated
 	if cfg.TLSCertFile == "" {
 		var addresses []string
 		if cfg.MQTTS {
@@ -120,21 +119,21 @@ func (s *Set) certify() (err error) {
 		if cfg.adminShares() {
 			addresses = append(addresses, cfg.AdminAddr)
 		}
-		if own, err = NewOwn(OwnConfig{
+		if own, err = NewGenerated(GeneratedConfig{
 			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
-			Names: Names(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, everywhere), Log: log,
+			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: log,
 		}); err != nil {
 			return err
 		}
 	}
 	files := cfg.certificates()
-	files.Own = own
+	files.Generated = own
 	s.certificates, err = NewCertificates(files)
 	return err
 }
 
-// everywhere reports whether a listener with the address has all addresses of the machine.
-func everywhere(address string) bool {
+// bindsAll reports whether a listener with this address is bound to all addresses of the machine.
+func bindsAll(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return false
@@ -150,8 +149,8 @@ func (s *Set) openMQTT(what, name, addr string, certificates *Certificates) erro
 		return err
 	}
 	if s.cfg.ProxyProtocol {
-		proxied := Proxy(l, ProxyConfig{
-			Trusted: s.cfg.TrustedProxies, Timeout: s.cfg.ConnectTimeout, Refused: s.refusal(name),
+		proxied := NewProxyListener(l, ProxyConfig{
+			Trusted: s.cfg.TrustedProxies, Timeout: s.cfg.ConnectTimeout, Refused: s.logRefusal(name),
 		})
 		s.proxied = append(s.proxied, proxied)
 		l = proxied
@@ -164,8 +163,8 @@ func (s *Set) openMQTT(what, name, addr string, certificates *Certificates) erro
 	return nil
 }
 
-// refusal returns what is said of a connection whose PROXY header is not taken.
-func (s *Set) refusal(name string) func(net.Conn, error) {
+// logRefusal returns a function that logs a connection refused by the PROXY protocol layer.
+func (s *Set) logRefusal(name string) func(net.Conn, error) {
 	log := logging.Limit(s.cfg.Log.Named(name))
 	return func(conn net.Conn, why error) {
 		level := zap.InfoLevel
@@ -195,17 +194,17 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 	return nil
 }
 
-// fromProxy tells whether a connection is that of a proxy, whose clients' addresses count, and not its own.
+// fromProxy reports whether a connection comes from a trusted proxy. Limits then apply to the proxy's clients, not to the proxy.
 func (s *Set) fromProxy(conn net.Conn) bool {
 	from := iplimit.Address(conn)
 	return slices.ContainsFunc(s.cfg.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(from) })
 }
 
-// isForwarded tells whether a connection has the address that a proxy has told.
+// isForwarded reports whether a trusted proxy has supplied the connection's remote address.
 func isForwarded(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }
 
 func (s *Set) openUnix() error {
-	l, err := Unix(s.cfg.UnixSocket)
+	l, err := ListenUnix(s.cfg.UnixSocket)
 	if err != nil {
 		return fmt.Errorf("listen on Unix socket: %w", err)
 	}
@@ -214,8 +213,8 @@ func (s *Set) openUnix() error {
 	return nil
 }
 
-// listenTCP opens a listener and says so in the log under that name. Go turns on TCP's keep-alive probes, which find out
-// that a client has gone that need not speak.
+// listenTCP opens a listener and logs that under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of a
+// client that has no MQTT keep alive.
 func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -231,7 +230,7 @@ func (s *Set) announce(name string, l net.Listener) {
 
 func (s *Set) add(l net.Listener) { s.open = append(s.open, l) }
 
-// Run runs what the listeners need besides being served, until ctx ends.
+// Run starts the listeners' background goroutines in the group. They run until ctx ends.
 func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
 	for _, web := range s.websockets {
 		group.Go(func() error { return web.Run(ctx) })
@@ -255,13 +254,13 @@ func (s *Set) allCertificates() []*Certificates {
 	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates}, func(c *Certificates) bool { return c == nil })
 }
 
-// Addr returns where a listener listens: mqtt, mqtts, ws, wss, quic or unix. It is nil if there is none.
+// Addr returns the address of the listener mqtt, mqtts, ws, wss, quic or unix, or nil if that is not open.
 func (s *Set) Addr(name string) net.Addr { return s.addrs[name] }
 
-// All returns the listeners, for whoever serves them.
+// All returns the listeners, for the broker to serve.
 func (s *Set) All() []net.Listener { return s.open }
 
-// Close closes the listeners again that nobody has served.
+// Close closes the listeners. It is needed only if the broker never served them.
 func (s *Set) Close() {
 	for _, l := range s.open {
 		_ = l.Close()

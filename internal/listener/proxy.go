@@ -14,16 +14,15 @@ import (
 )
 
 const (
-	// connections that may wait for their header; more are closed
+	// maxHeaders limits the connections that wait for their header. Further ones are closed.
 	maxHeaders = 4096
-	// bytes; enough for most headers
+	// headerBuffer is the size in bytes of the read buffer, which is enough for most headers.
 	headerBuffer = 256
 )
 
-// ProxyConfig configures a Proxied.
+// ProxyConfig configures a ProxyListener.
 type ProxyConfig struct {
-	// Trusted has the networks of the proxies. Connections from elsewhere are closed; without any, everybody is
-	// trusted.
+	// Trusted has the networks of the proxies. Connections from elsewhere are closed; if it is empty, all are trusted.
 	Trusted []netip.Prefix
 	// Timeout is how long to wait for the header.
 	Timeout time.Duration
@@ -31,28 +30,28 @@ type ProxyConfig struct {
 	Refused func(conn net.Conn, why error)
 }
 
-// Proxied accepts connections from proxies that send the client's address by the PROXY protocol, version 1 or 2.
+// ProxyListener accepts connections from proxies that send the client's address by the PROXY protocol, version 1 or 2.
 // Connections without a header are refused. A proxy's own connections, such as health checks, keep its address.
-type Proxied struct {
+type ProxyListener struct {
 	net.Listener
 	config   ProxyConfig
 	accepted chan accepted
 	open     context.Context // ends with Close
 	close    func() error
 
-	waiting    atomic.Int64 // for their header
+	waiting    atomic.Int64 // connections that wait for their header
 	refused    atomic.Uint64
 	goroutines sync.WaitGroup // the one that accepts, and one for each header being awaited
 }
 
-// ProxyStats has a Proxied's counters.
+// ProxyStats has a ProxyListener's counters.
 type ProxyStats struct {
 	Waiting int    // connections whose header has not arrived
 	Refused uint64 // connections closed because of their address or header
 }
 
 // Stats returns the counters.
-func (l *Proxied) Stats() ProxyStats {
+func (l *ProxyListener) Stats() ProxyStats {
 	return ProxyStats{Waiting: int(l.waiting.Load()), Refused: l.refused.Load()}
 }
 
@@ -68,9 +67,9 @@ var (
 	errCrowded   = errors.New("too many connections wait for their PROXY header")
 )
 
-// Proxy returns a listener for the connections of inner, which it takes over.
-func Proxy(inner net.Listener, config ProxyConfig) *Proxied {
-	l := &Proxied{Listener: inner, config: config, accepted: make(chan accepted)}
+// NewProxyListener returns a listener for the connections of inner. Closing it closes inner.
+func NewProxyListener(inner net.Listener, config ProxyConfig) *ProxyListener {
+	l := &ProxyListener{Listener: inner, config: config, accepted: make(chan accepted)}
 	var end context.CancelFunc
 	l.open, end = context.WithCancel(context.Background())
 	l.close = sync.OnceValue(func() error {
@@ -87,7 +86,7 @@ func Proxy(inner net.Listener, config ProxyConfig) *Proxied {
 }
 
 // Accept implements net.Listener. It returns connections whose header has arrived.
-func (l *Proxied) Accept() (net.Conn, error) {
+func (l *ProxyListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-l.accepted:
 		return a.conn, a.err
@@ -97,15 +96,15 @@ func (l *Proxied) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (l *Proxied) Close() error { return l.close() }
+func (l *ProxyListener) Close() error { return l.close() }
 
 // run accepts connections until the listener is closed. Errors are passed to the caller of Accept, who should pause
 // before retrying.
-func (l *Proxied) run() {
+func (l *ProxyListener) run() {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil {
-			if !l.hand(accepted{err: err}) {
+			if !l.deliver(accepted{err: err}) {
 				return
 			}
 			continue
@@ -121,8 +120,8 @@ func (l *Proxied) run() {
 	}
 }
 
-// admit starts waiting for a connection's header.
-func (l *Proxied) admit(conn net.Conn) error {
+// admit checks a connection's address, and counts it as waiting for its header if there is room.
+func (l *ProxyListener) admit(conn net.Conn) error {
 	if len(l.config.Trusted) > 0 && !within(l.config.Trusted, conn.RemoteAddr()) {
 		return errUntrusted
 	}
@@ -134,7 +133,7 @@ func (l *Proxied) admit(conn net.Conn) error {
 }
 
 // serve reads a connection's header and passes the connection to Accept.
-func (l *Proxied) serve(conn net.Conn) {
+func (l *ProxyListener) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Now().Add(l.config.Timeout))
 	interrupt := context.AfterFunc(l.open, func() { conn.SetReadDeadline(time.Unix(0, 1)) })
 	client, err := readHeader(conn)
@@ -143,19 +142,19 @@ func (l *Proxied) serve(conn net.Conn) {
 		l.refuse(conn, err)
 		return
 	}
-	if !interrupt() || !l.hand(accepted{conn: client}) {
+	if !interrupt() || !l.deliver(accepted{conn: client}) {
 		conn.Close()
 	}
 }
 
-func (l *Proxied) refuse(conn net.Conn, why error) {
+func (l *ProxyListener) refuse(conn net.Conn, why error) {
 	l.refused.Add(1)
 	l.config.Refused(conn, why)
 	conn.Close()
 }
 
-// hand passes a result to Accept, unless the listener is closed.
-func (l *Proxied) hand(a accepted) bool {
+// deliver passes a result to Accept, unless the listener is closed.
+func (l *ProxyListener) deliver(a accepted) bool {
 	select {
 	case l.accepted <- a:
 		return true

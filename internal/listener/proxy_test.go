@@ -50,7 +50,7 @@ func TestProxyHeaders(t *testing.T) {
 		"version 2, local":                  {header(t, proxyproto.LOCAL, "192.0.2.7:4711", "192.0.2.8:1883"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := Proxy(listenTCP(t, "127.0.0.1"), ProxyConfig{Timeout: kit.Patience})
+			l := NewProxyListener(listenTCP(t, "127.0.0.1"), ProxyConfig{Timeout: kit.Patience})
 			defer l.Close()
 			client := dial(t, l.Addr())
 			if _, err := io.WriteString(client, test.header+long); err != nil {
@@ -78,11 +78,11 @@ func TestProxyHeaders(t *testing.T) {
 }
 
 // refusals returns a listener and a channel with the reasons for its refusals.
-func refusals(t *testing.T, config ProxyConfig) (*Proxied, <-chan error) {
+func refusals(t *testing.T, config ProxyConfig) (*ProxyListener, <-chan error) {
 	t.Helper()
 	refused := make(chan error, 10)
 	config.Refused = func(_ net.Conn, why error) { refused <- why }
-	l := Proxy(listenTCP(t, "127.0.0.1"), config)
+	l := NewProxyListener(listenTCP(t, "127.0.0.1"), config)
 	t.Cleanup(func() { l.Close() })
 	return l, refused
 }

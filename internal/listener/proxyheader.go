@@ -20,8 +20,8 @@ const (
 
 var errProxyHeader = errors.New("no header of the PROXY protocol, or a malformed one")
 
-// clientOf reads a header and returns the client's address, or zero if it has none. Everything else in the header is
-// ignored: nginx combines addresses of two families, and says PROXY even if it knows none.
+// clientOf reads a header and returns the client's address, or zero if it has none. Everything else in the header is ignored: nginx
+// combines addresses of two families, and sends the command PROXY even if it knows no address.
 func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 	first, err := in.Peek(1)
 	if err != nil {

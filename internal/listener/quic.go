@@ -33,8 +33,8 @@ func (s *Set) openQUIC() error {
 	return nil
 }
 
-// resetKey derives from the node's key the one with which a node that was killed and started again tells clients that
-// their QUIC connections are dead.
+// resetKey derives QUIC's stateless reset key from the node's key. With it a restarted node tells clients that their old connections
+// are dead.
 func resetKey(key *ecdsa.PrivateKey) (*[32]byte, error) {
 	secret, err := key.Bytes()
 	if err != nil {
@@ -47,8 +47,8 @@ func resetKey(key *ecdsa.PrivateKey) (*[32]byte, error) {
 	return (*[32]byte)(derived), nil
 }
 
-// quicIdleTimeout leaves it to MQTT's keep alive to end the connection of a silent client: that gives one and a half times
-// the longest keep alive [MQTT-3.1.2-22], and QUIC a minute more.
+// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half
+// times the keep alive [MQTT-3.1.2-22], and QUIC a minute more.
 func quicIdleTimeout(maxKeepAlive time.Duration) time.Duration {
 	if maxKeepAlive == 0 { // no cap
 		maxKeepAlive = math.MaxUint16 * time.Second

@@ -16,9 +16,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// SelfSigned returns a certificate of the node's key for the names, and writes it to the file for clients to trust. An
+// loadSelfSigned returns a certificate of the node's key for the names, and writes it to the file for clients to trust. An
 // existing file is kept if its key and names match. Failure to write it is only logged.
-func SelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Logger) (*tls.Certificate, error) {
+func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Logger) (*tls.Certificate, error) {
 	der := readCertificate(path)
 	if leaf, err := x509.ParseCertificate(der); err == nil && tlsutil.Serves(leaf, key, names) {
 		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
@@ -49,9 +49,8 @@ func readCertificate(path string) []byte {
 	return block.Bytes
 }
 
-// Names returns the names for a certificate: the server name, this machine's names, and the addresses (host:port) that
-// are listened on.
-func Names(serverName string, addresses ...string) []string {
+// certificateNames returns the names for a certificate: the server name, the hosts of the listen addresses, and the loopback names.
+func certificateNames(serverName string, addresses ...string) []string {
 	names := []string{serverName}
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
@@ -81,5 +80,5 @@ func unique(names []string) []string {
 	return all
 }
 
-// SelfSignedFile returns the file name of a node's self-signed certificate.
-func SelfSignedFile(node int) string { return fmt.Sprintf("key_%d.crt", node) }
+// selfSignedFile returns the file name of a node's self-signed certificate.
+func selfSignedFile(node int) string { return fmt.Sprintf("key_%d.crt", node) }

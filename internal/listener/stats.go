@@ -5,14 +5,14 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/websocket"
 )
 
-// Stats is what all listeners have counted of connections that were not with the broker yet.
+// Stats has the listeners' counters for connections that have not reached the broker.
 type Stats struct {
 	TLS   HandshakeStats
 	Proxy ProxyStats
 	Web   websocket.Stats
 }
 
-// Stats returns what the listeners have counted.
+// Stats returns the counters, summed over all listeners.
 func (s *Set) Stats() Stats {
 	all := Stats{TLS: s.handshakes.Stats()}
 	for _, p := range s.proxied {
@@ -28,7 +28,7 @@ func (s *Set) Stats() Stats {
 	return all
 }
 
-// QUIC returns what the listener for QUIC has counted; nil if there is none.
+// QUIC returns the counters of the QUIC listener, or nil if there is none.
 func (s *Set) QUIC() *quic.Stats {
 	if s.quic == nil {
 		return nil

@@ -10,34 +10,35 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// handshakeCredit is how many steps an address may take before it waits for others; one handshake takes that many.
+// handshakeCredit is how many permits an address may get before it waits for other addresses. One handshake needs that many.
 const handshakeCredit = 4
 
-// Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand
-// messages, so only a few run at a time, and addresses take turns.
+// Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand messages, so only a
+// few run at a time, and addresses are served fairly.
 type Handshakes struct {
-	turns  *fair.Semaphore
-	failed atomic.Uint64
+	permits *fair.Semaphore
+	failed  atomic.Uint64
 }
 
-// NewHandshakes allows so many handshakes to run at a time.
+// NewHandshakes allows the given number of handshakes to compute at a time.
 func NewHandshakes(atATime int) *Handshakes {
-	return &Handshakes{turns: fair.NewSemaphore(int64(atATime), handshakeCredit)}
+	return &Handshakes{permits: fair.NewSemaphore(int64(atATime), handshakeCredit)}
 }
 
 // HandshakeStats has the counters of handshakes.
 type HandshakeStats struct {
-	Waiting int    // handshakes waiting for their turn
+	Waiting int    // handshakes waiting for a permit
 	Failed  uint64 // handshakes that were refused, aborted or timed out
 }
 
 // Stats returns the counters.
 func (h *Handshakes) Stats() HandshakeStats {
-	return HandshakeStats{Waiting: h.turns.Waiting(), Failed: h.failed.Load()}
+	return HandshakeStats{Waiting: h.permits.Waiting(), Failed: h.failed.Load()}
 }
 
-// Listen returns a listener for TLS over the connections of inner. Accept does not wait for handshakes: the first Read
-// or Write of a connection makes it, within the read deadline. With names, connections report the client's proven name.
+// Listen returns a listener for TLS over the connections of inner. Accept does not wait for handshakes: the first Read or Write of a
+// connection performs the handshake, within the read deadline. If names is true, connections report the name in the client's
+// certificate.
 func (h *Handshakes) Listen(inner net.Listener, config *tls.Config, names bool) net.Listener {
 	return &tlsListener{inner, h, config, names}
 }
@@ -55,13 +56,13 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	below := newTurnConn(conn, l.handshakes.turns)
+	below := newGatedConn(conn, l.handshakes.permits)
 	return &tlsConn{Conn: tls.Server(below, l.config), below: below, handshakes: l.handshakes, names: l.names}, nil
 }
 
 type tlsConn struct {
 	*tls.Conn
-	below      *turnConn
+	below      *gatedConn
 	handshakes *Handshakes
 	names      bool
 
@@ -71,7 +72,7 @@ type tlsConn struct {
 
 // Read implements net.Conn.
 func (c *tlsConn) Read(p []byte) (int, error) {
-	if err := c.shake(); err != nil {
+	if err := c.handshake(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)
@@ -79,14 +80,14 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *tlsConn) Write(p []byte) (int, error) {
-	if err := c.shake(); err != nil {
+	if err := c.handshake(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(p)
 }
 
-// shake makes the handshake, or waits for it.
-func (c *tlsConn) shake() error {
+// handshake performs the handshake, or waits until it is done.
+func (c *tlsConn) handshake() error {
 	c.once.Do(func() {
 		if c.failed = c.Handshake(); c.failed != nil {
 			c.handshakes.failed.Add(1)
@@ -96,7 +97,7 @@ func (c *tlsConn) shake() error {
 	return c.failed
 }
 
-// ClientName returns the name that the client has proven, or "". It is valid after the first Read.
+// ClientName returns the name in the client's verified certificate, or "". It is valid after the first Read.
 func (c *tlsConn) ClientName() string {
 	if !c.names {
 		return ""

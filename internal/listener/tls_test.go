@@ -198,9 +198,9 @@ func TestStalledHandshake(t *testing.T) {
 // The certificate in the file is kept while it matches, and is used even if it cannot be written.
 func TestSelfSigned(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
-	path := filepath.Join(dir, SelfSignedFile(3))
+	path := filepath.Join(dir, selfSignedFile(3))
 	der := func(path string, key *ecdsa.PrivateKey, names ...string) string {
-		cert, err := SelfSigned(path, key, names, zap.NewNop())
+		cert, err := loadSelfSigned(path, key, names, zap.NewNop())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -226,7 +226,7 @@ func TestSelfSigned(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	got := Names("foxmq.local", "0.0.0.0:1", "[::]:2", ":3", "192.0.2.1:4", "[::1]:5", "host:6", "localhost:7")
+	got := certificateNames("foxmq.local", "0.0.0.0:1", "[::]:2", ":3", "192.0.2.1:4", "[::1]:5", "host:6", "localhost:7")
 	want := []string{"foxmq.local", "192.0.2.1", "::1", "host", "localhost", "127.0.0.1"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

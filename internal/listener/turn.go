@@ -13,34 +13,34 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// turnConn is the connection below TLS. During the handshake, Read returns data only once the connection has a turn,
-// which lasts until the next Read or Write. So TLS processes data only during turns, and a stalled client has none.
-type turnConn struct {
+// gatedConn is the connection below TLS. During the handshake, Read returns data only once the connection has a permit, which it
+// holds until the next Read or Write. So TLS computes only with a permit, and a stalled client holds none.
+type gatedConn struct {
 	net.Conn
-	turn atomic.Pointer[turn] // nil after the handshake
+	permit atomic.Pointer[permit] // nil after the handshake
 }
 
-// turn is the state of a handshake in the scheduler.
-type turn struct {
-	turns *fair.Semaphore
-	key   fair.Key
-	has   bool // has a turn; used by the handshake's goroutine only
-	late  bool // had to wait; used by the handshake's goroutine only
+// permit is the state of one handshake in the semaphore that limits handshakes.
+type permit struct {
+	permits *fair.Semaphore
+	key     fair.Key
+	held    bool // used by the handshake's goroutine only
+	waited  bool // the handshake had to wait; used by its goroutine only
 
 	mu       sync.Mutex
 	deadline time.Time          // for reads; zero: none; guarded by mu
 	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
 }
 
-// errNoTurn ends a handshake that got no turn in time, which is not the client's fault.
-var errNoTurn = errors.New("too many TLS handshakes")
+// errNoPermit ends a handshake that got no permit in time, which is not the client's fault.
+var errNoPermit = errors.New("too many TLS handshakes")
 
-// turnNumbers distinguishes handshakes of one address.
-var turnNumbers atomic.Uint64
+// handshakeNumbers distinguishes handshakes of one address.
+var handshakeNumbers atomic.Uint64
 
-func newTurnConn(conn net.Conn, turns *fair.Semaphore) *turnConn {
-	c := &turnConn{Conn: conn}
-	c.turn.Store(&turn{turns: turns, key: fair.Key{Address: fair.Host(address(conn)), Client: turnNumbers.Add(1)}})
+func newGatedConn(conn net.Conn, permits *fair.Semaphore) *gatedConn {
+	c := &gatedConn{Conn: conn}
+	c.permit.Store(&permit{permits: permits, key: fair.Key{Address: fair.Host(address(conn)), Client: handshakeNumbers.Add(1)}})
 	return c
 }
 
@@ -53,78 +53,77 @@ func address(conn net.Conn) netip.Addr {
 }
 
 // Read implements net.Conn.
-func (c *turnConn) Read(p []byte) (int, error) {
-	t := c.turn.Load()
+func (c *gatedConn) Read(p []byte) (int, error) {
+	t := c.permit.Load()
 	if t == nil {
 		return c.Conn.Read(p)
 	}
-	t.leave()
+	t.release()
 	n, err := c.Conn.Read(p)
-	if t.late && errors.Is(err, os.ErrDeadlineExceeded) {
-		err = errNoTurn // the data arrived in time
+	if t.waited && errors.Is(err, os.ErrDeadlineExceeded) {
+		err = errNoPermit // the client's data arrived in time, so the wait caused the timeout
 	}
 	if n == 0 || err != nil {
 		return n, err
 	}
-	return n, t.enter()
+	return n, t.acquire()
 }
 
-// Write implements net.Conn. TLS has done its work before it writes, so the turn ends, and the network may take its
-// time.
-func (c *turnConn) Write(p []byte) (int, error) {
-	if t := c.turn.Load(); t != nil {
-		t.leave()
+// Write implements net.Conn. TLS has finished computing when it writes, so the permit is released before the write can block.
+func (c *gatedConn) Write(p []byte) (int, error) {
+	if t := c.permit.Load(); t != nil {
+		t.release()
 	}
 	return c.Conn.Write(p)
 }
 
 // end is called after the handshake.
-func (c *turnConn) end() {
-	c.turn.Swap(nil).leave()
+func (c *gatedConn) end() {
+	c.permit.Swap(nil).release()
 }
 
 // SetDeadline implements net.Conn.
-func (c *turnConn) SetDeadline(d time.Time) error {
-	c.bound(d)
+func (c *gatedConn) SetDeadline(d time.Time) error {
+	c.limitWait(d)
 	return c.Conn.SetDeadline(d)
 }
 
 // SetReadDeadline implements net.Conn.
-func (c *turnConn) SetReadDeadline(d time.Time) error {
-	c.bound(d)
+func (c *gatedConn) SetReadDeadline(d time.Time) error {
+	c.limitWait(d)
 	return c.Conn.SetReadDeadline(d)
 }
 
 // Close implements net.Conn.
-func (c *turnConn) Close() error {
-	c.bound(time.Unix(0, 1))
+func (c *gatedConn) Close() error {
+	c.limitWait(time.Unix(0, 1))
 	return c.Conn.Close()
 }
 
-func (c *turnConn) bound(d time.Time) {
-	if t := c.turn.Load(); t != nil {
-		t.bound(d)
+func (c *gatedConn) limitWait(d time.Time) {
+	if t := c.permit.Load(); t != nil {
+		t.setDeadline(d)
 	}
 }
 
-// enter waits for a turn, at most until the deadline.
-func (t *turn) enter() error {
-	if t.turns.TryAcquire(t.key, 1) {
-		t.has = true
+// acquire waits for the permit, at most until the deadline.
+func (t *permit) acquire() error {
+	if t.permits.TryAcquire(t.key, 1) {
+		t.held = true
 		return nil
 	}
-	t.late = true
-	ctx := t.begin()
+	t.waited = true
+	ctx := t.waitContext()
 	defer t.giveUp()
-	if t.turns.Acquire(ctx, t.key, 1) != nil {
-		return errNoTurn
+	if t.permits.Acquire(ctx, t.key, 1) != nil {
+		return errNoPermit
 	}
-	t.has = true
+	t.held = true
 	return nil
 }
 
-// begin returns the context of a wait.
-func (t *turn) begin() (ctx context.Context) {
+// waitContext returns the context for one wait.
+func (t *permit) waitContext() (ctx context.Context) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.deadline.IsZero() {
@@ -135,8 +134,8 @@ func (t *turn) begin() (ctx context.Context) {
 	return ctx
 }
 
-// bound sets the deadline. One in the past cancels the present wait; any other applies to the next wait.
-func (t *turn) bound(d time.Time) {
+// setDeadline sets the deadline. One in the past cancels the present wait; any other applies to the next wait.
+func (t *permit) setDeadline(d time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.deadline = d
@@ -145,10 +144,10 @@ func (t *turn) bound(d time.Time) {
 	}
 }
 
-// leave ends the turn, if there is one.
-func (t *turn) leave() {
-	if t.has {
-		t.has = false
-		t.turns.Release(1)
+// release releases the permit, if it is held.
+func (t *permit) release() {
+	if t.held {
+		t.held = false
+		t.permits.Release(1)
 	}
 }

@@ -16,10 +16,10 @@ import (
 func busy(t *testing.T) (h *Handshakes, done func()) {
 	t.Helper()
 	h = NewHandshakes(1)
-	if !h.turns.TryAcquire(fair.Key{}, 1) {
+	if !h.permits.TryAcquire(fair.Key{}, 1) {
 		t.Fatal("no turn")
 	}
-	return h, func() { h.turns.Release(1) }
+	return h, func() { h.permits.Release(1) }
 }
 
 // A handshake waits for its turn. Afterwards the connection needs none.
@@ -35,7 +35,7 @@ func TestHandshakesTakeTurns(t *testing.T) {
 	if err := <-shaken; err != nil {
 		t.Error(err)
 	}
-	if !h.turns.TryAcquire(fair.Key{}, 1) {
+	if !h.permits.TryAcquire(fair.Key{}, 1) {
 		t.Error("a turn is not given back")
 	}
 	if h.Stats() != (HandshakeStats{}) {
@@ -91,7 +91,7 @@ func TestTheWaitForATurnEnds(t *testing.T) {
 				kit.Await(t, "somebody to wait", func() bool { return h.Stats().Waiting == 1 })
 			}
 			end(conn)
-			if err := <-read; !errors.Is(err, errNoTurn) {
+			if err := <-read; !errors.Is(err, errNoPermit) {
 				t.Error(err)
 			}
 			if got := h.Stats(); got != (HandshakeStats{Failed: 1}) {
@@ -147,7 +147,7 @@ func TestLateForWantOfATurn(t *testing.T) {
 	conn := accept(t, l)
 	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
 	time.AfterFunc(800*time.Millisecond, done)
-	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, errNoTurn) {
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, errNoPermit) {
 		t.Error(err)
 	}
 }

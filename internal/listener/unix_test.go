@@ -13,7 +13,7 @@ import (
 
 func TestUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "mqtt.sock")
-	l, err := Unix(path)
+	l, err := ListenUnix(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, accept(t, l), "hello")
-	if _, err := Unix(path); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := ListenUnix(path); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("a second one: %v", err)
 	}
 	if conn := dial(t, l.Addr()); conn == nil {
@@ -47,7 +47,7 @@ func TestStaleUnixSocket(t *testing.T) {
 	}
 	stale.SetUnlinkOnClose(false)
 	stale.Close()
-	l, err := Unix(path)
+	l, err := ListenUnix(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestStaleUnixSocket(t *testing.T) {
 	if err := os.WriteFile(path, []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Unix(path); err == nil {
+	if _, err := ListenUnix(path); err == nil {
 		t.Error("a file was taken for a socket")
 	}
 	if data, err := os.ReadFile(path); err != nil || string(data) != "mine" {

@@ -10,7 +10,7 @@ type Ack struct {
 	UserProperties UserProperties
 }
 
-// ack decodes one of the four. In MQTT 5 the property length may be missing, and also the code if it is Success
+// ack decodes PUBACK, PUBREC, PUBREL or PUBCOMP. In MQTT 5 the property length may be missing, and also the code if it is Success
 // (section 3.4.2.1).
 func (d *decoder) ack() *Ack {
 	p := &Ack{PacketID: d.packetID()}
@@ -25,7 +25,7 @@ func (d *decoder) ack() *Ack {
 
 // explanation decodes the properties of a packet that has only a reason string and user properties.
 func (d *decoder) explanation() (reason string, all UserProperties) {
-	var user run
+	var user collector
 	d.properties(in(d.packet))
 	for d.next() {
 		switch d.prop.id {

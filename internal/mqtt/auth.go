@@ -28,7 +28,7 @@ func (d *decoder) auth() *Auth {
 }
 
 func (d *decoder) authProperties(p *Auth) {
-	var user run
+	var user collector
 	d.properties(in(TypeAuth))
 	for d.next() {
 		switch d.prop.id {

@@ -7,7 +7,7 @@ type Connack struct {
 
 	HasSessionExpiry bool
 	SessionExpiry    uint32 // seconds; without HasSessionExpiry the client's value applies
-	ReceiveMaximum   uint16 // never 0 when decoded: 65,535 stands for none
+	ReceiveMaximum   uint16 // never 0 when decoded; 65,535 if the property is absent
 	HasMaximumQoS    bool
 	MaximumQoS       byte // 0 or 1; without HasMaximumQoS it is 2
 	// RetainUnavailable, WildcardsUnavailable, IDsUnavailable and SharedUnavailable say what the server does not
@@ -63,7 +63,7 @@ func (d *decoder) connackCode() ReasonCode {
 
 func (d *decoder) connackProperties(p *Connack) {
 	p.ReceiveMaximum = defaultReceiveMaximum
-	var user run
+	var user collector
 	d.properties(inConnack)
 	for d.next() {
 		switch d.prop.id {

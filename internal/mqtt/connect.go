@@ -17,7 +17,7 @@ type Connect struct {
 	Password    []byte
 
 	SessionExpiry       uint32 // seconds; 0: ends with the connection; 0xFFFFFFFF: never
-	ReceiveMaximum      uint16 // never 0 when decoded: 65,535 stands for none
+	ReceiveMaximum      uint16 // never 0 when decoded; 65,535 if the property is absent
 	TopicAliasMaximum   uint16
 	MaximumPacketSize   uint32 // bytes; 0: no limit
 	RequestResponseInfo bool
@@ -62,7 +62,7 @@ const defaultReceiveMaximum = 65535
 // Type implements Packet.
 func (*Connect) Type() Type { return TypeConnect }
 
-// connect decodes a CONNECT. Once the protocol level is known, errors have the version in which they can be answered.
+// connect decodes a CONNECT. Once the protocol level is known, an error carries the version in which to answer it.
 func (d *decoder) connect() *Connect {
 	p := &Connect{}
 	p.Version, p.Bridge = d.protocol()
@@ -87,8 +87,8 @@ func (d *decoder) connect() *Connect {
 	return p
 }
 
-// protocol decodes the protocol's name and level. An unknown name means that the other side does not speak MQTT, and
-// gets no answer [MQTT-3.1.2-1]; an unknown level gets one [MQTT-3.1.2-2].
+// protocol decodes the protocol's name and level. An unknown name means that the other side does not use MQTT, and gets no answer
+// [MQTT-3.1.2-1]; an unknown level gets one [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
 	name, level := string(d.text()), d.byte()
 	if v = Version(level &^ bridgeFlag); v == V31 || v == V311 {
@@ -127,7 +127,7 @@ func (d *decoder) checkConnectFlags(flags byte) {
 
 func (d *decoder) connectProperties(p *Connect) {
 	p.ReceiveMaximum = defaultReceiveMaximum
-	var user run
+	var user collector
 	d.properties(in(TypeConnect))
 	for d.next() {
 		switch d.prop.id {
@@ -159,7 +159,7 @@ func (d *decoder) connectProperties(p *Connect) {
 
 func (d *decoder) will(flags byte) *Will {
 	w := &Will{QoS: flags & connectWillQoS / connectWillQoS1, Retain: flags&connectWillRetain != 0}
-	var forward run
+	var forward collector
 	d.properties(inWill)
 	for d.next() {
 		switch d.prop.id {

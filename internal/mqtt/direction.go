@@ -1,6 +1,6 @@
 package mqtt
 
-// FromClient checks that a client may send p, which Decode does not. The error, if any, is an *Error.
+// FromClient checks that a client may send p, which the decoder does not check. The error, if any, is an *Error.
 func FromClient(p Packet) error {
 	e := fromClientError(p)
 	if e == nil {

@@ -27,7 +27,7 @@ func (d *decoder) disconnect() *Disconnect {
 }
 
 func (d *decoder) disconnectProperties(p *Disconnect) {
-	var user run
+	var user collector
 	d.properties(inDisconnect)
 	for d.next() {
 		switch d.prop.id {

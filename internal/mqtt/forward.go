@@ -16,7 +16,7 @@ type Forwarded struct {
 // PUBLISH can have. Byte slices in the result refer to b.
 func ParseForward(b []byte) (Forwarded, error) {
 	var f Forwarded
-	var user run
+	var user collector
 	d := forwardDecoder(b)
 	for d.next() {
 		switch d.prop.id {

@@ -1,15 +1,16 @@
 package mqtt
 
-// Lenient makes r take what it can of a packet that breaks the rules, as a client should: a server sends a message again
-// after every reconnect. Invalid properties are left out, and any reason code and any topic name pass. It returns r.
+// Lenient makes r accept as much as it can of a packet that breaks the rules. A client needs that, because a server would send a
+// refused message again after every reconnect. Invalid properties are dropped, and any reason code and topic name are accepted. It
+// returns r.
 func (r *Reader) Lenient() *Reader {
 	r.lenient = true
 	return r
 }
 
-// validProperties returns a copy of a property list without what is invalid in the place. The length of an unknown property is
-// unknown too, so those after it are lost.
-func validProperties(list []byte, where place) (valid []byte) {
+// validProperties returns a copy of a property list without the properties that are invalid in the scope. The length of an unknown
+// property is unknown too, so those after it are lost.
+func validProperties(list []byte, where scope) (valid []byte) {
 	var seen uint64
 	for all := (decoder{rest: list}); len(all.rest) > 0; {
 		start := all.rest
@@ -24,7 +25,7 @@ func validProperties(list []byte, where place) (valid []byte) {
 	return valid
 }
 
-// skipProperty passes one property without checking its value, and reports whether it could.
+// skipProperty skips one property without checking its value, and reports whether it could.
 func (d *decoder) skipProperty() bool {
 	id := propertyID(d.byte())
 	if id >= propEnd {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// named has the properties that a client may send, by their names in the specification.
-var named = map[string]propertyID{
+// propertyNames has the properties that a client may send, by their names in the specification.
+var propertyNames = map[string]propertyID{
 	"payload-format-indicator":     propPayloadFormat,
 	"message-expiry-interval":      propMessageExpiry,
 	"content-type":                 propContentType,
@@ -30,23 +30,23 @@ var named = map[string]propertyID{
 	"maximum-packet-size":          propMaximumPacketSize,
 }
 
-// places has the packets whose properties a client may name, and the will, whose properties are in CONNECT.
-var places = map[string]place{
+// scopeNames has the packets to which AppendProperty can add properties, and the will, whose properties are in CONNECT.
+var scopeNames = map[string]scope{
 	"connect": in(TypeConnect), "will": inWill, "publish": in(TypePublish), "subscribe": in(TypeSubscribe),
 	"unsubscribe": in(TypeUnsubscribe), "disconnect": inDisconnect,
 }
 
-// AppendProperty appends a property in wire form, as Publish.Forward and the UserProperties of packets take it, from words: the
-// packet, or will, the property's name, and its value, which for user-property is a name and a value.
+// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The words come from a command
+// line: the packet's name or "will", the property's name, and its value. A user-property has two values, a name and a value.
 func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if len(words) < 3 {
 		return nil, errors.New("want a packet, a property and its value, such as publish content-type text/plain")
 	}
-	where, known := places[words[0]]
+	where, known := scopeNames[words[0]]
 	if !known {
 		return nil, fmt.Errorf("unknown packet %q: want connect, will, publish, subscribe, unsubscribe or disconnect", words[0])
 	}
-	id, known := named[words[1]]
+	id, known := propertyNames[words[1]]
 	if !known || properties[id].where&where == 0 {
 		return nil, fmt.Errorf("%s has no property %q", words[0], words[1])
 	}

@@ -57,14 +57,14 @@ const (
 	kindRepeated = 0x20 // may be repeated
 )
 
-// inMessage has the places of properties that are forwarded unaltered.
+// inMessage is the scope of properties that are forwarded unaltered.
 var inMessage = in(TypePublish) | inWill | inForward
 
-// properties has the kind and the permitted places of every property (section 2.2.2.2 of MQTT 5.0). A subscription
-// identifier may be repeated only in PUBLISH, which SUBSCRIBE checks itself.
+// properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated
+// only in PUBLISH, which SUBSCRIBE checks itself.
 var properties = [propEnd]struct {
 	kind  propertyKind
-	where place
+	where scope
 }{
 	propPayloadFormat:       {kindBit, inMessage},
 	propMessageExpiry:       {kindUint32, in(TypePublish) | inWill},
@@ -105,17 +105,16 @@ type property struct {
 	raw    []byte // the whole property in wire form
 }
 
-// properties starts to decode a property list in the given place. MQTT 3 has none. The caller then calls next until it
-// returns false.
-func (d *decoder) properties(where place) {
+// properties starts to decode a property list in the given scope. MQTT 3 has none. The caller then calls next until it returns false.
+func (d *decoder) properties(where scope) {
 	if d.version == V5 {
 		section := d.bytes(int(d.varint()))
 		if d.lenient {
 			section = validProperties(section, where)
 		}
-		d.behind, d.rest = d.rest, section
+		d.after, d.rest = d.rest, section
 	} else {
-		d.behind, d.rest = d.rest, nil
+		d.after, d.rest = d.rest, nil
 	}
 	d.where, d.seen = where, 0
 }
@@ -123,7 +122,7 @@ func (d *decoder) properties(where place) {
 // next decodes and checks a property. It returns false at the end of the list, and after an error.
 func (d *decoder) next() bool {
 	if len(d.rest) == 0 {
-		d.rest, d.behind = d.behind, nil
+		d.rest, d.after = d.after, nil
 		return false
 	}
 	id := propertyID(d.rest[0])
@@ -170,8 +169,8 @@ func (d *decoder) value(kind propertyKind) {
 	}
 }
 
-// pairs decodes a string pair [MQTT-1.5.7-1] and all directly following user properties, since there may be a million
-// of them.
+// pairs decodes a string pair [MQTT-1.5.7-1] and all directly following user properties. One tight loop is faster, and a packet may
+// have a million of them.
 func (d *decoder) pairs() {
 	b, at := d.rest, 0
 	for {
@@ -182,7 +181,7 @@ func (d *decoder) pairs() {
 			}
 			if end > len(b) || end > at+2 && !validText(b[at+2:end]) {
 				d.rest = b[at:]
-				d.text() // finds the error
+				d.text() // decode it again to record the error
 				return
 			}
 			at = end
@@ -211,20 +210,20 @@ func (d *decoder) checkValue(kind propertyKind) {
 	}
 }
 
-// run collects properties in wire form. It does not copy them as long as they are contiguous.
-type run struct {
-	wire   []byte
-	behind int // number of bytes after wire in the original list
-	copied bool
+// collector collects properties in wire form. It does not copy them as long as they are contiguous.
+type collector struct {
+	wire      []byte
+	following int // number of bytes after wire in the original list
+	copied    bool
 }
 
 // add appends the property that d has just decoded.
-func (c *run) add(d *decoder) {
+func (c *collector) add(d *decoder) {
 	n, raw := len(c.wire), d.prop.raw
 	switch {
 	case n == 0:
 		c.wire = raw
-	case !c.copied && c.behind == len(raw)+len(d.rest):
+	case !c.copied && c.following == len(raw)+len(d.rest):
 		c.wire = c.wire[:n+len(raw)]
 	default:
 		if !c.copied {
@@ -232,11 +231,11 @@ func (c *run) add(d *decoder) {
 		}
 		c.wire = append(c.wire, raw...)
 	}
-	c.behind = len(d.rest)
+	c.following = len(d.rest)
 }
 
 // properties returns the collected properties.
-func (c *run) properties() []byte { return slices.Clip(c.wire) }
+func (c *collector) properties() []byte { return slices.Clip(c.wire) }
 
 // UserProperties has user properties in wire form and in order: each is its identifier 0x26, its name and its value.
 type UserProperties []byte

@@ -47,13 +47,14 @@ func (d *decoder) checkPublishFlags(flags byte) {
 // in memory. No real client has as many.
 const maxSubscriptionIDs = 1 << 16
 
-// publish decodes a PUBLISH into p, which must be zero but for a guess of the topic. Everything after the other fields is the payload.
+// publish decodes a PUBLISH into p. All fields of p must be zero except Topic, which may hold the previous packet's topic to save a
+// check and an allocation. Everything after the other fields is the payload.
 func (d *decoder) publish(p *Publish, first byte) {
 	p.QoS = first & publishQoS / publishQoS1
 	p.Dup = first&dupFlag != 0
 	p.Retain = first&publishRetain != 0
 	topic := d.binary()
-	known := len(topic) > 0 && p.Topic == string(topic) // from the last packet, where it was checked
+	known := len(topic) > 0 && p.Topic == string(topic) // the previous packet's topic was checked already
 	if !known {
 		topic = d.checkText(topic)
 	}
@@ -80,7 +81,7 @@ func (d *decoder) checkTopic(name []byte, alias uint16) {
 }
 
 func (d *decoder) publishProperties(p *Publish) {
-	var forward run
+	var forward collector
 	d.properties(in(TypePublish))
 	for d.next() {
 		switch d.prop.id {

@@ -16,11 +16,11 @@ type Reader struct {
 	lending bool
 	lenient bool
 	publish Publish // returned by Next and reused
-	puback  Ack     // likewise
+	puback  Ack     // also reused
 	topic   string  // of the last PUBLISH, which the next one often has too
 }
 
-// firstPiece is how many bytes are allocated at most for a packet before any of it has arrived.
+// firstPiece limits the bytes that are allocated for a packet before its data has arrived.
 const firstPiece = 64 << 10
 
 // NewReader returns a Reader for packets of version v and at most limit bytes, including the header. On a server v is
@@ -29,7 +29,8 @@ func NewReader(src *bufio.Reader, v Version, limit int) *Reader {
 	return &Reader{src: src, version: v, limit: limit}
 }
 
-// Lending makes the data of a *Publish, except for its topic, valid only until the next call of Next. It returns r.
+// Lending makes r decode a PUBLISH without copying it. Its data, except for the topic, is then valid only until the next call of
+// Next. It returns r.
 func (r *Reader) Lending() *Reader {
 	r.lending = true
 	return r
@@ -85,7 +86,7 @@ func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 	n := 0
 	for more := true; more && n < len(r.field); n++ {
 		if r.field[n], err = r.src.ReadByte(); err != nil {
-			return 0, cut(err)
+			return 0, readError(err)
 		}
 		more = r.field[n] >= 0x80
 	}
@@ -104,14 +105,14 @@ func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 func (r *Reader) borrow(d *decoder, first byte, size int) (Packet, error) {
 	body, err := r.src.Peek(size)
 	if err != nil {
-		return nil, cut(err)
+		return nil, readError(err)
 	}
 	p, err := r.decode(d, first, body)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := r.src.Discard(size); err != nil {
-		return nil, cut(err)
+		return nil, readError(err)
 	}
 	return p, nil
 }
@@ -120,7 +121,7 @@ func (r *Reader) borrow(d *decoder, first byte, size int) (Packet, error) {
 func (r *Reader) keep(d *decoder, first byte, size int) (Packet, error) {
 	body, err := r.body(size)
 	if err != nil {
-		return nil, cut(err)
+		return nil, readError(err)
 	}
 	return r.decode(d, first, body)
 }
@@ -141,7 +142,7 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 		p = d.decode(first)
 	}
 	if d.err != nil {
-		if r.lenient && !d.lenient { // only now, so that valid packets cost no more
+		if r.lenient && !d.lenient { // try again leniently; valid packets do not pay for that
 			r.publish = Publish{}
 			return r.decode(&decoder{version: r.version, packet: d.packet, lenient: true}, first, body)
 		}
@@ -154,7 +155,7 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 // body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could reserve
 // all of it.
 func (r *Reader) body(size int) ([]byte, error) {
-	steps := 0 // each quadruples the memory, and the last one ends at size: so a third of it is copied at most
+	steps := 0 // each step quadruples the buffer and the last ends at size, so at most a third of size is copied
 	for size>>(2*steps) > firstPiece {
 		steps++
 	}
@@ -174,8 +175,8 @@ func (r *Reader) body(size int) ([]byte, error) {
 	}
 }
 
-// cut wraps an error in the middle of a packet.
-func cut(err error) error {
+// readError wraps an error that occurred in the middle of a packet.
+func readError(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}

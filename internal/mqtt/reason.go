@@ -54,20 +54,20 @@ const (
 	WildcardsNotSupported       ReasonCode = 0xA2
 )
 
-// place is a set of places for reason codes and properties.
-type place uint32
+// scope is a set of packets, or parts of packets, in which a reason code or property may occur.
+type scope uint32
 
-func in(types ...Type) place {
-	var s place
+func in(types ...Type) scope {
+	var s scope
 	for _, t := range types {
 		s |= 1 << t
 	}
 	return s
 }
 
-// Places that are not packets.
+// Scopes that are not packets.
 const (
-	inWill       place = 1 << (iota + 16) // the will properties of CONNECT
+	inWill       scope = 1 << (iota + 16) // the will properties of CONNECT
 	inForward                             // forwarded unaltered by servers, see ParseForward
 	byServerOnly                          // in a DISCONNECT only from a server
 )
@@ -81,11 +81,11 @@ var (
 	fromServer   = in(TypeDisconnect) | byServerOnly
 )
 
-// reasons has the name and the permitted places of every reason code (sections 2.4, 3.2.2.2, 3.4.2.1, 3.5.2.1, 3.6.2.1,
-// 3.7.2.1, 3.9.3, 3.11.3, 3.14.2.1 and 3.15.2.1 of MQTT 5.0).
+// reasons has the name and the scope of every reason code (sections 2.4, 3.2.2.2, 3.4.2.1, 3.5.2.1, 3.6.2.1, 3.7.2.1, 3.9.3, 3.11.3,
+// 3.14.2.1 and 3.15.2.1 of MQTT 5.0).
 var reasons = [256]struct {
 	name  string
-	where place
+	where scope
 }{
 	Success: {"success", inConnack | inPublishAck | in(TypePubrel, TypePubcomp, TypeAuth) | inSuback | inUnsuback |
 		inDisconnect},

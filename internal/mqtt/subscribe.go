@@ -37,7 +37,7 @@ func (*Subscribe) Type() Type { return TypeSubscribe }
 
 func (d *decoder) subscribe() *Subscribe {
 	p := &Subscribe{PacketID: d.packetID()}
-	var user run
+	var user collector
 	d.properties(in(TypeSubscribe))
 	for d.next() {
 		switch {

@@ -16,16 +16,16 @@ type decoder struct {
 	lenient bool // see Reader.Lenient
 
 	// While next decodes properties, rest has only the remaining ones.
-	behind []byte // data after the properties
-	where  place  // place of the properties
-	seen   uint64 // a bit for each propertyID that has occurred
-	prop   property
+	after []byte // data after the properties
+	where scope  // scope of the properties
+	seen  uint64 // a bit for each propertyID that has occurred
+	prop  property
 }
 
 func (d *decoder) fail(code ReasonCode, detail string) {
 	if d.err == nil {
 		d.err = &Error{Code: code, Packet: d.packet, Detail: detail}
-		d.rest, d.behind = nil, nil
+		d.rest, d.after = nil, nil
 	}
 }
 

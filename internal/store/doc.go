@@ -1,16 +1,18 @@
-// Package store keeps a node's durable data: the log of events, and the replicated state at the last checkpoint. Both are
-// opaque to it: records of the log are bytes, records of the state are keys and values.
+// Package store keeps a node's durable data: the log of events, and the replicated state at the last checkpoint. Both are opaque to
+// it: records of the log are bytes, records of the state are keys and values. The log is a series of files called segments. Each
+// checkpoint has a base: the snapshot of consensus from which the log is replayed. An urgent record is one that the node created
+// itself, and so must not forget.
 //
 // A data directory holds
 //
 //	LOCK          locked by the process that has it open
 //	VERSION       the format
 //	state.db      the records of the last checkpoint, its description (Meta) and the segment from which the log continues
-//	log/          the segments, and the base of the checkpoint, which the log builds on
-//	CERTIFICATES  the proof of the last checkpoint for others
+//	log/          the segments, and the base of the checkpoint
+//	CERTIFICATES  the proof of the last checkpoint, which peers verify
 //	EPOCH         notes that outlive checkpoints (SetNotes)
 //	UNSYNCED      the boot of the machine under which the last records were appended but not synced
-//	PLACE         the identity of the file itself, which reveals copies of the directory
+//	PLACE         its own inode number, which differs in a copy of the directory
 //	UNUSED        the node has appended nothing of its own yet
 //	fetch/        a checkpoint that is being fetched from a peer (Import)
 //	INSTALL       fetch is complete; the next Open puts it in place
@@ -23,7 +25,7 @@
 //
 // # Concurrency
 //
-// One goroutine calls Append and Rotate, another one Commit; they may run at the same time. View and Stats may be called
-// from any goroutine, and a View or an Import is used by one at a time. State, Replay and Old are for the start. Run
-// starts two goroutines, one that syncs the log and one that scrubs, and returns after both.
+// One goroutine calls Append and Rotate, another one Commit; they may run at the same time. View and Stats may be called from any
+// goroutine, and a View or an Import is used by one at a time. State, Replay and Old are for the start. Run starts two goroutines,
+// one that syncs the log and one that verifies checksums (a scrub), and returns after both.
 package store

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// asideMark begins the suffix of data set aside.
+// asideMark begins the suffix of a directory that was set aside.
 const asideMark = "aside-"
 
-// maxAside is how many directories set aside are kept, besides the last one that was used.
+// maxAside is how many set-aside directories are kept, besides the last one that the node used.
 const maxAside = 2
 
-// SetAside moves the contents of a data directory aside for inspection and returns the new path: dir, ".aside-" and the
-// suffix. If the directory cannot be renamed, since it is a mount point or a symbolic link or its parent is read-only,
-// its contents move to "aside-" and the suffix within it. Suffixes must ascend over time. Only the last two directories
-// are kept, and the last one from which the node took part in its cluster. The directory must not be open.
+// SetAside moves the contents of a data directory aside for inspection and returns the new path: dir, ".aside-" and the suffix. If
+// the directory cannot be renamed, since it is a mount point or a symbolic link or its parent is read-only, its contents move to
+// "aside-" and the suffix within it. Later suffixes must sort after earlier ones. Only the last two directories are kept, and the
+// last one from which the node took part in its cluster. The directory must not be open.
 func SetAside(dir, suffix string) (string, error) {
 	beside := dir + "." + asideMark
 	if exists(beside + suffix) {
@@ -28,9 +28,9 @@ func SetAside(dir, suffix string) (string, error) {
 		if err2 := moveContents(dir, within+suffix); err2 != nil {
 			return "", fmt.Errorf("set %s aside: %w", dir, errors.Join(err, err2))
 		}
-		return within + suffix, errors.Join(syncDirs(within+suffix, dir), forgetAside(within))
+		return within + suffix, errors.Join(syncDirs(within+suffix, dir), pruneAside(within))
 	}
-	return beside + suffix, errors.Join(syncDirs(filepath.Dir(dir)), forgetAside(beside))
+	return beside + suffix, errors.Join(syncDirs(filepath.Dir(dir)), pruneAside(beside))
 }
 
 // rename renames a directory, but refuses a symbolic link, since a new directory in its place would be on another disk.
@@ -41,9 +41,9 @@ func rename(dir, to string) error {
 	return os.Rename(dir, to)
 }
 
-// contents lists what a store has in its directory, in the order in which it is moved. Other files stay, such as those
-// of the file system at a mount point. If a crash interrupts the move, Open must find a damaged or a new directory. So
-// the state goes first, then what a new directory must not have, and the version last.
+// contents lists what a store has in its directory, in the order in which it is moved. Other files, such as lost+found, stay. If a
+// crash interrupts the move, Open must find a damaged or a new directory. So the state goes first, then the files that a new
+// directory must not have, and the version last.
 var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
 }
@@ -67,9 +67,9 @@ func moveAll(names []string, from, to string) error {
 	return nil
 }
 
-// forgetAside removes the oldest directories set aside, beyond those that are kept. The last one that was used always
-// stays, since it may be all that is left of the cluster's data.
-func forgetAside(path string) error {
+// pruneAside removes the oldest set-aside directories beyond maxAside. The last one that was used always stays, since it may be all
+// that is left of the cluster's data.
+func pruneAside(path string) error {
 	parent, prefix := filepath.Split(path)
 	entries, err := os.ReadDir(parent) // sorted by name
 	if err != nil {
@@ -99,7 +99,7 @@ func wasUsed(aside string) bool {
 		(exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog)))
 }
 
-// usedAside returns the last such directory of a data directory, or "".
+// usedAside returns the last set-aside directory that the node used, or "".
 func usedAside(dir string) (last string) {
 	for _, aside := range listAside(dir) {
 		if wasUsed(aside) {

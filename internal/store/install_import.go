@@ -11,8 +11,7 @@ import (
 // importBatch is about how many bytes of records are committed at a time. A crash loses at most that much.
 const importBatch = 4 << 20
 
-// Import collects a checkpoint that is fetched from a peer, while the store goes on. It is used by one goroutine at a
-// time.
+// Import collects a checkpoint that is fetched from a peer, while the store stays in use. It is used by one goroutine at a time.
 type Import struct {
 	store    *Store
 	dir      string
@@ -112,7 +111,7 @@ func (i *Import) Add(key, value []byte) error {
 	return nil
 }
 
-// State calls f with every record added, as Store.State does.
+// State calls f with every record added so far, in order. Key and value are valid until f returns.
 func (i *Import) State(f func(key, value []byte) error) error {
 	if err := i.commit(header{Meta: i.identity}); err != nil {
 		return err
@@ -135,10 +134,10 @@ func (i *Import) commit(h header) error {
 	return nil
 }
 
-// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given
-// records. The old data is replaced atomically: after a crash Open finds all of the old or all of the new. After
-// success nothing can be added to the Store, and its other goroutines get ErrInstalled; close the Import, then the
-// Store, and open it again. After an error nothing has changed, and Install may be called again.
+// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given records. The
+// old data is replaced atomically: after a crash Open finds all of the old or all of the new. After success nothing can be added to
+// the Store, and its other goroutines get ErrInstalled; close the Import, then the Store, and open it again. After an error nothing
+// has changed, and Install may be called again.
 func (i *Import) Install(base, meta, proof []byte, records [][]byte) error {
 	if err := i.install(base, meta, proof, records); err != nil {
 		return fmt.Errorf("install a fetched checkpoint: %w", err)

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// size at which a segment ends
+	// segmentBytes is the default size at which a segment ends.
 	segmentBytes = 64 << 20
-	// buffers up to this size are reused
+	// keptBuffer is the size of the largest write buffer that is reused.
 	keptBuffer = 10 << 20
-	// default interval between syncs
+	// defaultFlush is the default interval between syncs.
 	defaultFlush = 100 * time.Millisecond
 )
 
@@ -23,16 +23,16 @@ type LogConfig struct {
 	FS            FS
 	Dir           string        // for the segments; created if necessary
 	Sync          bool          // sync before Append returns
-	KeepBytes     int64         // size of old segments kept for peers that lag
+	KeepBytes     int64         // total size of the old segments that are kept for peers that lag
 	FlushInterval time.Duration // interval between syncs; 0: 100 ms
-	Replicated    bool          // others have the data too: OpenLog cuts a log that is damaged in its middle
+	Replicated    bool          // peers have the data too, so OpenLog may cut a log that is damaged in its middle
 	SegmentBytes  int64         // size at which a segment ends; 0: 64 MiB
 	Boot          string        // identifies the machine's boot; "": unknown
-	// Unsure means that the machine has lost power while the end of the log was not synced. OpenLog detects that itself
-	// if the log is older than a second.
+	// Unsure means that the machine has lost power while the end of the log was not synced. Once the log is older than a second,
+	// OpenLog can also detect that from the file SYNCED.
 	Unsure bool
-	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog cuts the log before a
-	// segment that does not. Nil: all do.
+	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog cuts the log before a segment that
+	// does not. If Ours is nil, every segment belongs.
 	Ours func(record []byte) bool
 }
 
@@ -40,42 +40,41 @@ type LogConfig struct {
 type segment struct {
 	number uint64
 	file   File  // nil once the segment is complete and synced; set to nil with Log.syncing and mu held
-	size   int64 // of what counts; written by the appender with Log.mu held
+	size   int64 // bytes of valid data; written by the appender with Log.mu held
 	synced int64 // part of size that is synced; guarded by Log.mu
-	named  bool  // its name is synced; guarded by Log.mu
+	named  bool  // its directory entry is synced; guarded by Log.mu
 	sealed bool  // complete; guarded by Log.mu
 	failed bool  // a sync failed, so that its data cannot be trusted; guarded by Log.mu
 }
 
-// Log is an append-only log of opaque records in numbered segments, with the bases that they build on. docs/disk.md
-// describes the files.
+// Log is an append-only log of opaque records in numbered segments, with the bases of checkpoints. docs/disk.md describes the files.
 //
 // # Concurrency
 //
-// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase,
-// WriteFirstBase, ReadBase and Trim; run is a third. Replay and Old are for the start, before any of these. Stats and
-// the methods of a Tail may be called from anywhere.
+// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase,
+// ReadBase and Trim; run has a goroutine of its own. Replay and Old are for the start, before any of these. Stats and the methods of
+// a Tail may be called from anywhere.
 type Log struct {
 	cfg LogConfig
 
 	// Used by the appender:
-	buf    []byte
-	active *segment // segment of the next batch; nil: a new one
-	next   uint64   // number of the next segment
-	prior  int64    // size that counts of the segment before active, or before the next one if that is nil
-	based  uint64   // segment that the checkpoint named when the log was opened; 0: none
-	spoilt bool     // the rest of a failed write could not be cut off
+	buf        []byte
+	active     *segment // segment of the next batch; nil: a new one
+	next       uint64   // number of the next segment
+	prior      int64    // valid bytes of the segment before active, or before the next one if active is nil
+	checkpoint uint64   // segment that the checkpoint named when the log was opened; 0: none
+	dirtyEnd   bool     // a failed write left data that could not be truncated
 
-	first bool // a graph has begun, and older files may still exist; used by the checkpointer
+	dropOld bool // the next Trim removes all older segments, since they are useless; used by the checkpointer
 
-	written chan struct{} // capacity 1: there is unsynced data
+	written chan struct{} // there is unsynced data
 	syncing sync.Mutex    // held while files are synced, closed or removed, except by the appender
 
 	mu        sync.Mutex
 	segments  []*segment         // ascending; guarded by mu
 	stats     LogStats           // guarded by mu; Stats adds what follows from segments
 	tails     map[*Tail]struct{} // guarded by mu
-	tailBytes int64              // limit of the log that a tail keeps; guarded by mu
+	tailBytes int64              // most bytes of log that a Tail may keep; guarded by mu
 	trimmed   uint64             // segment of the last Trim; guarded by mu
 }
 
@@ -103,9 +102,9 @@ func Records(list ...[]byte) []Record {
 	return records
 }
 
-// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error nothing of the batch
-// counts, and Append may be called again, with the same batch or another. With Sync, the batch is synced when Append
-// returns. The records are not retained.
+// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log,
+// and Append may be called again, with the same batch or another. With Sync, the batch is synced when Append returns. The records are
+// not retained.
 func (l *Log) Append(records []Record) error {
 	if len(records) == 0 {
 		return nil
@@ -125,15 +124,15 @@ func (l *Log) Append(records []Record) error {
 }
 
 func (l *Log) append(records []Record) error {
-	if err := l.ready(); err != nil {
+	if err := l.ensureSegment(); err != nil {
 		return err
 	}
-	if err := l.gather(records); err != nil {
+	if err := l.encodeBatch(records); err != nil {
 		return err
 	}
 	s := l.active
 	if _, err := s.file.WriteAt(l.buf, s.size); err != nil {
-		l.clean()
+		l.truncateFailed()
 		return err
 	}
 	end := s.size + int64(len(l.buf))
@@ -155,28 +154,28 @@ func (l *Log) append(records []Record) error {
 	return nil
 }
 
-// ready ensures that there is a segment to write to, without remains of a failed write.
-func (l *Log) ready() error {
-	if l.spoilt && !l.clean() {
+// ensureSegment ensures that there is a segment to write to, without remains of a failed write.
+func (l *Log) ensureSegment() error {
+	if l.dirtyEnd && !l.truncateFailed() {
 		l.seal()
 	}
 	if l.active != nil && l.active.size >= l.cfg.SegmentBytes {
 		l.seal()
 	}
 	if l.active == nil {
-		return l.begin()
+		return l.beginSegment()
 	}
 	return nil
 }
 
-// clean cuts off the remains of a failed batch, and reports whether it could.
-func (l *Log) clean() bool {
-	l.spoilt = l.active.file.Truncate(l.active.size) != nil
-	return !l.spoilt
+// truncateFailed cuts off the remains of a failed batch, and reports whether it could.
+func (l *Log) truncateFailed() bool {
+	l.dirtyEnd = l.active.file.Truncate(l.active.size) != nil
+	return !l.dirtyEnd
 }
 
-// begin creates the next segment. Its header is written with the first batch.
-func (l *Log) begin() error {
+// beginSegment creates the next segment. Its header is written with the first batch.
+func (l *Log) beginSegment() error {
 	f, err := l.cfg.FS.Open(l.cfg.path(l.next), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
@@ -189,10 +188,10 @@ func (l *Log) begin() error {
 	return nil
 }
 
-// seal ends the active segment. The next one's header says how much of it counts. An empty one is reused instead.
+// seal ends the active segment. The next segment's header records how much of it is valid. If it is empty, its number is reused.
 func (l *Log) seal() {
 	s := l.active
-	l.active, l.spoilt = nil, false
+	l.active, l.dirtyEnd = nil, false
 	if s.size > 0 {
 		l.prior = s.size
 		l.mu.Lock()
@@ -207,8 +206,8 @@ func (l *Log) seal() {
 	_ = s.file.Close() // it has no valid data
 }
 
-// gather builds the batch in buf, preceded by a header if it is the first of its segment.
-func (l *Log) gather(records []Record) error {
+// encodeBatch builds the batch in buf, preceded by a header if it is the first of its segment.
+func (l *Log) encodeBatch(records []Record) error {
 	s := l.active
 	size := headerSize
 	for _, r := range records {
@@ -228,11 +227,11 @@ func (l *Log) gather(records []Record) error {
 	return nil
 }
 
-// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far is in earlier segments.
-// It is never the segment of the last checkpoint, whose base must stay until the next one is committed.
+// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far is in earlier segments. The result is
+// never the segment of the last checkpoint, whose base must stay until the next one is committed.
 func (l *Log) Rotate() (segment uint64, err error) {
-	if l.based > 0 && l.empty() == l.based {
-		if err := l.append(nil); err != nil { // a header alone, so that the numbers have no gap
+	if l.checkpoint > 0 && l.emptySegment() == l.checkpoint {
+		if err := l.append(nil); err != nil { // write only a header, so that the segment numbers have no gap
 			return 0, fmt.Errorf("begin a segment of the log: %w", err)
 		}
 	}
@@ -245,8 +244,8 @@ func (l *Log) Rotate() (segment uint64, err error) {
 	return l.next, nil
 }
 
-// empty returns the number of the next Append's segment if that is empty, or else 0.
-func (l *Log) empty() uint64 {
+// emptySegment returns the number of the segment that the next Append writes to if that is empty, or else 0.
+func (l *Log) emptySegment() uint64 {
 	switch {
 	case l.active == nil:
 		return l.next
@@ -262,7 +261,7 @@ func (l *Log) Close() error {
 		l.seal()
 	}
 	err := l.flush()
-	l.note()
+	l.recordSynced()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {

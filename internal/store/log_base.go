@@ -14,24 +14,24 @@ import (
 const (
 	baseMagic      = "FoxMQbas"
 	baseVersion    = 1
-	baseOfFirst    = 2  // the same, but the log before its segment is useless
+	baseOfFirst    = 2  // same format, but the log before the base's segment is useless
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
 // WriteBase writes and syncs the base of a segment: the encoded snapshot of a checkpoint.
 func (l *Log) WriteBase(segment uint64, base []byte) error {
 	version := uint32(baseVersion)
-	if l.first {
+	if l.dropOld {
 		version = baseOfFirst
 	}
 	head := baseHeader(version, segment, base)
 	return writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(segment)), head, base)
 }
 
-// WriteFirstBase is WriteBase for a checkpoint that makes the log before it useless: neither Trim nor OpenLog keeps any
-// of it.
+// WriteFirstBase writes the base of a checkpoint that makes the log before it useless. Neither Trim nor OpenLog keeps any of that
+// log.
 func (l *Log) WriteFirstBase(segment uint64, base []byte) error {
-	l.first = true
+	l.dropOld = true
 	return l.WriteBase(segment, base)
 }
 
@@ -50,7 +50,7 @@ func (l *Log) ReadBase(segment uint64) ([]byte, error) {
 	return base, err
 }
 
-// readBase also reports whether it was written by WriteFirstBase.
+// readBase reads and verifies a base, and reports whether WriteFirstBase wrote it.
 func readBase(files FS, path string, segment uint64) (base []byte, first bool, err error) {
 	all, err := readFile(files, path)
 	if err != nil {

@@ -12,23 +12,23 @@ import (
 // asideDir is the directory within the log's that has copies of corrupt segments.
 const asideDir = "corrupt"
 
-// tail describes what was removed when a log was opened.
-type tail struct {
-	CutBytes int64    // of an unfinished record at the end, left by a crash
+// removed describes what was removed when a log was opened.
+type removed struct {
+	CutBytes int64    // size of an unfinished record at the end, left by a crash
 	Dropped  []uint64 // damaged segments from before the checkpoint
 	Foreign  uint64   // first segment of another cluster, removed with those after it; 0: none
 }
 
-// openLog opens or creates the log, and checks all of it. From is the segment that the checkpoint names, 0 or 1 if
-// there is none. Damaged segments before it are removed, since they only serve peers that lag. A torn tail is cut. If
-// records are missing before existing ones, the error is a *CorruptError, and setAside can cut the log there.
-// Everything that remains is synced, since others will learn of it.
-func openLog(cfg LogConfig, from uint64) (*Log, tail, error) {
+// openLog opens or creates the log, and checks all of it. From is the segment that the checkpoint names, 0 or 1 if there is none.
+// Damaged segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If records
+// are missing before existing ones, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is
+// synced, since it may be sent to peers.
+func openLog(cfg LogConfig, from uint64) (*Log, removed, error) {
 	cfg = cfg.withDefaults()
 	from = max(from, 1)
 	l, t, err := cfg.open(from)
 	if err != nil {
-		return nil, tail{}, fmt.Errorf("open the log: %w", err)
+		return nil, removed{}, fmt.Errorf("open the log: %w", err)
 	}
 	return l, t, nil
 }
@@ -43,8 +43,8 @@ func (cfg LogConfig) withDefaults() LogConfig {
 	return cfg
 }
 
-func (cfg LogConfig) open(from uint64) (*Log, tail, error) {
-	var t tail
+func (cfg LogConfig) open(from uint64) (*Log, removed, error) {
+	var t removed
 	if err := cfg.prepare(); err != nil {
 		return nil, t, err
 	}
@@ -52,7 +52,7 @@ func (cfg LogConfig) open(from uint64) (*Log, tail, error) {
 	if err != nil {
 		return nil, t, err
 	}
-	bad := settle(live)
+	bad := firstFlawed(live)
 	if live, t.Foreign, err = cfg.dropForeign(live); err != nil {
 		return nil, t, err
 	}
@@ -102,7 +102,7 @@ func (cfg LogConfig) prepare() error {
 	return err
 }
 
-// inspect examines all segments: those before from, and the others.
+// inspect examines all segments, and returns those before from as old and the others as live.
 func (cfg LogConfig) inspect(from uint64) (old, live []inspected, err error) {
 	all, err := inspectAll(cfg.FS, cfg.Dir)
 	if err != nil {
@@ -119,7 +119,7 @@ func (cfg LogConfig) inspect(from uint64) (old, live []inspected, err error) {
 
 // corrupt returns a *CorruptError if whole records follow the first flaw.
 func (cfg LogConfig) corrupt(bad []inspected) error {
-	lost, err := lostBehind(cfg.FS, cfg.Dir, bad)
+	lost, err := recordsFollow(cfg.FS, cfg.Dir, bad)
 	if err != nil || !lost {
 		return err
 	}
@@ -128,8 +128,8 @@ func (cfg LogConfig) corrupt(bad []inspected) error {
 	}
 }
 
-// cut removes everything from the first flaw on, and returns how many bytes that were. It goes backwards, so that after
-// a crash the same flaw is found again.
+// cut removes everything from the first flaw on, and returns the number of bytes removed. It goes backwards, so that after a crash
+// the same flaw is found again.
 func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	bytes := int64(0)
 	for i := len(bad) - 1; i > 0; i-- {
@@ -150,8 +150,8 @@ func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	return bytes, errors.Join(f.Truncate(first.whole), f.Close())
 }
 
-// setAside cuts a log for which openLog returned a *CorruptError at the damage, and copies the rest to the directory
-// corrupt. It returns how many bytes that were.
+// setAside cuts a log for which openLog returned a *CorruptError at the damage, and copies the rest to the directory corrupt. It
+// returns the number of bytes cut.
 func setAside(cfg LogConfig, from uint64) (bytes int64, err error) {
 	if bytes, err = cfg.setAside(max(from, 1)); err != nil {
 		return 0, fmt.Errorf("set corrupt segments aside: %w", err)
@@ -164,15 +164,15 @@ func (cfg LogConfig) setAside(from uint64) (bytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return cfg.cutAside(live[settle(live):])
+	return cfg.cutAside(live[firstFlawed(live):])
 }
 
-// cutAside is cut after copying all these segments aside.
+// cutAside copies the segments to asideDir, and then removes everything from the first flaw on.
 func (cfg LogConfig) cutAside(bad []inspected) (bytes int64, err error) {
 	if len(bad) == 0 {
 		return 0, nil
 	}
-	if err := cfg.forgetNoted(); err != nil {
+	if err := cfg.removeSynced(); err != nil {
 		return 0, err
 	}
 	aside := filepath.Join(cfg.Dir, asideDir)
@@ -188,8 +188,8 @@ func (cfg LogConfig) cutAside(bad []inspected) (bytes int64, err error) {
 	return cfg.cut(bad)
 }
 
-// dropForeign cuts the log before the first segment of another cluster, and returns the rest. A node that opened the
-// log for another cluster started with a new segment.
+// dropForeign cuts the log before the first segment of another cluster, and returns the rest. Checking first records is enough, since
+// a node starts a new segment whenever it opens the log.
 func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint64, err error) {
 	if cfg.Ours == nil {
 		return live, 0, nil
@@ -211,11 +211,11 @@ func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint
 	return live, 0, nil
 }
 
-// dropBroken removes damaged segments before the checkpoint and those before them, and returns the others.
+// dropBroken removes the newest damaged segment before the checkpoint and all older ones, and returns the remaining old segments.
 func (cfg LogConfig) dropBroken(old, live []inspected, from uint64) (kept []inspected, dropped []uint64, err error) {
 	chain := slices.Concat(old, live[:min(1, len(live))])
 	first, number := len(old), from-1
-	for first > 0 && chain[first-1].number == number && settle(chain[first-1:min(first+1, len(chain))]) > 0 {
+	for first > 0 && chain[first-1].number == number && firstFlawed(chain[first-1:min(first+1, len(chain))]) > 0 {
 		first--
 		number--
 	}
@@ -229,7 +229,7 @@ func (cfg LogConfig) dropBroken(old, live []inspected, from uint64) (kept []insp
 func (cfg LogConfig) syncFile(number uint64) error {
 	f, err := cfg.FS.Open(cfg.path(number), os.O_RDWR)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // nothing of it counts
+		return nil // it had no valid data and was removed
 	}
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ func (l *Log) Replay(from uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number >= from }, f)
 }
 
-// Old does the same for the kept segments before that one.
+// Old calls f with every record of the kept segments before the given one, oldest first. f may keep the record.
 func (l *Log) Old(before uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number < before }, f)
 }

@@ -10,7 +10,7 @@ import (
 // FoundLog describes what OpenLog found. The caller owns its slices.
 type FoundLog struct {
 	Base     []byte   // of the checkpoint; nil: none yet
-	CutBytes int64    // of an unfinished record at the end, left by a crash
+	CutBytes int64    // size of an unfinished record at the end, left by a crash
 	Dropped  []uint64 // damaged segments from before the checkpoint
 	Foreign  uint64   // first segment refused by LogConfig.Ours, removed with those after it; 0: none
 	Corrupt  error    // damage at which the log was cut; the rest was copied aside
@@ -21,27 +21,26 @@ type FoundLog struct {
 	Synced   time.Time // when the synced end was last recorded; zero: unknown
 }
 
-// OpenLog opens or creates the log. Checkpoint is the segment that the last checkpoint names, 0 if there is none. If
-// its base is damaged, the error is a *CorruptError, and the log is left as it is. A log that is damaged in its middle
-// is a *CorruptError too, unless others have the data or a power loss explains the damage. Everything that remains is
-// synced.
+// OpenLog opens or creates the log. Checkpoint is the segment that the last checkpoint names, 0 if there is none. If its base is
+// damaged, the error is a *CorruptError, and the log is left as it is. A log that is damaged in its middle is a *CorruptError too,
+// unless peers have the data or a power loss explains the damage. Everything that remains is synced.
 func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	var found FoundLog
 	var err error
 	if checkpoint > 0 {
 		var first bool
 		if found.Base, first, err = recoverBase(cfg, checkpoint); err == nil && first {
-			err = cfg.forget(checkpoint)
+			err = cfg.removeBefore(checkpoint)
 		}
 		if err != nil {
 			return nil, found, err
 		}
 	}
-	synced := noted(cfg.FS, cfg.Dir)
+	synced := readSynced(cfg.FS, cfg.Dir)
 	found.Synced = synced.at
 	log, tail, err := openLog(cfg, checkpoint)
 	if corrupt, is := errors.AsType[*CorruptError](err); is {
-		found.PowerCut = !cfg.Replicated && synced.explains(corrupt, cfg.Boot, cfg.Unsure)
+		found.PowerCut = !cfg.Replicated && synced.powerLossExplains(corrupt, cfg.Boot, cfg.Unsure)
 		if cfg.Replicated || found.PowerCut {
 			found.Corrupt = err
 			found.Aside, err = setAside(cfg, checkpoint)
@@ -53,11 +52,11 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	if err != nil {
 		return nil, found, err
 	}
-	log.based = checkpoint
+	log.checkpoint = checkpoint
 	found.CutBytes, found.Dropped, found.Foreign = tail.CutBytes, tail.Dropped, tail.Foreign
-	if end := log.synced(); synced.segment >= checkpoint && synced.behind(end.segment, end.offset) {
+	if end := log.synced(); synced.segment >= checkpoint && synced.after(end.segment, end.offset) {
 		found.Short = found.Corrupt == nil && found.Foreign == 0
-		_ = cfg.forgetNoted() // it does not describe the new log
+		_ = cfg.removeSynced() // it does not describe the new log
 	}
 	return log, found, nil
 }
@@ -74,8 +73,8 @@ func recoverBase(cfg LogConfig, segment uint64) (base []byte, first bool, err er
 	return base, first, err
 }
 
-// forget removes all segments before that one.
-func (cfg LogConfig) forget(before uint64) error {
+// removeBefore removes all segments before the given one.
+func (cfg LogConfig) removeBefore(before uint64) error {
 	names, err := cfg.FS.List(cfg.Dir)
 	if err != nil {
 		return err

@@ -14,10 +14,10 @@ type LogStats struct {
 	Segments     int           // number of segments
 	Tail         int64         // part of Bytes that a Tail keeps
 	Segment      uint64        // number of the newest, 0: none
-	Unsynced     int64         // bytes that a power loss could take
+	Unsynced     int64         // bytes that a power loss could destroy
 	LastSync     time.Duration // duration of the last sync
 	Errors       uint64        // failed appends and syncs since the log was opened
-	FailingSince time.Time     // when Append began to fail; zero: the last one worked
+	FailingSince time.Time     // when Append began to fail; zero: the last Append succeeded
 	Unsafe       bool          // a sync failed, so that data may be missing on disk until Trim drops it
 }
 
@@ -41,7 +41,7 @@ func (l *Log) Stats() LogStats {
 	return st
 }
 
-// syncActive syncs the active segment up to end, which counts only afterwards. After a failure the segment is not used
+// syncActive syncs the active segment up to end; the new data becomes valid only afterwards. After a failure the segment is not used
 // any more: the kernel may have dropped data, and a later sync would not report it.
 func (l *Log) syncActive(end int64) error {
 	s := l.active
@@ -66,15 +66,15 @@ func (l *Log) syncActive(end int64) error {
 func (l *Log) run(ctx context.Context) error {
 	wait := time.NewTimer(l.cfg.FlushInterval)
 	defer wait.Stop()
-	var note <-chan time.Time // nil: nothing to record
+	var record <-chan time.Time // fires when the synced end is to be recorded; nil: nothing to record
 	for {
 		select {
 		case <-ctx.Done():
 			_ = l.flush() // reported by Stats
 			return nil
-		case <-note:
-			l.note()
-			note = nil
+		case <-record:
+			l.recordSynced()
+			record = nil
 			continue
 		case <-l.written:
 		}
@@ -88,8 +88,8 @@ func (l *Log) run(ctx context.Context) error {
 			case l.written <- struct{}{}:
 			default:
 			}
-		} else if !l.cfg.Replicated && note == nil {
-			note = time.After(noteEvery)
+		} else if !l.cfg.Replicated && record == nil {
+			record = time.After(recordEvery)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (l *Log) flush() error { return l.SyncThrough(math.MaxUint64) }
 func (l *Log) SyncThrough(segment uint64) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
-	open, unnamed := l.wanting(segment)
+	open, unnamed := l.unsynced(segment)
 	var err error
 	for _, w := range open {
 		err = errors.Join(err, l.sync(w))
@@ -115,14 +115,15 @@ func (l *Log) SyncThrough(segment uint64) error {
 	return nil
 }
 
-// wanted is a segment to be synced, with its state at the start.
-type wanted struct {
+// syncJob is a segment to be synced, with a copy of its state from before the sync.
+type syncJob struct {
 	live *segment
 	segment
 }
 
-// wanting returns the segments before that one with unsynced data or a file to close, and those with unsynced names.
-func (l *Log) wanting(before uint64) (open []wanted, unnamed []*segment) {
+// unsynced returns the segments before the given one that have unsynced data or a file to close, and those whose directory entries
+// are not synced.
+func (l *Log) unsynced(before uint64) (open []syncJob, unnamed []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
@@ -130,7 +131,7 @@ func (l *Log) wanting(before uint64) (open []wanted, unnamed []*segment) {
 			continue
 		}
 		if s.file != nil && (s.synced < s.size || s.sealed) {
-			open = append(open, wanted{s, *s})
+			open = append(open, syncJob{s, *s})
 		}
 		if !s.named {
 			unnamed = append(unnamed, s)
@@ -140,11 +141,11 @@ func (l *Log) wanting(before uint64) (open []wanted, unnamed []*segment) {
 }
 
 // sync syncs a segment without holding mu, and closes its file if it is complete.
-func (l *Log) sync(w wanted) error {
+func (l *Log) sync(w syncJob) error {
 	start := time.Now()
 	if w.synced < w.size {
 		if err := w.file.Sync(); err != nil {
-			l.distrust(w.live)
+			l.markFailed(w.live)
 			return fmt.Errorf("%s: %w", segmentName(w.number), err)
 		}
 	}
@@ -161,10 +162,10 @@ func (l *Log) sync(w wanted) error {
 	return nil
 }
 
-// syncNames syncs the names of these segments.
+// syncNames syncs the directory entries of these segments.
 func (l *Log) syncNames(unnamed []*segment) error {
 	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
-		l.distrust(unnamed...)
+		l.markFailed(unnamed...)
 		return err
 	}
 	l.mu.Lock()
@@ -175,8 +176,8 @@ func (l *Log) syncNames(unnamed []*segment) error {
 	return nil
 }
 
-// distrust marks segments that could not be synced. A later successful sync does not change that.
-func (l *Log) distrust(segments ...*segment) {
+// markFailed marks segments that could not be synced. A later successful sync does not remove the mark.
+func (l *Log) markFailed(segments ...*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stats.Errors++

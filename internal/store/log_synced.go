@@ -11,35 +11,35 @@ import (
 // which no checksum can.
 const nameSynced = "SYNCED"
 
-// noteEvery is how often that file is written while a log without replicas grows; other logs write it at a clean stop.
-// It takes two syncs, beside ten of the log. Damage to data written since then is taken for the effect of a power loss.
-const noteEvery = time.Second
+// recordEvery is how often SYNCED is written while a log without replicas grows. Other logs write it only at a clean stop. It costs
+// two syncs for every ten of the log. Damage to data after the recorded end is attributed to a power loss.
+const recordEvery = time.Second
 
-// mark is the end of the synced log at one time. The zero value means unknown.
-type mark struct {
+// syncedEnd is the end of the synced log at one time. The zero value means unknown.
+type syncedEnd struct {
 	segment uint64
 	offset  int64
 	at      time.Time
 	boot    string // of the machine; "": unknown
 }
 
-// explains reports whether a later power loss can have caused the damage. Unsure means that the machine has lost power
-// while the log was not synced.
-func (m mark) explains(damage *CorruptError, boot string, unsure bool) bool {
+// powerLossExplains reports whether a later power loss can have caused the damage. If unsure is true, the machine is known to have
+// lost power while the log was not synced.
+func (m syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
 	rebooted := !m.at.IsZero() && (boot == "" || m.boot != boot)
-	return (unsure || rebooted) && !m.behind(damage.Segment, damage.Offset)
+	return (unsure || rebooted) && !m.after(damage.Segment, damage.Offset)
 }
 
-// behind reports whether the mark is after that place.
-func (m mark) behind(segment uint64, offset int64) bool {
+// after reports whether the synced end lies after an offset of a segment.
+func (m syncedEnd) after(segment uint64, offset int64) bool {
 	return m.segment > segment || m.segment == segment && m.offset > offset
 }
 
 // synced returns the end of the synced log.
-func (l *Log) synced() mark {
+func (l *Log) synced() syncedEnd {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m := mark{at: time.Now(), boot: l.cfg.Boot}
+	m := syncedEnd{at: time.Now(), boot: l.cfg.Boot}
 	for _, s := range l.segments {
 		if s.failed || !s.named {
 			break
@@ -51,8 +51,8 @@ func (l *Log) synced() mark {
 	return m
 }
 
-// note records the end of the synced log. If that fails, the previous record is still true.
-func (l *Log) note() {
+// recordSynced writes the end of the synced log to SYNCED. If that fails, the previous content is still true.
+func (l *Log) recordSynced() {
 	m := l.synced()
 	b := binary.BigEndian.AppendUint64(nil, m.segment)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.offset))
@@ -60,19 +60,19 @@ func (l *Log) note() {
 	_ = writeSummed(l.cfg.FS, filepath.Join(l.cfg.Dir, nameSynced), append(b, m.boot...))
 }
 
-// noted returns the last recorded mark.
-func noted(files FS, dir string) (m mark) {
+// readSynced returns the content of SYNCED, or the zero value.
+func readSynced(files FS, dir string) (m syncedEnd) {
 	b, err := readSummed(files, filepath.Join(dir, nameSynced))
 	if err != nil || len(b) < 24 {
 		return m
 	}
-	return mark{
+	return syncedEnd{
 		segment: binary.BigEndian.Uint64(b), offset: int64(binary.BigEndian.Uint64(b[8:])),
 		at: time.Unix(0, int64(binary.BigEndian.Uint64(b[16:]))), boot: string(b[24:]),
 	}
 }
 
-// forgetNoted is called before synced data is cut.
-func (cfg LogConfig) forgetNoted() error {
+// removeSynced removes SYNCED. That must happen before synced data is cut.
+func (cfg LogConfig) removeSynced() error {
 	return removeIfThere(cfg.FS, filepath.Join(cfg.Dir, nameSynced))
 }

@@ -23,7 +23,7 @@ func TestPowerCutLeavesTheBeginning(t *testing.T) {
 		files := faultfs.New(seed)
 		cfg := LogConfig{FS: files, Dir: testDir, Sync: seed%2 == 0, Unsure: seed%2 == 1, SegmentBytes: 3000, Boot: "before"}
 		l := opened(t, cfg, 0)
-		l.note()
+		l.recordSynced()
 		files.CutAt(files.Points() + 1 + rng.IntN(60))
 		appended, synced := 0, 0
 		for !files.Lost() {
@@ -36,7 +36,7 @@ func TestPowerCutLeavesTheBeginning(t *testing.T) {
 				synced = appended
 			}
 			if rng.IntN(3) == 0 {
-				l.note()
+				l.recordSynced()
 			}
 		}
 		files.Restart(true)
@@ -74,7 +74,7 @@ func TestDamageIsNoPowerCut(t *testing.T) {
 	if err := s.log.flush(); err != nil {
 		t.Fatal(err)
 	}
-	s.log.note()
+	s.log.recordSynced()
 	put(t, s, "fourth", "fifth", "sixth")
 	s.Close()
 	if err := writeFile(OS(), filepath.Join(dir, nameUnsynced), []byte("another boot")); err != nil {
@@ -133,12 +133,12 @@ func TestSyncedIsNoted(t *testing.T) {
 		for n := range 100 {
 			appendAll(t, l, batch(1, 1))
 			time.Sleep(50 * time.Millisecond)
-			if m := noted(files, testDir); n > 60 && time.Since(m.at) > 3*noteEvery { // timers that are due at once fire in any order
+			if m := readSynced(files, testDir); n > 60 && time.Since(m.at) > 3*recordEvery { // timers that are due at once fire in any order
 				t.Fatalf("the last note is %v old", time.Since(m.at))
 			}
 		}
-		time.Sleep(2 * noteEvery)
-		if m, end := noted(files, testDir), l.synced(); m.offset != end.offset || end.offset < 100 {
+		time.Sleep(2 * recordEvery)
+		if m, end := readSynced(files, testDir), l.synced(); m.offset != end.offset || end.offset < 100 {
 			t.Errorf("noted are %d bytes of %d", m.offset, end.offset)
 		}
 	})

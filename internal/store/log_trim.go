@@ -10,14 +10,13 @@ import (
 // maxKept limits the segments kept for peers that lag: with little traffic each of them is small.
 const maxKept = 1024
 
-// Trim is called when a checkpoint names that segment. Of those before it, the newest are kept, up to KeepBytes, and
-// those of a Tail; the others and their bases are removed. After WriteFirstBase all are removed. It may run during
-// Append.
+// Trim is called after a checkpoint that names the given segment, and removes older segments and bases. It keeps the newest of those
+// segments, up to KeepBytes, and all that a Tail needs. After WriteFirstBase it keeps none. It may run during Append.
 func (l *Log) Trim(segment uint64) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	var err error
-	for _, s := range l.dispensable(segment) {
+	for _, s := range l.removable(segment) {
 		if err = l.drop(s); err != nil {
 			break // keep the newer ones, so that there is no gap
 		}
@@ -25,20 +24,20 @@ func (l *Log) Trim(segment uint64) error {
 	if err = errors.Join(err, l.dropBases(segment)); err != nil {
 		return fmt.Errorf("trim the log: %w", err)
 	}
-	l.first = false
+	l.dropOld = false
 	return nil
 }
 
-// dispensable returns the segments before that one that need not be kept, oldest first. From now on it does not matter
-// whether the others could be synced.
-func (l *Log) dispensable(before uint64) []*segment {
+// removable returns the segments before the given one that need not be kept, oldest first. It clears the sync failures of the kept
+// ones.
+func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.trimmed = before
-	if l.first {
+	if l.dropOld {
 		maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool { return t.segment < before })
 	}
-	l.letGo()
+	l.dropLongTails()
 	spared := l.oldestTail(before)
 	bytes, kept, first := int64(0), 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {
@@ -46,10 +45,10 @@ func (l *Log) dispensable(before uint64) []*segment {
 		if s.number >= before {
 			continue
 		}
-		s.failed = false // the checkpoint has its effect
+		s.failed = false // the checkpoint contains the effect of its records
 		bytes += s.size
 		kept++
-		if l.first || s.number < spared && (bytes > l.cfg.KeepBytes || kept > maxKept) {
+		if l.dropOld || s.number < spared && (bytes > l.cfg.KeepBytes || kept > maxKept) {
 			first = i + 1
 			break
 		}

@@ -13,13 +13,14 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// namePurged has the mark of the last Purge. It is in the log's directory, so that it goes when the data are replaced.
+// namePurged is a file with the mark of the last Purge. It is in the log's directory, so that it is removed when the data is
+// replaced.
 const namePurged = "PURGED"
 
 // ErrBusy means that a Purge has to wait for a View, an Import or a scrub.
 var ErrBusy = errors.New("a checkpoint is being read or fetched")
 
-// use keeps Purge away from the state file and a fetched checkpoint until done is called, which may happen more than once.
+// use keeps Purge from changing the state file and a fetched checkpoint until done is called. Calling done again has no effect.
 func (s *Store) use() (done func()) {
 	s.inUse.RLock()
 	return sync.OnceFunc(s.inUse.RUnlock)
@@ -37,13 +38,13 @@ func (s *Store) Purged() uint64 {
 func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
 
 // Purge removes the data from before the last checkpoint: older segments and bases, even those of a Tail, deleted records in the free
-// pages of the state file, and an abandoned Import. Then it stores the mark, which is not 0. It must not run during a Commit, nor after
-// one that failed. After an error it may be called again.
+// pages of the state file, and an abandoned Import. Then it stores mark, a number other than 0 by which the caller identifies this
+// purge. It must not run during a Commit, nor after one that failed. After an error it may be called again.
 func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	if s.logPurged != mark { // a second attempt spares the tails that peers have got since
+	if s.logPurged != mark { // a retry must not drop the Tails that peers have opened since
 		if err := s.log.purge(s.segment.Load()); err != nil {
 			return err
 		}
@@ -58,9 +59,9 @@ func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	return writeSummed(s.cfg.FS, s.purgedPath(), binary.BigEndian.AppendUint64(nil, mark))
 }
 
-// purge is Trim that keeps nothing from before the segment.
+// purge removes all segments and bases before the given segment.
 func (l *Log) purge(segment uint64) error {
-	l.first = true
+	l.dropOld = true
 	return errors.Join(l.Trim(segment), l.cfg.FS.SyncDir(l.cfg.Dir))
 }
 
@@ -102,7 +103,7 @@ func (s *state) zeroFreePages(ctx context.Context) error {
 	return s.file.Sync()
 }
 
-// isFree reports whether a page is in the list of free ones, or beyond the last one in use, where a failed transaction may have written.
+// isFree reports whether a page is in the free list or beyond the last page in use. A failed transaction may have written there.
 func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 	err = s.guard("read", func() error {
 		info, err := tx.Page(id)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Replacement replaces everything that a store has in a data directory. The new contents are made within it, since that
-// is the same file system even if it is a mount point. Meanwhile no store can open the directory.
+// Replacement replaces everything that a store has in a data directory. The new contents are built in a subdirectory, which is on the
+// same file system even if the data directory is a mount point. Meanwhile no store can open the directory.
 type Replacement struct {
 	dir     string
 	lock    *os.File
@@ -20,7 +20,7 @@ type Replacement struct {
 // Replace starts to replace the contents of a data directory, which need not exist. If a crash interrupted an earlier
 // Finish, it is completed first. The caller must close the Replacement.
 func Replace(dir string) (*Replacement, error) {
-	lock, err := takeDir(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (r *Replacement) move(names []string, from, to, step string) error {
 	return err
 }
 
-// keep renames the old contents as SetAside does, unless there are none.
+// keep renames the directory with the old contents to a set-aside name, or removes it if it is empty.
 func (r *Replacement) keep(replaced string) (aside string, err error) {
 	if !exists(replaced) || os.Remove(replaced) == nil { // it is empty
 		return "", nil
@@ -106,7 +106,7 @@ func (r *Replacement) keep(replaced string) (aside string, err error) {
 	if err := os.Rename(replaced, aside); err != nil {
 		return "", err
 	}
-	return aside, forgetAside(within)
+	return aside, pruneAside(within)
 }
 
 // Close ends the Replacement, and removes unfinished contents.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Sample is a part of a data directory by which to identify its cluster.
+// Sample is a piece of a data directory from which the caller can tell which cluster the directory belongs to.
 type Sample struct {
 	Record []byte // of the log; nil: none is readable
 	Base   []byte // of the last checkpoint, if there is no record; nil: none
@@ -50,23 +50,23 @@ func sampleLog(files FS, dir string) (s Sample, err error) {
 	if err != nil {
 		return s, err
 	}
-	var based uint64 // names are sorted
+	var checkpoint uint64 // names are sorted
 	for _, name := range names {
 		if number, ok := numbered(name, baseSuffix); ok {
-			based = number
+			checkpoint = number
 		}
 	}
 	for _, name := range names {
 		number, ok := numbered(name, logSuffix)
-		if !ok || number < based {
+		if !ok || number < checkpoint {
 			continue
 		}
 		if s.Record, err = firstRecord(files, dir, number); s.Record != nil || err != nil {
 			return s, err
 		}
 	}
-	if based > 0 {
-		s.Base, _, err = readBase(files, filepath.Join(dir, baseName(based)), based)
+	if checkpoint > 0 {
+		s.Base, _, err = readBase(files, filepath.Join(dir, baseName(checkpoint)), checkpoint)
 		if corrupt := (*CorruptError)(nil); errors.As(err, &corrupt) {
 			err = nil // Open will report it
 		}

@@ -20,11 +20,11 @@ type ScrubReport struct {
 	Took    time.Duration
 	Records uint64 // records of the state that were read
 	Bytes   int64  // of state and log that were read
-	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or deletes these
-	// records repairs the state, as does a full one.
+	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or deletes these records repairs the
+	// state, and so does a Commit with Checkpoint.Full.
 	Corrupt [][]byte
-	// Err is other damage, or nil: a *CorruptError about the structure of the state file, a record with an unknown key,
-	// which only a full Commit can repair, or a segment of the log.
+	// Err is other damage, or nil. It has a *CorruptError for a damaged structure of the state file, for a damaged segment of the
+	// log, or for a record whose key is unreadable. Only a full Commit repairs such a record.
 	Err error
 }
 
@@ -72,7 +72,7 @@ func (r *scrub) state(s *state) error {
 	}
 }
 
-// chunk reads the chunk after a stored key, advances that, and returns the chunk's size. Damage is added to the report.
+// chunk reads the chunk after the stored key last, advances last, and returns the chunk's size. Damage is added to the report.
 func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
 	if r.store != nil {
 		defer r.store.use()()
@@ -100,11 +100,11 @@ func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
 func (r *scrub) log(l *Log, checkpoint uint64) error {
 	if checkpoint > 0 {
 		base, err := l.ReadBase(checkpoint)
-		if err := r.read(len(base), err); err != nil {
+		if err := r.fileDone(len(base), err); err != nil {
 			return err
 		}
 	}
-	for _, s := range l.ended() {
+	for _, s := range l.sealedSegments() {
 		read := 0
 		err := l.readSegment(&s, func(record []byte) (err error) {
 			if read += len(record); read >= chunkBytes {
@@ -112,15 +112,15 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 			}
 			return err
 		})
-		if err := r.read(read, err); err != nil {
+		if err := r.fileDone(read, err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// read handles the end of a file of the log, which may have been removed meanwhile.
-func (r *scrub) read(rest int, err error) error {
+// fileDone handles the result of reading a file of the log. A file that was removed meanwhile is not an error.
+func (r *scrub) fileDone(rest int, err error) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		if err := r.damage(err); err != nil {
 			return err
@@ -129,8 +129,8 @@ func (r *scrub) read(rest int, err error) error {
 	return r.pause(rest)
 }
 
-// ended returns copies of the complete segments.
-func (l *Log) ended() (all []segment) {
+// sealedSegments returns copies of the complete segments.
+func (l *Log) sealedSegments() (all []segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
@@ -162,7 +162,7 @@ func (r *scrub) damage(err error) error {
 	return nil
 }
 
-// pause waits as long as reading so many bytes should have taken.
+// pause waits as long as reading the given number of bytes takes at the scrub's rate.
 func (r *scrub) pause(read int) error {
 	r.report.Bytes += int64(read)
 	if r.rate <= 0 {
@@ -176,9 +176,9 @@ func (r *scrub) pause(read int) error {
 	}
 }
 
-// scrubNowAndThen scrubs periodically until the context ends, which is not an error, or with StopOnDamage until the
-// state is found damaged. A damaged log is only reported, since the next checkpoint replaces it.
-func (s *Store) scrubNowAndThen(ctx context.Context) error {
+// scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it returns an error when the state is
+// damaged. A damaged log is only reported, since the next checkpoint replaces it.
+func (s *Store) scrubPeriodically(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -206,7 +206,7 @@ func (r *ScrubReport) state(path string) *CorruptError {
 		return &CorruptError{Path: path, What: fmt.Sprintf("%d records are damaged, with key %q the first", len(r.Corrupt), brief(r.Corrupt[0]))}
 	}
 	if damage := (*CorruptError)(nil); errors.As(r.Err, &damage) && damage.Path == path {
-		return damage // the state comes first
+		return damage // the state is scrubbed first, so its error would be the first
 	}
 	return nil
 }

@@ -10,9 +10,9 @@ import (
 // Report is the result of Verify. A directory without problems has no Corrupt, no StateError and no Problem in Log.
 type Report struct {
 	Pending    bool         // an interrupted Install, which the next Open finishes; the new data was verified
-	Segment    uint64       // from which the log continues; 0: there is no checkpoint yet
+	Segment    uint64       // segment from which the log continues; 0: there is no checkpoint yet
 	Records    uint64       // records of the state that were read
-	StateBytes int64        // of the state that were read
+	StateBytes int64        // bytes of the state that were read
 	Corrupt    [][]byte     // keys of records with a wrong checksum, at most 1,000
 	StateError error        // other damage of the state, a *CorruptError; nil: none
 	Log        []LogFinding // one for each file
@@ -60,7 +60,7 @@ func (r *Report) part(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// state reads the state file as a scrub does, and also checks the number of records, which cannot change here.
+// state verifies the checksums of the state file. Nothing can change the file meanwhile, so it also checks the number of records.
 func (r *Report) state(path string) error {
 	found := &scrub{ctx: context.Background()}
 	s, err := openState(path, true)

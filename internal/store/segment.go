@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// The format of a segment, see docs/disk.md. Magic, version and checksum have the same place in all versions, so that a
-// damaged header is not taken for another version.
+// The format of a segment, see docs/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged
+// header is not taken for another version.
 const (
 	segmentMagic   = "FoxMQlog"
 	segmentVersion = 1
@@ -27,12 +27,12 @@ var ErrVersion = errors.New("unknown format version")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CorruptError means that a file does not have the data written to it. A segment is corrupt only if later records
-// exist; otherwise it has a torn tail.
+// CorruptError means that a file does not have the data written to it. A segment is corrupt only if later records exist; otherwise
+// its last write was merely interrupted.
 type CorruptError struct {
 	Path    string
 	Segment uint64 // 0 if the file is not a segment
-	Offset  int64  // of the damage in bytes; a segment is whole before it
+	Offset  int64  // of the damage in bytes; the segment is intact before it
 	What    string // describes the damage
 }
 
@@ -43,7 +43,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s is corrupt at byte %d: %s", e.Path, e.Offset, e.What)
 }
 
-// Hint says what to do if nobody else has the data.
+// Hint says what to do if no peer has the data.
 func (e *CorruptError) Hint() string {
 	dir := filepath.Dir(e.Path)
 	if filepath.Base(dir) == nameLog {
@@ -74,8 +74,8 @@ func numbered(name, suffix string) (uint64, bool) {
 	return n, err == nil && n > 0 && fmt.Sprintf("%08d", n) == digits
 }
 
-// appendHeader appends a segment's header. Prior is how many bytes of the segment before it count; anything behind them
-// is the rest of a failed Append.
+// appendHeader appends a segment's header. Prior is the number of valid bytes in the previous segment. Anything after them is left
+// from a failed Append.
 func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	start := len(dst)
 	dst = append(dst, segmentMagic...)
@@ -85,7 +85,7 @@ func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// parseHeader returns how many bytes of the previous segment count. The error wraps ErrVersion if the version differs.
+// parseHeader returns the number of valid bytes in the previous segment. The error wraps ErrVersion if the version differs.
 func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	if len(b) < headerSize || string(b[:len(segmentMagic)]) != segmentMagic {
 		return 0, errors.New("no header")
@@ -115,8 +115,8 @@ func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte
 	return dst
 }
 
-// checksum covers a record's length and bytes, and its place, so that an old record in a reused block is not taken for
-// a new one.
+// checksum covers a record's length and bytes, and its segment and offset, so that an old record in a reused block is not taken for a
+// new one.
 func checksum(number uint64, offset int64, framed []byte) uint32 {
 	const spread = 2654435761
 	return crc32.Update(uint32(offset)+uint32(number)*spread, castagnoli, framed)

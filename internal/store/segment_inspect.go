@@ -16,7 +16,7 @@ type inspected struct {
 	prior   int64  // size of the previous segment according to the header; -1: no valid header
 	whole   int64  // end of the last whole record
 	records int    // whole records
-	flaw    string // what follows them; "": nothing
+	flaw    string // what is wrong after the whole records; "": nothing
 }
 
 // inspect reads a segment up to its first flaw. An error means that it is unreadable or has another version.
@@ -99,9 +99,9 @@ func missing(number uint64) inspected {
 
 func endsEarly(size int64) string { return fmt.Sprintf("it ends there and had %d bytes", size) }
 
-// settle cuts each segment at the size that the next one's header gives, and returns the index of the first segment
-// that is not whole, or len(all).
-func settle(all []inspected) int {
+// firstFlawed returns the index of the first segment with a flaw, or len(all). Up to there, it limits each segment's valid size to
+// what the next segment's header records.
+func firstFlawed(all []inspected) int {
 	for i := range all {
 		in := &all[i]
 		if i+1 < len(all) && all[i+1].prior >= 0 {
@@ -119,8 +119,8 @@ func settle(all []inspected) int {
 	return len(all)
 }
 
-// lostBehind reports whether a whole record follows the first flaw in these segments.
-func lostBehind(files FS, dir string, all []inspected) (bool, error) {
+// recordsFollow reports whether a whole record follows the first flaw in these segments, so that cutting there would lose data.
+func recordsFollow(files FS, dir string, all []inspected) (bool, error) {
 	for i := range all {
 		in := &all[i]
 		if i > 0 && in.records > 0 {

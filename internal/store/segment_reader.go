@@ -73,8 +73,8 @@ func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	return r.window[r.at-r.from:][:n], nil
 }
 
-// search reports whether a whole record follows anywhere after at. It first looks after the length of the present
-// record, then at every byte.
+// search reports whether a whole record follows anywhere after at. It first tries the offset that the bad record's length points to,
+// then every byte.
 func (r *segmentReader) search() (bool, error) {
 	bad := r.at
 	if r.end-bad >= frameSize {
@@ -107,7 +107,7 @@ func (r *segmentReader) search() (bool, error) {
 	return false, nil
 }
 
-// whole reports whether a whole record begins at at.
+// whole reports whether a whole record begins at the present offset.
 func (r *segmentReader) whole() (bool, error) {
 	switch _, err := r.next(); {
 	case err == nil:

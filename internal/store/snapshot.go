@@ -12,7 +12,7 @@ var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 // View is a snapshot of the last checkpoint. While it is open, the file grows, since pages replaced by commits cannot
 // be reused; so close it soon. It is used by one goroutine at a time.
 type View struct {
-	Meta, Base []byte // as committed; read-only
+	Meta, Base []byte // as given to Commit; read-only
 	Proof      []byte // of the checkpoint; nil: none
 	Count      uint64 // number of records
 
@@ -48,15 +48,14 @@ func (s *Store) View() (*View, error) {
 	}
 }
 
-// Records calls f with the records after a key; nil: with all. They are sorted by key, except that keys with the same
-// first 1,024 bytes, if one is longer, are in another order, which is the same everywhere. Key and value are valid
-// until f returns; an error of f is returned. Damage is a *CorruptError, which may occur after f has had some of the
-// records.
+// Records calls f with the records after a key, or with all if that is nil. They are sorted by key. Long keys that share their first
+// 1,024 bytes are in another order, which is the same on all nodes. Key and value are valid until f returns; an error of f is
+// returned. Damage is a *CorruptError, which may occur after f has received some records.
 func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 	if after == nil {
 		return v.state.load(v.tx, v.Count, f)
 	}
-	_, err := v.state.each(v.tx, storedKey(after), func(rec record) error { return v.state.whole(rec, f) })
+	_, err := v.state.each(v.tx, storedKey(after), func(rec record) error { return v.state.ifIntact(rec, f) })
 	return err
 }
 

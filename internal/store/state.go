@@ -22,8 +22,8 @@ var (
 
 const noRecords = "the root of its records is missing"
 
-// How full a page is left when it is split. Records that come in order, in the first checkpoint of an empty state or
-// from a peer, never return to a page; later changes can fall anywhere.
+// How full a page is left when it is split. Records that arrive in order, as in the first checkpoint or from a peer, never change an
+// earlier page, so pages can be fuller. Later changes can affect any page.
 const (
 	fillOrdered = 0.95
 	fillRandom  = 0.7
@@ -84,7 +84,7 @@ func (s *state) open(readOnly bool) error {
 	if errors.Is(err, syscall.ENOMEM) {
 		err = s.openMapped(readOnly, 0)
 	}
-	if isJudgement(err) {
+	if isContentError(err) {
 		err = s.corrupt(err.Error())
 	}
 	return err
@@ -108,9 +108,9 @@ func (s *state) openMapped(readOnly bool, size int) error {
 	})
 }
 
-// isJudgement reports whether an error of bbolt.Open is about the file's content, and not about the system or a lock.
-// bbolt has no error of its own for a file that is too short.
-func isJudgement(err error) bool {
+// isContentError reports whether an error of bbolt.Open is about the file's content, and not about the system or a lock. bbolt has no
+// error of its own for a file that is too short.
+func isContentError(err error) bool {
 	_, isSystem := errors.AsType[syscall.Errno](err)
 	_, isKnown := errors.AsType[*CorruptError](err)
 	return err != nil && !isSystem && !isKnown && !errors.Is(err, bolterrors.ErrTimeout)
@@ -129,9 +129,9 @@ func (s *state) close() error {
 	return nil
 }
 
-// guard runs a function that reads or writes the file. bbolt does not verify its memory map, so a damaged page makes it
-// panic or leave the map, and a read error of the disk is a fault. All these become a *CorruptError. Run nothing but
-// bbolt and this package's decoding in it, so that other bugs are not taken for damage.
+// guard runs a function that reads or writes the file. bbolt does not verify its memory map, so a damaged page makes it panic or read
+// outside the map, and a read error of the disk causes a memory fault. All these become a *CorruptError. Run nothing but bbolt and
+// this package's decoding in it, so that other bugs are not taken for damage.
 func (s *state) guard(what string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -13,7 +13,7 @@ import (
 // unlimited is the address space of a process without a limit.
 const unlimited = math.MaxUint64
 
-// mapShare is the part of a limited address space that one state file may reserve. The rest is for the heap, which holds the
+// mapShare divides a limited address space: one state file may reserve a sixteenth of it. The rest is for the heap, which holds the
 // state too, and for the files of other nodes in the process and of a checkpoint that is being fetched.
 const mapShare = 16
 

@@ -2,5 +2,6 @@
 
 package store
 
-// AddressSpace knows of no limit. If there is one, the first attempt to map the state file fails, and a smaller one follows.
+// AddressSpace reports no limit on this system. If there is one, the first attempt to map the state file fails, and a smaller one
+// follows.
 func AddressSpace() uint64 { return unlimited }

@@ -10,15 +10,15 @@ import (
 // chunkBytes is about how much is copied out of the file at a time.
 const chunkBytes = 256 << 10
 
-// record is a record as found. Its slices are valid until the next chunk.
+// record is a record as it was read from the file. Its slices are valid until the next chunk is read.
 type record struct {
 	stored     []byte // key in the tree
 	key, value []byte
 	ok         bool // the checksum is right; if not, key may be nil, and value is meaningless
 }
 
-// reader iterates over the records of a transaction in the order of their stored keys. It copies them in chunks, so
-// that their users run outside guard, unaffected by unreadable pages.
+// reader iterates over the records of a transaction in the order of their stored keys. It copies them in chunks, so that callers run
+// outside guard and never touch an unreadable page.
 type reader struct {
 	state   *state
 	cursor  *bbolt.Cursor // nil at the end
@@ -27,7 +27,7 @@ type reader struct {
 	buf     []byte
 }
 
-// reader returns a reader that starts after a stored key; nil: with the first record.
+// reader returns a reader that starts after a stored key, or with the first record if that is nil.
 func (s *state) reader(tx *bbolt.Tx, after []byte) (*reader, error) {
 	r := &reader{state: s, last: after}
 	err := s.guard("read", func() error {
@@ -107,15 +107,15 @@ func (s *state) each(tx *bbolt.Tx, after []byte, f func(record) error) (n uint64
 
 // load calls f with every record of a transaction, and verifies them and their number.
 func (s *state) load(tx *bbolt.Tx, count uint64, f func(key, value []byte) error) error {
-	n, err := s.each(tx, nil, func(rec record) error { return s.whole(rec, f) })
+	n, err := s.each(tx, nil, func(rec record) error { return s.ifIntact(rec, f) })
 	if err == nil && n != count {
 		err = s.corrupt(fmt.Sprintf("%d records where the header says %d", n, count))
 	}
 	return err
 }
 
-// whole calls f with a record, or returns an error if its checksum is wrong.
-func (s *state) whole(rec record, f func(key, value []byte) error) error {
+// ifIntact calls f with a record, or returns an error if its checksum is wrong.
+func (s *state) ifIntact(rec record, f func(key, value []byte) error) error {
 	if !rec.ok {
 		return s.corruptRecord(rec)
 	}

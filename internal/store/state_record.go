@@ -29,8 +29,8 @@ func storedSize(key, value []byte) int {
 	return 4 + binary.MaxVarintLen32 + len(key) + len(value)
 }
 
-// appendStored appends a record's value in the tree: a CRC-32C of the stored key and all that follows, for a long key
-// its length and the key, and the value.
+// appendStored appends the stored form of a record's value: a CRC-32C, then the key's length and the key if the key is long, then the
+// value. The CRC covers the stored key and all that follows the CRC.
 func appendStored(b, key, value []byte) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
@@ -77,8 +77,8 @@ func recordChecksum(stored, rest []byte) uint32 {
 	return crc32.Update(crc32.Checksum(stored, castagnoli), castagnoli, rest)
 }
 
-// header describes the state file: the checkpoint with the description Meta, after which the log continues at Segment.
-// In an unfinished import, Segment is 0 and Meta is its identity.
+// header describes the checkpoint in the state file. Meta is the caller's description of it, and the log continues at Segment. In an
+// unfinished import, Segment is 0 and Meta is the import's identity.
 type header struct {
 	Segment uint64
 	Records uint64 // number of records, which reveals a lost page

@@ -15,14 +15,14 @@ func (s *Store) logHasAll() bool {
 	if err != nil || len(all) == 0 || all[0].number != firstSegment || all[0].records == 0 || s.cfg.First == nil {
 		return false
 	}
-	if lost, err := lostBehind(s.cfg.FS, dir, all[settle(all):]); err != nil || lost {
+	if lost, err := recordsFollow(s.cfg.FS, dir, all[firstFlawed(all):]); err != nil || lost {
 		return false
 	}
 	record, err := firstRecord(s.cfg.FS, dir, firstSegment)
 	return err == nil && s.cfg.First(record)
 }
 
-// replaceState replaces a damaged state by an empty one, and keeps the old file beside damaged segments.
+// replaceState replaces a damaged state by an empty one, and moves the old file to the log's asideDir.
 func (s *Store) replaceState(damage error) (*state, error) {
 	path, aside := filepath.Join(s.cfg.Dir, nameState), filepath.Join(s.cfg.Dir, nameLog, asideDir)
 	if exists(path) {

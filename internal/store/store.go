@@ -34,22 +34,22 @@ type Config struct {
 	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
 	// negative: none.
 	KeepBytes int64
-	// TailBytes limits the log that a Tail keeps, which also may not exceed half of the free disk space. Default 2 GiB;
-	// negative: none beyond the next checkpoint.
+	// TailBytes limits the log that a Tail keeps, which may also take at most half of the free disk space. Default 2 GiB; negative:
+	// none beyond the next checkpoint.
 	TailBytes int64
 	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. Defaults 24 h and 4
 	// MiB.
 	ScrubInterval time.Duration
 	ScrubRate     int64
-	// Replicated means that others have the data too: a log that is damaged in its middle is cut there. Otherwise it is
-	// left as it is and cannot be opened.
+	// Replicated means that peers have the data too: a log that is damaged in its middle is cut there. Otherwise it is left as it is
+	// and cannot be opened.
 	Replicated bool
-	// Ours reports whether a record belongs to this node's cluster. The log is cut before a segment that begins with
-	// another one. Nil: all do.
+	// Ours reports whether a record belongs to this node's cluster. The log is cut before a segment that begins with another one. If
+	// Ours is nil, every record belongs.
 	Ours func(record []byte) bool
 	// Used is called before the first urgent record since Open is appended; may be nil.
 	Used func()
-	// First reports whether a record can begin the log of a new directory. Nil: unknown; then a damaged state is never
+	// First reports whether a record can be the first one in the log of a new directory. If First is nil, a damaged state is never
 	// rebuilt from the log.
 	First func(record []byte) bool
 	// StopOnDamage makes Run end when a scrub finds the state damaged, so that the directory can be set aside at once.
@@ -91,28 +91,28 @@ var ErrInstalled = errors.New("a fetched checkpoint was installed; the store mus
 
 // Store is an open data directory.
 type Store struct {
-	cfg       Config
-	lock      *os.File
-	state     *state
-	log       *Log
-	proofs    *proofs
-	recovered Recovered
-	segment   atomic.Uint64 // of the last checkpoint; 0: none
-	installed atomic.Bool
-	damaged   atomic.Bool // according to a scrub
-	held      []Record    // waiting for urgent ones; used by the appender
-	heldBytes int
-	marked    bool         // markUnsynced has succeeded; used by the appender
-	used      bool         // markUsed has succeeded; used by the appender
-	placed    bool         // markPlace has succeeded; used by the appender
-	logPurged uint64       // mark of the last Purge that has removed the log; used by its caller
-	inUse     sync.RWMutex // see use; nobody ever waits for the write lock
-	versionMu sync.Mutex
-	version   version      // guarded by versionMu
-	stepped   func(string) // called between the steps of atomic changes, for tests
+	cfg         Config
+	lock        *os.File
+	state       *state
+	log         *Log
+	proofs      *proofs
+	recovered   Recovered
+	segment     atomic.Uint64 // of the last checkpoint; 0: none
+	installed   atomic.Bool
+	damaged     atomic.Bool // according to a scrub
+	held        []Record    // records that are written with the next urgent ones; used by the appender
+	heldBytes   int
+	marked      bool         // markUnsynced has succeeded; used by the appender
+	used        bool         // markUsed has succeeded; used by the appender
+	inodeMarked bool         // markInode has succeeded; used by the appender
+	logPurged   uint64       // mark of the last Purge that has removed the log; used by its caller
+	inUse       sync.RWMutex // read-locked by use; Purge only tries the write lock, and never waits for it
+	versionMu   sync.Mutex
+	version     version      // guarded by versionMu
+	stepped     func(string) // called between the steps of atomic changes, for tests
 
 	mu    sync.Mutex
-	stats Stats // guarded by mu; Stats adds the rest
+	stats Stats // guarded by mu; the method Stats fills in the remaining fields
 }
 
 // Recovered describes what Open found. The caller owns its slices.
@@ -122,18 +122,17 @@ type Recovered struct {
 	Proof    []byte // of the last checkpoint; nil: none, or damaged
 	Notes    []byte // last written by SetNotes; nil: never
 	Records  uint64 // number of records in the state
-	CutBytes int64  // of an unfinished record at the log's end, left by a crash
+	CutBytes int64  // size of an unfinished record at the log's end, left by a crash
 	Corrupt  error  // damage at which the log was cut; the rest was copied aside
 	Level    uint64 // machine level that a program must support to open the directory
-	Lost     string // if the store is empty: where used data of this node were set aside
+	Lost     string // if the store is empty: the directory into which this node's earlier data was set aside, or ""
 	Empty    bool   // nothing was ever stored
-	Copied   bool   // the directory is a copy, after which more may have been appended
-	Unsure   bool   // a power loss may have taken urgent records that Flush had not synced
+	Copied   bool   // the directory is a copy, and the original may have newer records
+	Unsure   bool   // a power loss may have destroyed urgent records that were not synced yet
 }
 
-// Open opens or creates a data directory. It finishes an interrupted Install. If damage leaves no usable checkpoint,
-// the error is a *CorruptError, and the directory should be set aside (SetAside). Unless Config.Replicated, any other
-// damage is an error too.
+// Open opens or creates a data directory. It finishes an interrupted Install. If damage leaves no usable checkpoint, the error is a
+// *CorruptError, and the directory should be set aside (SetAside). Unless Config.Replicated is set, any other damage is an error too.
 func Open(cfg Config) (*Store, error) {
 	return openStepped(cfg, func(string) {})
 }
@@ -148,7 +147,7 @@ func openStepped(cfg Config, stepped func(string)) (*Store, error) {
 
 func (s *Store) open() (err error) {
 	dir := s.cfg.Dir
-	if s.lock, err = takeDir(dir); err != nil {
+	if s.lock, err = lockDir(dir); err != nil {
 		return err
 	}
 	if err = checkKinds(dir); err != nil {
@@ -224,7 +223,7 @@ func (s *Store) openLog(h header) (err error) {
 		return err
 	}
 	s.log = log
-	s.report(&found)
+	s.logLosses(&found)
 	r.Level, r.Base, r.CutBytes, r.Empty = s.version.level, found.Base, found.CutBytes, s.Empty()
 	if !found.PowerCut {
 		r.Corrupt = found.Corrupt
@@ -238,8 +237,8 @@ func (s *Store) openLog(h header) (err error) {
 	return nil
 }
 
-// report logs what the log lacks, unless others have it.
-func (s *Store) report(found *FoundLog) {
+// logLosses logs the losses in the log that the caller of Open does not learn from Recovered.Corrupt.
+func (s *Store) logLosses(found *FoundLog) {
 	kept := zap.String("kept_in", filepath.Join(s.cfg.Dir, nameLog, asideDir))
 	synced := zap.Skip()
 	if !found.Synced.IsZero() {
@@ -272,8 +271,8 @@ func (s *Store) Empty() bool { return s.segment.Load() == 0 && s.log.Stats().Byt
 // Recovered returns what Open found.
 func (s *Store) Recovered() Recovered { return s.recovered }
 
-// State calls f with every record of the last checkpoint, in the order of View.Records. Key and value are valid until f
-// returns; an error of f is returned. Damage is a *CorruptError, which may occur after f has had some of the records.
+// State calls f with every record of the last checkpoint, in the order of View.Records. Key and value are valid until f returns; an
+// error of f is returned. Damage is a *CorruptError, which may occur after f has received some records.
 func (s *Store) State(f func(key, value []byte) error) error {
 	tx, h, err := s.state.begin()
 	if err != nil {
@@ -289,13 +288,13 @@ func (s *Store) Replay(f func(record []byte) error) error {
 	return s.log.Replay(s.segment.Load(), f)
 }
 
-// Old is Replay for the kept records before those.
+// Old calls f with the kept records from before the last checkpoint, oldest first. Call it before the first Append and Commit.
 func (s *Store) Old(f func(record []byte) error) error {
 	return s.log.Old(s.segment.Load(), f)
 }
 
-// Append appends records to the log with one write, and with Sync syncs them. After an error none of them counts, and
-// Append may be called with them again. Append and Rotate are called by one goroutine at a time.
+// Append appends records to the log with one write, and with Sync syncs them. After an error none of them is in the log, and Append
+// may be called with them again. Append and Rotate are called by one goroutine at a time.
 //
 // With Sync, records that are not urgent wait in memory for the next urgent ones, so that one sync covers all.
 func (s *Store) Append(records []Record, urgent bool) error {
@@ -307,7 +306,7 @@ func (s *Store) Append(records []Record, urgent bool) error {
 		return nil
 	}
 	if urgent {
-		if err := errors.Join(s.markUsed(), s.markUnsynced(), s.markPlace()); err != nil {
+		if err := errors.Join(s.markUsed(), s.markUnsynced(), s.markInode()); err != nil {
 			return err
 		}
 	}
@@ -347,7 +346,8 @@ func (s *Store) Rotate() (segment uint64, err error) {
 	return s.log.Rotate()
 }
 
-// Sync returns when everything that was appended is on the disk, whatever Config.Durability says. The appender calls it.
+// Sync returns when everything that was appended is on the disk, whatever Config.Durability says. Only the goroutine that calls
+// Append may call it.
 func (s *Store) Sync() error {
 	if err := s.write(nil); err != nil {
 		return err
@@ -355,12 +355,12 @@ func (s *Store) Sync() error {
 	return s.log.flush()
 }
 
-// Run syncs the log periodically and scrubs now and then, until the context ends. With Config.StopOnDamage a damaged
-// state ends it too, with a *CorruptError.
+// Run syncs the log periodically and runs scrubs, until the context ends. With Config.StopOnDamage a damaged state ends it too, with
+// a *CorruptError.
 func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.log.run(ctx) })
-	g.Go(func() error { return s.scrubNowAndThen(ctx) })
+	g.Go(func() error { return s.scrubPeriodically(ctx) })
 	return g.Wait()
 }
 

@@ -11,15 +11,15 @@ import (
 
 // Checkpoint is a state, given as the difference from the last checkpoint.
 type Checkpoint struct {
-	Segment uint64 // from which the log continues; returned by Rotate
-	Base    []byte // what the log builds on; not nil
-	Meta    []byte // any further data
-	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is empty.
-	// Commit replaces the values by equal ones, so nobody else may use the map meanwhile.
+	Segment uint64 // segment from which the log continues; returned by Rotate
+	Base    []byte // snapshot from which the log is replayed; not nil
+	Meta    []byte // the caller's description of the checkpoint
+	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is empty. Commit replaces the values
+	// by copies, so nobody else may use the map meanwhile.
 	Changes map[string][]byte
 	// Full means that Changes has all records. They replace those on disk, which may be damaged.
 	Full bool
-	// Proof proves the checkpoint to others. Nil: not known yet, see SetProof.
+	// Proof lets peers verify the checkpoint. It may be nil.
 	Proof []byte
 	// Begins means that the log before Segment is useless: all of it is removed, despite Config.KeepBytes and any Tail.
 	Begins bool
@@ -27,9 +27,9 @@ type Checkpoint struct {
 	Untrimmed bool
 }
 
-// Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run
-// during everything but another Commit. After an error the last checkpoint is usually the previous one, but may be this
-// one; the next call must have the changes of both.
+// Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run concurrently
+// with every method but another Commit. After an error the last checkpoint is usually the previous one, but may be this one; the next
+// call must have the changes of both.
 func (s *Store) Commit(c Checkpoint) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -73,7 +73,7 @@ func (s *Store) commit(c Checkpoint, changes []change) error {
 		s.cfg.Logger.Info("state on disk was damaged; rewrote it from memory", zap.Uint64("records", records))
 	}
 	s.segment.Store(c.Segment)
-	s.proofs.settle()
+	s.proofs.prune()
 	s.mu.Lock()
 	s.stats.Records = records
 	s.mu.Unlock()

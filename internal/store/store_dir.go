@@ -20,11 +20,11 @@ const (
 	nameProofs  = "CERTIFICATES" // proofs of the last checkpoints
 
 	nameRestoring = "restoring" // new contents of a Replacement
-	nameRestored  = "restored"  // the same when complete, being moved into place
+	nameRestored  = "restored"  // new contents that are complete, and are being moved into place
 	nameReplaced  = "replaced"  // old contents, being moved out
 )
 
-// IdentityFile is the file of package identity in a data directory, which says whose it is.
+// IdentityFile is the file in a data directory that names its node and cluster. Package identity writes it.
 const IdentityFile = "identity.toml"
 
 // HistoryDir is the directory of package history in a data directory. It is set aside and replaced with the state.
@@ -36,8 +36,8 @@ func (s *Store) Free() int64 { return diskFree(s.cfg.Dir) }
 // ErrInUse means that another process has the data directory open.
 var ErrInUse = errors.New("the data directory is in use by another process")
 
-// takeDir creates and locks the directory. The lock is held until the file is closed.
-func takeDir(dir string) (lock *os.File, err error) {
+// lockDir creates and locks the directory. The lock is held until the file is closed.
+func lockDir(dir string) (lock *os.File, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -53,8 +53,8 @@ func takeDir(dir string) (lock *os.File, err error) {
 
 const whatIsDirectory = "it is a directory"
 
-// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. Files that SetAside
-// does not move, and those whose loss must be noticed, are checked elsewhere.
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. It skips files that SetAside does not
+// move, and files without which a node must not start. Their readers check them.
 func checkKinds(dir string) error {
 	for _, name := range []string{nameLog, nameFetch} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {

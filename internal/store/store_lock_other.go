@@ -4,7 +4,7 @@ package store
 
 import "os"
 
-// largestMap is left to bbolt: on Windows the file would grow to it at once.
+// largestMap is 0, so that bbolt chooses the size of the map. On Windows the file would grow to the map's size at once.
 const largestMap = 0
 
 // lockFile relies on bbolt's lock of the state file.

@@ -8,20 +8,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepers lists the file systems on which a file keeps its inode number. On others, such as shared folders of virtual
-// machines, it may change after a restart, and every node would take its data for a copy.
-var keepers = []uint32{
+// stableInodes lists the file systems on which a file keeps its inode number. On others, such as shared folders of virtual machines,
+// it may change after a restart, and every node would take its data for a copy.
+var stableInodes = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 	unix.OVERLAYFS_SUPER_MAGIC, zfsMagic,
 }
 
 const zfsMagic = 0x2fc12fc1
 
-// placeOf identifies the file by inode and creation time, since inodes are reused. It is "" if the system does not
+// inodeID identifies the file by inode and creation time, since inodes are reused. It is "" if the system does not
 // report them.
-func placeOf(f *os.File) string {
+func inodeID(f *os.File) string {
 	var fs unix.Statfs_t
-	if unix.Fstatfs(int(f.Fd()), &fs) != nil || !slices.Contains(keepers, uint32(fs.Type)) {
+	if unix.Fstatfs(int(f.Fd()), &fs) != nil || !slices.Contains(stableInodes, uint32(fs.Type)) {
 		return ""
 	}
 	var s unix.Statx_t

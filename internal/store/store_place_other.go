@@ -4,5 +4,5 @@ package store
 
 import "os"
 
-// placeOf cannot identify files here.
-func placeOf(*os.File) string { return "" }
+// inodeID returns "", since this system cannot identify files.
+func inodeID(*os.File) string { return "" }

@@ -58,11 +58,11 @@ func TestCopied(t *testing.T) {
 	expect("still unused", true, true)
 	expect("used", false, true)
 
-	old, err := os.ReadFile(filepath.Join(backup, namePlace))
+	old, err := os.ReadFile(filepath.Join(backup, nameInode))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, namePlace), old, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, nameInode), old, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	expect("written over the files", true, false)

@@ -17,13 +17,13 @@ type proofs struct {
 	all  []proof // newest last; guarded by mu
 }
 
-// proof proves one checkpoint.
+// proof is the data with which peers verify one checkpoint.
 type proof struct {
 	of    [sha256.Size]byte // hash of the checkpoint's Meta
 	bytes []byte
 }
 
-// openProofs reads a data directory's proofs. Unreadable ones are ignored, since a checkpoint is valid without.
+// openProofs reads a data directory's proofs. Unreadable ones are ignored, since a checkpoint is valid without a proof.
 func openProofs(dir string) *proofs {
 	p := &proofs{path: filepath.Join(dir, nameProofs)}
 	if b, err := readSummed(OS(), p.path); err == nil {
@@ -62,9 +62,8 @@ func (p *proofs) add(meta, b []byte) error {
 	return nil
 }
 
-// settle is called after a commit. It keeps the proofs of the new checkpoint and of the previous one, which a View may
-// need.
-func (p *proofs) settle() {
+// prune is called after a commit. It keeps only the proofs of the new checkpoint and of the previous one, which a View may need.
+func (p *proofs) prune() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all = p.all[max(0, len(p.all)-2):]

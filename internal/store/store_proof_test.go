@@ -77,12 +77,12 @@ func TestProofsOfDoubtfulCheckpoints(t *testing.T) {
 		}
 	}
 	add("a")
-	p.settle()
+	p.prune()
 	for _, failed := range []string{"b", "c", "d"} {
 		add(failed)
 	}
 	has("a", "b", "c", "d")
-	p.settle()
+	p.prune()
 	add("e")
 	has("d", "e")
 	if got := openProofs(dir).find([]byte("a")); got != nil {

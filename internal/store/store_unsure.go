@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 )
 
-// nameUnsynced is a file that exists while the log may have unsynced urgent records. It has the boot of the machine
-// under which they were appended: after another boot they may be lost.
+// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the ID of the boot during which they
+// were appended: after another boot they may be lost.
 const nameUnsynced = "UNSYNCED"
 
-// unsure reports whether a power loss may have taken urgent records appended with Flush.
+// unsure reports whether a power loss may have destroyed urgent records appended with Flush.
 func (s *Store) unsure() (bool, error) {
 	boot, err := readFile(s.cfg.FS, s.unsyncedPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +35,7 @@ func (s *Store) markUnsynced() (err error) {
 	if s.cfg.Durability == Flush {
 		err = writeFile(s.cfg.FS, s.unsyncedPath(), []byte(s.cfg.Boot))
 	} else {
-		err = s.forgetUnsynced()
+		err = s.removeUnsynced()
 	}
 	s.marked = err == nil
 	return err
@@ -46,10 +46,10 @@ func (s *Store) unmarkUnsynced() error {
 	if !s.marked {
 		return nil
 	}
-	return s.forgetUnsynced()
+	return s.removeUnsynced()
 }
 
-func (s *Store) forgetUnsynced() error {
+func (s *Store) removeUnsynced() error {
 	if err := removeIfThere(s.cfg.FS, s.unsyncedPath()); err != nil {
 		return err
 	}

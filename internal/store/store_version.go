@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// The file VERSION keeps out programs that would misread the directory. It has the first release's version as long as that
-// can open the directory, and otherwise names what that does not know:
+// The file VERSION keeps out programs that would misread the directory. It has format 1 as long as the first release can open the
+// directory. Otherwise it has format 2, and lists the features that the first release lacks:
 //
 //	foxmq data 1
 //	foxmq data 2, level 2, moved, epoch
@@ -126,7 +126,7 @@ func (s *Store) openVersion() (err error) {
 	return err
 }
 
-// admits returns an error if a program that supports machine levels up to highest may not open the directory.
+// admits returns an error if the directory needs a higher machine level than highest.
 func (v version) admits(highest uint64, dir string) error {
 	if v.level <= highest {
 		return nil
@@ -134,11 +134,11 @@ func (v version) admits(highest uint64, dir string) error {
 	return fmt.Errorf("%s belongs to a cluster at machine level %d, and this foxmq speaks up to %d; use a newer one", dir, v.level, highest)
 }
 
-// CheckVersion returns the error with which Open would refuse what a newer program has written. It changes nothing.
+// CheckVersion returns the error that Open would return for a directory of a newer program. It changes nothing.
 func CheckVersion(dir string, highest uint64) error {
 	v, err := readVersion(dir)
 	if _, corrupt := errors.AsType[*CorruptError](err); corrupt || errors.Is(err, errNoVersion) {
-		return nil // Open knows what to do
+		return nil // Open handles these cases
 	}
 	if err == nil {
 		err = v.admits(highest, dir)
@@ -154,13 +154,14 @@ func (s *Store) SetLevel(level uint64) error {
 	return s.changeVersion(func(v *version) { v.level = level })
 }
 
-// SetMoved keeps the first release out, or admits it again: it would take a cluster with a changed address book for
-// another one.
+// SetMoved records whether the address book differs from the founding book. If so, the first release must not open the directory,
+// since it would take the cluster for another one.
 func (s *Store) SetMoved(moved bool) error {
 	return s.changeVersion(func(v *version) { v.moved = moved })
 }
 
-// SetEpoch keeps the first release out, or admits it again: it would take events of a later epoch for forgeries.
+// SetEpoch records whether the cluster is past its first epoch. If so, the first release must not open the directory, since it would
+// take the events for forgeries.
 func (s *Store) SetEpoch(later bool) error {
 	return s.changeVersion(func(v *version) { v.epoch = later })
 }

@@ -5,18 +5,18 @@ import (
 	"io/fs"
 )
 
-// ErrLetGo means that the log behind a checkpoint was removed.
+// ErrTailDropped means that the log after a checkpoint is no longer kept.
 var ErrLetGo = errors.New("the log behind this checkpoint is no longer kept")
 
-// Tail keeps the log behind a checkpoint, even when newer ones exist: its base, and all segments from there on. They
-// stay until Close, unless they exceed Config.TailBytes or become too many. It is safe for concurrent use.
+// Tail keeps the log after a checkpoint, even when newer ones exist: its base, and all segments from there on. They stay until Close,
+// unless they exceed Config.TailBytes or become too many. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
 }
 
-// Tail keeps the log behind the checkpoint. The caller must close it before the Store. The error is ErrLetGo if later
-// checkpoints have already removed some of it.
+// Tail keeps the log after the checkpoint. The caller must close it before the Store. The error is ErrTailDropped if later
+// checkpoints have already removed some of that log.
 func (v *View) Tail() (*Tail, error) { return v.log.keep(v.segment) }
 
 func (l *Log) keep(segment uint64) (*Tail, error) {
@@ -40,12 +40,12 @@ func (t *Tail) Close() {
 // Base returns the base of the checkpoint.
 func (t *Tail) Base() ([]byte, error) {
 	base, err := t.log.ReadBase(t.segment)
-	return base, t.reason(err)
+	return base, t.explain(err)
 }
 
-// Records calls f with every record after the checkpoint, oldest first, including those that are appended meanwhile, up
-// to the end of the log. A record is valid until f returns; an error of f is returned. It may run during Append. The
-// error is ErrLetGo if the log is removed meanwhile.
+// Records calls f with every record after the checkpoint, oldest first, including those that are appended meanwhile, up to the end of
+// the log. A record is valid until f returns; an error of f is returned. It may run during Append. The error is ErrTailDropped if the
+// log is removed meanwhile.
 func (t *Tail) Records(f func(record []byte) error) error {
 	number, at := t.segment, int64(headerSize)
 	for {
@@ -55,7 +55,7 @@ func (t *Tail) Records(f func(record []byte) error) error {
 			return err
 		case at < end:
 			if at, err = t.log.walk(number, at, end, f); err != nil {
-				return t.reason(err)
+				return t.explain(err)
 			}
 		case more:
 			number, at = number+1, headerSize
@@ -65,7 +65,7 @@ func (t *Tail) Records(f func(record []byte) error) error {
 	}
 }
 
-// extent returns how many bytes of a segment count now, and whether another one follows.
+// extent returns the number of valid bytes in a segment, and whether another segment follows.
 func (t *Tail) extent(number uint64) (end int64, more bool, err error) {
 	l := t.log
 	l.mu.Lock()
@@ -84,8 +84,8 @@ func (t *Tail) extent(number uint64) (end int64, more bool, err error) {
 	return end, more, nil
 }
 
-// reason returns why a file cannot be read: ErrLetGo if it was removed.
-func (t *Tail) reason(err error) error {
+// explain turns the error about a missing file into ErrTailDropped.
+func (t *Tail) explain(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return ErrLetGo
 	}
@@ -99,8 +99,8 @@ func (l *Log) limitTails(bytes int64) {
 	l.tailBytes = bytes
 }
 
-// letGo gives up tails that have become too long or have too many segments. The caller holds mu.
-func (l *Log) letGo() {
+// dropLongTails drops the Tails that keep too many bytes or segments. The caller holds mu.
+func (l *Log) dropLongTails() {
 	for t := range l.tails {
 		if bytes, segments := l.since(t.segment); bytes > l.tailBytes || segments > maxKept {
 			delete(l.tails, t)
@@ -108,7 +108,7 @@ func (l *Log) letGo() {
 	}
 }
 
-// oldestTail returns the first segment that a tail needs, or before if that is older. The caller holds mu.
+// oldestTail returns the oldest segment that a Tail needs, but at most the argument. The caller holds mu.
 func (l *Log) oldestTail(before uint64) uint64 {
 	for t := range l.tails {
 		before = min(before, t.segment)

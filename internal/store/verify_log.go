@@ -34,12 +34,12 @@ func verifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding))
 	if err != nil {
 		return err
 	}
-	synced := noted(files, dir)
+	synced := readSynced(files, dir)
 	if synced.segment >= checkpoint {
-		all = missEnd(all, synced)
+		all = flagMissingEnd(all, synced)
 	}
 	for len(all) > 0 {
-		bad := settle(all)
+		bad := firstFlawed(all)
 		part := all[:min(bad+1, len(all))]
 		for i := range part {
 			in := &part[i]
@@ -48,8 +48,8 @@ func verifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding))
 				bases = bases[1:]
 			}
 			found := LogFinding{Name: segmentName(in.number), Bytes: in.whole, Records: in.records, Problem: in.flaw}
-			if i == bad && !synced.behind(in.number, in.whole) {
-				lost, err := lostBehind(files, dir, all[i:])
+			if i == bad && !synced.after(in.number, in.whole) {
+				lost, err := recordsFollow(files, dir, all[i:])
 				if err != nil {
 					return err
 				}
@@ -65,8 +65,8 @@ func verifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding))
 	return nil
 }
 
-// missEnd adds a problem to segments that end before what was synced.
-func missEnd(all []inspected, synced mark) []inspected {
+// flagMissingEnd adds a flaw if the segments end before the recorded end of the synced log.
+func flagMissingEnd(all []inspected, synced syncedEnd) []inspected {
 	last := &inspected{}
 	if len(all) > 0 {
 		last = &all[len(all)-1]
@@ -74,7 +74,7 @@ func missEnd(all []inspected, synced mark) []inspected {
 	switch {
 	case synced.segment > last.number:
 		return append(all, missing(last.number+1))
-	case last.flaw == "" && synced.behind(last.number, last.whole):
+	case last.flaw == "" && synced.after(last.number, last.whole):
 		last.flaw = endsEarly(synced.offset)
 	}
 	return all

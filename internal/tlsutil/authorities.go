@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// ReadAuthorities reads the certificates to trust. For the path "" it returns nil, which a TLS client takes for those of the system.
+// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, for which a TLS client uses the system's
+// roots.
 func ReadAuthorities(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil

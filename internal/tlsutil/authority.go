@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Phones refuse server certificates that are valid for more than 825 days. An issued one is replaced after renewEvery,
-// and valid for so long before and after that, because the clocks of small devices are often wrong.
+// Phones refuse server certificates that are valid for more than 825 days. An issued certificate is used for renewEvery. It is also
+// valid for validAround before and after that period, because the clocks of small devices are often wrong.
 const (
 	renewEvery  = 200 * 24 * time.Hour
 	validAround = 300 * 24 * time.Hour
@@ -54,8 +54,8 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	return &Authority{Certificate: cert, key: key}, nil
 }
 
-// Issue returns a server certificate of the key for host names and IP addresses, followed by the authority's own. The
-// same arguments give the same certificate until it is time for the next one.
+// Issue returns a server certificate of the key for host names and IP addresses, followed by the authority's own. The same arguments
+// give the same certificate within one period of renewEvery.
 func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) (*tls.Certificate, error) {
 	if len(names) == 0 {
 		return nil, errors.New("issue certificate: no name")
@@ -75,14 +75,14 @@ func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) 
 	return &tls.Certificate{Certificate: [][]byte{der, a.Certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// DeriveAuthorityKey returns the key of the authority that belongs to a node's key. It is always the same, so a node
-// whose files do not outlive its container keeps its authority.
+// DeriveAuthorityKey returns the key of the authority that belongs to a node's key. It is always the same, so a node keeps its
+// authority even if its container loses its files.
 func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 	secret, err := key.Bytes()
 	if err != nil {
 		return nil, fmt.Errorf("derive the authority's key: %w", err)
 	}
-	for i := 0; ; i++ { // a draw is not a valid key once in 2^32 times
+	for i := 0; ; i++ { // the derived bytes are not a valid key once in 2^32 times
 		drawn, err := hkdf.Key(sha256.New, secret, nil, fmt.Sprintf("foxmq certificate authority %d", i), 32)
 		if err != nil {
 			return nil, fmt.Errorf("derive the authority's key: %w", err)

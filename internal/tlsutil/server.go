@@ -13,7 +13,7 @@ import (
 	"net/netip"
 )
 
-// suites are the cipher suites of TLS 1.2 with forward secrecy and authenticated encryption, which all of TLS 1.3 have.
+// suites lists the cipher suites of TLS 1.2 with forward secrecy and authenticated encryption. All suites of TLS 1.3 have both.
 var suites = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
 	tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
@@ -23,9 +23,8 @@ var suites = []uint16{
 	tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// Server returns the configuration of a server with the given certificate. With authorities, clients may, but need not,
-// prove a name by a certificate that these have signed. Then no session is resumed, so that the name is proven each
-// time.
+// Server returns the configuration of a server with the given certificate. If authorities is not nil, clients may show a certificate
+// that one of them has signed. Then no session is resumed, so that the name is proven each time.
 func Server(cert tls.Certificate, authorities *x509.CertPool) *tls.Config {
 	config := &tls.Config{
 		Certificates: []tls.Certificate{cert},

@@ -1,11 +1,9 @@
-// Package inproc connects a program with the broker in its own process: a net.Conn in memory, with buffers and deadlines.
+// Package inproc connects a program with the broker in the same process: a net.Conn in memory, with buffers and deadlines.
 //
-// The broker's end says whose it is, and the broker tells it what became of each PUBLISH, and where in the stream it
-// stands; the program's end hands that on. MQTT has no packet for it.
+// The connection carries two things for which MQTT has no packet. The broker learns the program's name, and the program learns the
+// result of each PUBLISH with its position in the ordered stream.
 //
-// # Concurrency
-//
-// Both ends may be used by many goroutines, as any net.Conn. Reads and writes of one direction are served one at a time.
+// Both ends are safe for concurrent use, like any net.Conn.
 package inproc
 
 import (
@@ -16,11 +14,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Ordered is told what became of a PUBLISH: the reason code, and its index and time in the stream if that is a success.
+// Ordered receives the result of a PUBLISH: the reason code and, on success, the message's position and time in the stream.
 type Ordered = func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 
-// New returns the two ends of a new connection. Program names the program that holds the first one; without a name the
-// broker takes it for anybody, who has to log in.
+// New returns the two ends of a new connection for the named program. If the name is empty, the broker treats the program as an
+// ordinary client, which has to log in.
 func New(program string) (*ProgramEnd, *BrokerEnd) {
 	up, down := newStream(), newStream()
 	ours := &ProgramEnd{conn: conn{in: down, out: up, remote: addr("broker"), local: addr(program)}}
@@ -33,8 +31,8 @@ type ProgramEnd struct {
 	ordered atomic.Pointer[Ordered]
 }
 
-// OnOrdered sets who is told what becomes of each PUBLISH, in the order in which they were written. It is to be called
-// before the first one. The function is called on the goroutine that serves all clients, and must not wait.
+// OnOrdered sets the function that receives the result of each PUBLISH, in the order in which they were written. Call it before the
+// first PUBLISH. The function runs on the goroutine that serves all clients, and must not block.
 func (e *ProgramEnd) OnOrdered(f Ordered) { e.ordered.Store(&f) }
 
 // BrokerEnd is the end that the broker serves.
@@ -44,10 +42,10 @@ type BrokerEnd struct {
 	peer    *ProgramEnd
 }
 
-// Program returns the name of the program at the other end. If it is not empty, the client is to be trusted.
+// Program returns the name of the program at the other end. The broker trusts a client with a name.
 func (e *BrokerEnd) Program() string { return e.program }
 
-// Ordered tells the program what became of its next PUBLISH. It does not wait.
+// Ordered reports the result of the next PUBLISH to the program. It does not block.
 func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	if f := e.peer.ordered.Load(); f != nil {
 		(*f)(code, index, number, at)
@@ -63,7 +61,7 @@ type conn struct {
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) { return c.in.read(p) }
 
-// Write implements net.Conn. It waits while the other end has much to read.
+// Write implements net.Conn. It blocks while the buffer is full.
 func (c *conn) Write(p []byte) (int, error) { return c.out.write(p) }
 
 // Close implements net.Conn. The other end can still read what was written.
@@ -92,7 +90,7 @@ func (c *conn) SetReadDeadline(t time.Time) error { c.in.setReadDeadline(t); ret
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error { c.out.setWriteDeadline(t); return nil }
 
-// addr is who is at an end.
+// addr is the name of one end: the program's, or "broker".
 type addr string
 
 // Network implements net.Addr.

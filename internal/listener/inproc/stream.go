@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// capacity in bytes is how much one direction holds before its writer waits. The memory is taken as it is needed.
+// capacity is how many bytes one direction buffers before its writer blocks. Memory is allocated as needed.
 const capacity = 64 << 10
 
 // stream is one direction of a connection.
 type stream struct {
-	mu       sync.Mutex
-	change   sync.Cond // on mu
-	buf      []byte    // what was written and not read begins at start; guarded by mu
-	start    int       // guarded by mu
-	ended    bool      // the writer has closed; guarded by mu
-	closed   bool      // the reader has; guarded by mu
-	readBy   deadline  // guarded by mu
-	writeBy  deadline  // guarded by mu
-	waitings int       // goroutines in wait; guarded by mu
+	mu      sync.Mutex
+	change  sync.Cond // on mu
+	buf     []byte    // the unread data begins at start; guarded by mu
+	start   int       // guarded by mu
+	ended   bool      // the writer has closed; guarded by mu
+	closed  bool      // the reader has closed; guarded by mu
+	readBy  deadline  // guarded by mu
+	writeBy deadline  // guarded by mu
+	waiters int       // goroutines in wait; guarded by mu
 }
 
 func newStream() *stream {
@@ -101,19 +101,19 @@ func (s *stream) put(p []byte) {
 // wait waits until something has changed or the deadline may have passed; mu is held.
 func (s *stream) wait(d *deadline) {
 	d.arm(s)
-	s.waitings++
+	s.waiters++
 	s.change.Wait()
-	s.waitings--
+	s.waiters--
 }
 
-// signal wakes who waits; mu is held.
+// signal wakes all waiting goroutines; mu is held.
 func (s *stream) signal() {
-	if s.waitings > 0 {
+	if s.waiters > 0 {
 		s.change.Broadcast()
 	}
 }
 
-// closeWriter lets the reader have what is left, and then io.EOF.
+// closeWriter ends the stream. The reader gets the buffered data, and then io.EOF.
 func (s *stream) closeWriter() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *stream) closeWriter() {
 	s.signal()
 }
 
-// closeReader drops what is left.
+// closeReader discards the buffered data.
 func (s *stream) closeReader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,17 +146,17 @@ func (s *stream) setWriteDeadline(t time.Time) {
 	s.signal()
 }
 
-// deadline is that of a stream's reader or writer. Most are put off long before they pass, and cost no timer: there is
-// one only while somebody waits, and it is set anew only when it has fired or would be late.
+// deadline is a read or write deadline. Most deadlines are extended long before they pass, so setting one does not touch a timer. The
+// timer is set only when a goroutine waits, and only if it has fired or would fire too late.
 type deadline struct {
 	at    time.Time // zero: none
 	timer *time.Timer
-	fires time.Time // zero: it does not
+	fires time.Time // when the timer fires; zero: it is not set
 }
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-// arm sees to it that who waits on the stream is woken at the deadline, or sooner; the stream's mu is held.
+// arm ensures that goroutines waiting on the stream wake at the deadline or earlier. The stream's mu is held.
 func (d *deadline) arm(s *stream) {
 	if d.at.IsZero() || !d.fires.IsZero() && !d.fires.After(d.at) {
 		return

@@ -33,8 +33,8 @@ type Guard struct {
 	offences offences             // guarded by mu
 	bans     bans                 // guarded by mu
 	stats    Stats                // guarded by mu
-	lastLine time.Time            // when a ban was last logged; guarded by mu
-	unlogged int                  // bans since then; guarded by mu
+	lastLine time.Time            // limits the log lines about bans
+	unlogged int                  // bans since the last one that was logged; guarded by mu
 }
 
 // Stats has the counters since New.
@@ -56,8 +56,8 @@ func New(config Config) *Guard {
 	return &Guard{config: config, refusals: logging.Limit(config.Log), open: map[netip.Prefix]int{}, bans: bans{until: map[netip.Prefix]time.Time{}}}
 }
 
-// owner returns the network that is counted as one client; ok is false without an address, as over a Unix socket.
-func owner(from netip.Addr) (p netip.Prefix, ok bool) {
+// networkOf returns the network that is counted as one client; ok is false without an address, as over a Unix socket.
+func networkOf(from netip.Addr) (p netip.Prefix, ok bool) {
 	from = from.Unmap().WithZone("")
 	bits := 64
 	if from.Is4() {
@@ -67,16 +67,16 @@ func owner(from netip.Addr) (p netip.Prefix, ok bool) {
 	return p, err == nil && from.IsValid()
 }
 
-// Offend records an offence of an address, and reports whether the address is banned.
+// Offend records an offence of an address, such as a failed login, and reports whether the address is banned.
 func (g *Guard) Offend(from netip.Addr) bool {
-	who, ok := owner(from)
+	who, ok := networkOf(from)
 	if !ok || g.config.BanAfter == 0 {
 		return false
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.config.Now()
-	if g.bans.hold(who, now) {
+	if g.bans.has(who, now) {
 		return true
 	}
 	if g.offences.count(who, now) < g.config.BanAfter {
@@ -91,13 +91,13 @@ func (g *Guard) Offend(from netip.Addr) bool {
 
 // Banned reports whether an address is banned.
 func (g *Guard) Banned(from netip.Addr) bool {
-	who, ok := owner(from)
+	who, ok := networkOf(from)
 	if !ok || g.config.BanAfter == 0 {
 		return false
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.bans.hold(who, g.config.Now())
+	return g.bans.has(who, g.config.Now())
 }
 
 // logInterval is the minimum time between two log lines about bans.
@@ -119,6 +119,6 @@ func (g *Guard) Stats() Stats {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.stats
-	s.Banned = g.bans.number(g.config.Now())
+	s.Banned = g.bans.len(g.config.Now())
 	return s
 }

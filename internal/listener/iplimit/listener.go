@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// Listen returns a listener that passes on permitted connections of inner and closes the others without a byte. Only
-// connections for which watched is true are checked; nil means all. Use it as close to the socket as the client's own
-// address is known, so that refusals cost no handshake.
+// Listen returns a listener that passes on permitted connections of inner and closes the others without sending anything. Only
+// connections for which watched is true are checked; nil means all. Use it as close to the socket as the client's own address is
+// known, so that refusals cost no handshake.
 func (g *Guard) Listen(inner net.Listener, watched func(net.Conn) bool) net.Listener {
 	if g.config.MaxConnections == 0 && g.config.BanAfter == 0 {
 		return inner
@@ -32,7 +32,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		who, ok := owner(Address(c))
+		who, ok := networkOf(Address(c))
 		if !ok || l.watched != nil && !l.watched(c) {
 			return c, nil
 		}
@@ -48,7 +48,7 @@ func (g *Guard) enter(who netip.Prefix) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch most := g.config.MaxConnections; {
-	case g.bans.hold(who, g.config.Now()):
+	case g.bans.has(who, g.config.Now()):
 		g.stats.Refused++
 		return false
 	case most > 0 && g.open[who] >= most:
@@ -60,7 +60,7 @@ func (g *Guard) enter(who netip.Prefix) bool {
 	return true
 }
 
-// leave undoes enter.
+// leave stops counting a connection.
 func (g *Guard) leave(who netip.Prefix) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -98,7 +98,7 @@ func (c *conn) CloseWrite() error {
 	return errors.ErrUnsupported
 }
 
-// ClientName returns the name that the client has proven, or "".
+// ClientName returns the name in the client's verified certificate, or "".
 func (c *conn) ClientName() string {
 	if named, ok := c.Conn.(interface{ ClientName() string }); ok {
 		return named.ClientName()

@@ -8,10 +8,10 @@ import (
 const (
 	// window is how long an offence counts.
 	window = time.Minute
-	// size of one of the two generations of offences
+	// generation is the number of addresses in each of the two generations of offences.
 	generation = 1 << 15
-	// maximum number of banned addresses
-	mostBans = 1 << 16
+	// maxBans limits the banned addresses.
+	maxBans = 1 << 16
 )
 
 // offences counts the offences of addresses. It has two generations: when the young one is full, it replaces the old
@@ -54,28 +54,28 @@ type bans struct {
 
 // add bans an address that is not banned. If there are too many bans, the oldest one ends.
 func (b *bans) add(who netip.Prefix, now, until time.Time) {
-	b.end(now)
-	if len(b.order) >= mostBans {
+	b.expire(now)
+	if len(b.order) >= maxBans {
 		b.drop(1)
 	}
 	b.until[who] = until
 	b.order = append(b.order, who)
 }
 
-func (b *bans) hold(who netip.Prefix, now time.Time) bool {
-	b.end(now)
+func (b *bans) has(who netip.Prefix, now time.Time) bool {
+	b.expire(now)
 	_, banned := b.until[who]
 	return banned
 }
 
-// number returns the number of bans.
-func (b *bans) number(now time.Time) int {
-	b.end(now)
+// len returns the number of bans in force.
+func (b *bans) len(now time.Time) int {
+	b.expire(now)
 	return len(b.order)
 }
 
-// end drops expired bans.
-func (b *bans) end(now time.Time) {
+// expire drops expired bans.
+func (b *bans) expire(now time.Time) {
 	over := 0
 	for over < len(b.order) && !b.until[b.order[over]].After(now) {
 		over++

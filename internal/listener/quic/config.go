@@ -16,8 +16,8 @@ const Protocol = "mqtt"
 // more ends the connection (STREAM_LIMIT_ERROR, RFC 9000 §4.6).
 const maxStreams = 8
 
-// Receive windows in bytes. They start small, so that many clients from which nobody reads cannot fill the memory, and
-// grow for clients that are read fast.
+// Receive windows in bytes. They start small, so that many paused clients cannot fill the memory, and grow when the broker reads
+// fast.
 const (
 	firstWindow = 32 << 10
 	maxWindow   = 1 << 20
@@ -34,7 +34,7 @@ const smallestPacket = 1200
 type Config struct {
 	// TLS has the server's certificate; required. Its ALPN protocols are ignored, and only TLS 1.3 is used.
 	TLS *tls.Config
-	// ClientName returns the name that the client's certificate has proven, or "". Nil: no client has one.
+	// ClientName returns the name in the client's verified certificate, or "". If it is nil, no client has a name.
 	ClientName func(tls.ConnectionState) string
 	// HandshakeTimeout limits the handshake, and then the wait for the stream. Default 10 s.
 	HandshakeTimeout time.Duration
@@ -43,8 +43,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// MaxHandshakes limits the connections without a stream. More are refused (CONNECTION_REFUSED). Default 4,096.
 	MaxHandshakes int
-	// ValidateFrom is the number of such connections from which new ones must prove their address (RFC 9000 §8.1.2).
-	// That costs a round trip, but stops forged addresses. Default 128.
+	// ValidateFrom is the number of connections without a stream from which new ones must prove their address (RFC 9000 §8.1.2). That
+	// costs a round trip, but stops forged addresses. Default 128.
 	ValidateFrom int
 	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3); nil: it
 	// cannot.
@@ -73,7 +73,7 @@ func orDefault[T int | time.Duration](field *T, value T) {
 	}
 }
 
-// quic returns the configuration for quic-go, which allows a handshake twice the idle time.
+// quic returns the configuration for quic-go. That allows twice HandshakeIdleTimeout for a whole handshake.
 func (c *Config) quic() *quic.Config {
 	return &quic.Config{
 		InitialPacketSize:              smallestPacket,

@@ -10,11 +10,11 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// How long a connection stays open after CloseWrite and Close, unless the client ends it: the last data may still have
+// The bounds of how long a connection stays open after CloseWrite and Close, unless the client ends it. The last data may still have
 // to be sent again.
 const (
-	leastLastWords = 250 * time.Millisecond
-	mostLastWords  = 2 * time.Second
+	minLinger = 250 * time.Millisecond
+	maxLinger = 2 * time.Second
 )
 
 // maxAckDelay is how long a client may delay an acknowledgement (RFC 9000 §18.2).
@@ -22,10 +22,10 @@ const maxAckDelay = 25 * time.Millisecond
 
 // Conn is the only stream of a QUIC connection, as a net.Conn.
 type Conn struct {
-	conn   *quic.Conn
-	stream *quic.Stream
-	name   string
-	said   atomic.Bool // CloseWrite was called
+	conn        *quic.Conn
+	stream      *quic.Stream
+	name        string
+	writeClosed atomic.Bool // CloseWrite was called
 }
 
 // Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or the connection.
@@ -43,34 +43,34 @@ func (c *Conn) Write(p []byte) (int, error) { return c.stream.Write(p) }
 
 // CloseWrite closes the sending side. It must not be called during a Write.
 func (c *Conn) CloseWrite() error {
-	c.said.Store(true)
+	c.writeClosed.Store(true)
 	return c.stream.Close()
 }
 
 // Close implements net.Conn. It ends the connection at once, and written data may be lost; but after CloseWrite it
 // gives the client some time to receive it.
 func (c *Conn) Close() error {
-	if !c.said.Load() {
+	if !c.writeClosed.Load() {
 		return c.hangUp()
 	}
 	c.stream.CancelRead(codeNormal)
 	if c.conn.Context().Err() == nil {
-		time.AfterFunc(c.lastWords(), func() { _ = c.hangUp() })
+		time.AfterFunc(c.linger(), func() { _ = c.hangUp() })
 	}
 	return nil
 }
 
-// lastWords returns how long to stay open. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which
-// doubles each time, so this allows for three losses in a row.
-func (c *Conn) lastWords() time.Duration {
+// linger returns how long to stay open after Close. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which doubles
+// each time, so this allows for three losses in a row.
+func (c *Conn) linger() time.Duration {
 	path := c.conn.ConnectionStats()
 	probe := path.SmoothedRTT + 4*path.MeanDeviation + maxAckDelay
-	return min(max(8*probe, leastLastWords), mostLastWords)
+	return min(max(8*probe, minLinger), maxLinger)
 }
 
 func (c *Conn) hangUp() error { return c.conn.CloseWithError(codeNormal, "") }
 
-// ClientName returns the name that the client's certificate has proven, or "".
+// ClientName returns the name in the client's verified certificate, or "".
 func (c *Conn) ClientName() string { return c.name }
 
 // LocalAddr implements net.Conn.

@@ -59,11 +59,10 @@ func clientTLS(c *tls.Config, addr string) *tls.Config {
 	return c
 }
 
-// Close implements net.Conn. It gives the server, which closes the connection when the stream ends, some time to read what was
-// written.
+// Close waits a short time for the server to read the rest and close the connection, and then closes it itself.
 func (c *clientConn) Close() error {
 	_ = c.CloseWrite()
-	timeout := time.NewTimer(mostLastWords)
+	timeout := time.NewTimer(maxLinger)
 	defer timeout.Stop()
 	select {
 	case <-c.conn.Context().Done():

@@ -100,7 +100,7 @@ func (l *Listener) transport() *quic.Transport {
 	}
 }
 
-// awaitConnections waits until all connections have ended, but no longer than mostLastWords after ctx ends.
+// awaitConnections waits until all connections have ended, but no longer than maxLinger after ctx ends.
 func (l *Listener) awaitConnections(ctx context.Context) {
 	ended := make(chan struct{})
 	go func() {
@@ -112,7 +112,7 @@ func (l *Listener) awaitConnections(ctx context.Context) {
 		return
 	case <-ctx.Done():
 	}
-	timeout := time.NewTimer(mostLastWords)
+	timeout := time.NewTimer(maxLinger)
 	defer timeout.Stop()
 	select {
 	case <-ended:
@@ -124,7 +124,7 @@ func (l *Listener) awaitConnections(ctx context.Context) {
 func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.accepted:
-		giveBack(conn.conn)
+		stopCounting(conn.conn)
 		return conn, nil
 	case <-l.quit.Done():
 		return nil, net.ErrClosed
@@ -148,7 +148,7 @@ func (l *Listener) Close() error {
 // Addr implements net.Listener.
 func (l *Listener) Addr() net.Addr { return l.socket.LocalAddr() }
 
-// Stats returns what the listener has counted.
+// Stats returns the counters.
 func (l *Listener) Stats() Stats {
 	return Stats{
 		Waiting:        int(l.waiting.Load()),

@@ -17,10 +17,11 @@ const (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many handshakes")
 
-// placeKey is the context key of the function that releases a connection's place.
-type placeKey struct{}
+// releaseKey is the context key of the function that stops counting a connection as waiting.
+type releaseKey struct{}
 
-// admit gives a new connection a place among those without a stream. The context lasts as long as the connection.
+// admit counts a new connection as waiting for its stream, or refuses it if too many wait. The context lasts as long as the
+// connection.
 func (l *Listener) admit(ctx context.Context, _ *quic.ClientInfo) (context.Context, error) {
 	waiting := l.waiting.Add(1)
 	if waiting > int64(l.config.MaxHandshakes) {
@@ -31,7 +32,7 @@ func (l *Listener) admit(ctx context.Context, _ *quic.ClientInfo) (context.Conte
 	leave := sync.OnceFunc(func() { l.waiting.Add(-1) })
 	context.AfterFunc(ctx, leave)
 	l.expect(waiting)
-	return context.WithValue(ctx, placeKey{}, leave), nil
+	return context.WithValue(ctx, releaseKey{}, leave), nil
 }
 
 // serve waits for the connection's stream, and then refuses others until the connection ends.
@@ -72,5 +73,5 @@ func (l *Listener) handOver(conn *quic.Conn) error {
 	return nil
 }
 
-// giveBack releases the connection's place.
-func giveBack(conn *quic.Conn) { conn.Context().Value(placeKey{}).(func())() }
+// stopCounting stops counting a connection as waiting.
+func stopCounting(conn *quic.Conn) { conn.Context().Value(releaseKey{}).(func())() }

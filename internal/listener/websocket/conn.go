@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// bytes; at least the longest MQTT packet
+	// readLimit limits a message in bytes. The longest MQTT packet fits.
 	readLimit = 256<<20 + 5
-	// limit for writing a close frame
+	// closeTimeout limits the time for writing a close frame.
 	closeTimeout = time.Second
 )
 
@@ -30,9 +30,9 @@ type Conn struct {
 	ws *websocket.Conn
 
 	// Used by the reader:
-	message io.Reader // being read; nil: none
-	failed  error     // returned by all further Reads
-	over    bool      // CloseWrite was called
+	message     io.Reader // being read; nil: none
+	failed      error     // returned by all further Reads
+	writeClosed bool      // CloseWrite was called
 }
 
 func newConn(ws *websocket.Conn, s *socket) *Conn {
@@ -43,7 +43,7 @@ func newConn(ws *websocket.Conn, s *socket) *Conn {
 // Read implements net.Conn. It returns io.EOF when the client has closed the connection, with or without a close frame.
 // A text message ends the connection for good [MQTT-6.0.0-1].
 func (c *Conn) Read(p []byte) (int, error) {
-	if c.over {
+	if c.writeClosed {
 		return c.socket.Read(p)
 	}
 	for c.failed == nil {
@@ -51,7 +51,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		if n > 0 {
 			return n, nil
 		}
-		if c.failed = plain(err); c.failed == nil && len(p) == 0 {
+		if c.failed = netError(err); c.failed == nil && len(p) == 0 {
 			return 0, nil
 		}
 	}
@@ -66,7 +66,7 @@ func (c *Conn) readMessage(p []byte) (int, error) {
 			return 0, err
 		}
 		if kind != websocket.BinaryMessage {
-			c.sayClose(websocket.CloseUnsupportedData)
+			c.sendClose(websocket.CloseUnsupportedData)
 			return 0, errNotBinary
 		}
 		c.message = message
@@ -78,8 +78,8 @@ func (c *Conn) readMessage(p []byte) (int, error) {
 	return n, err
 }
 
-// plain converts an error to what other connections return.
-func plain(err error) error {
+// netError converts a WebSocket error to the error that other connections return.
+func netError(err error) error {
 	var closed *websocket.CloseError
 	var network net.Error
 	switch {
@@ -94,25 +94,24 @@ func plain(err error) error {
 // Write implements net.Conn. Each call sends one binary message.
 func (c *Conn) Write(p []byte) (int, error) {
 	if err := c.ws.WriteMessage(websocket.BinaryMessage, p); err != nil {
-		return 0, plain(err)
+		return 0, netError(err)
 	}
 	return len(p), nil
 }
 
-// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return raw data, to be
-// discarded, until the client has closed its side: an expired deadline, which may have been the reason for closing,
-// ends the reading of messages for good.
+// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return raw frames for the caller to
+// discard, until the client has closed its side. They bypass gorilla/websocket, which reads nothing more once a deadline has expired.
 func (c *Conn) CloseWrite() error {
-	c.over = true
-	c.sayClose(websocket.CloseNormalClosure)
+	c.writeClosed = true
+	c.sendClose(websocket.CloseNormalClosure)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
 	return nil
 }
 
-// sayClose sends a close frame, unless one was sent. If that fails, the connection is broken anyway.
-func (c *Conn) sayClose(code int) {
+// sendClose sends a close frame, unless one was sent. If that fails, the connection is broken anyway.
+func (c *Conn) sendClose(code int) {
 	message := websocket.FormatCloseMessage(code, "")
 	_ = c.ws.WriteControl(websocket.CloseMessage, message, time.Now().Add(closeTimeout))
 }
@@ -125,8 +124,8 @@ func (c *Conn) SetDeadline(t time.Time) error {
 // SetWriteDeadline implements net.Conn. It also applies to a Write in progress.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.keepWriteDeadline(t) }
 
-// socket is the connection below a Conn, as seen by gorilla/websocket. That sets its own deadline for control frames,
-// such as a pong, and clears it before data frames; then the deadline of the Conn must apply again.
+// socket is the connection below a Conn, which gorilla/websocket uses. That library sets its own deadline for control frames, such as
+// a pong, and clears it before data frames. The socket then restores the deadline of the Conn.
 type socket struct {
 	net.Conn
 	client net.Addr // the client's address according to a trusted proxy; nil: that of Conn
@@ -163,7 +162,7 @@ func (s *socket) keepWriteDeadline(t time.Time) error {
 	return s.Conn.SetWriteDeadline(t)
 }
 
-// hijacker puts a socket below the WebSocket that replaces an HTTP connection.
+// hijacker wraps the connection in a socket when gorilla/websocket takes it over from net/http.
 type hijacker struct {
 	http.ResponseWriter
 	client net.Addr

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// clientAddr returns a request's origin, without a port, if trusted proxies report it by X-Forwarded-For; else nil.
-// Each proxy appends its client, so entries are trusted from the end, as long as trusted proxies wrote them: the others
-// may be forged.
+// clientAddr returns the client's address, without a port, that trusted proxies report in X-Forwarded-For, or nil. Each proxy appends
+// the address of its own client. So the list is read from the end, up to the first address that is not a trusted proxy. Earlier
+// entries may be forged.
 func (l *Listener) clientAddr(r *http.Request) net.Addr {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !l.trusts(client.Addr()) {

@@ -1,8 +1,8 @@
 // Package websocket accepts MQTT over WebSockets [MQTT-6.0.0-1]. Its Listener answers handshakes on the connections of
 // another listener, TCP or TLS, and returns each WebSocket as a net.Conn.
 //
-// All paths are accepted. A client must offer the subprotocol "mqtt", or "mqttv3.1" as some old ones do. A plain GET is
-// answered 200, for health checks, unless Config.Silent.
+// All paths are accepted. A client must offer the subprotocol "mqtt", or "mqttv3.1" as some old ones do. A plain GET is answered 200,
+// for health checks, unless Config.Silent returns true.
 //
 // # Concurrency
 //
@@ -75,7 +75,7 @@ func (l *Listener) Stats() Stats {
 	return Stats{Waiting: int(l.waiting.Load()), Refused: l.refused.Load()}
 }
 
-// New returns a listener for the connections of inner, which it takes over. Clients are served once Run is called.
+// New returns a listener for the connections of inner. Closing it closes inner. Clients are served once Run is called.
 func New(inner net.Listener, config Config) *Listener {
 	if config.HandshakeTimeout == 0 {
 		config.HandshakeTimeout = 10 * time.Second
@@ -87,7 +87,7 @@ func New(inner net.Listener, config Config) *Listener {
 		config.Silent = func() bool { return false }
 	}
 	l := &Listener{inner: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn), closed: make(chan struct{})}
-	l.upgrader = websocket.Upgrader{CheckOrigin: l.welcome, HandshakeTimeout: config.HandshakeTimeout}
+	l.upgrader = websocket.Upgrader{CheckOrigin: l.allowsOrigin, HandshakeTimeout: config.HandshakeTimeout}
 	l.server = http.Server{
 		Handler:        l,
 		ReadTimeout:    config.HandshakeTimeout,
@@ -149,8 +149,8 @@ func (l *Listener) isClosed() bool {
 	}
 }
 
-// track counts the connections that are not upgraded yet, and the goroutines of server. Serve reports new connections
-// itself, so none follows after it has returned.
+// track counts the connections that are not upgraded yet, and the goroutines of server. Serve reports new connections on its own
+// goroutine, so none is reported after it has returned.
 func (l *Listener) track(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -212,8 +212,8 @@ func (l *Listener) upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error
 	return newConn(conn, h.socket), nil
 }
 
-// welcome reports whether a request's origin is allowed.
-func (l *Listener) welcome(r *http.Request) bool {
+// allowsOrigin reports whether a request's origin is allowed.
+func (l *Listener) allowsOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return len(l.config.Origins) == 0 || origin == "" ||
 		slices.ContainsFunc(l.config.Origins, func(o string) bool { return strings.EqualFold(o, origin) })

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// mutedListener is a listener of mutedConns.
+// mutedListener wraps each accepted connection in a mutedConn.
 type mutedListener struct {
 	net.Listener
 	silent func() bool
@@ -21,8 +21,7 @@ func (l mutedListener) Accept() (net.Conn, error) {
 	return &mutedConn{Conn: conn, silent: l.silent}, nil
 }
 
-// mutedConn is a connection that, if it is to be silent, discards responses before the upgrade, including those of
-// net/http itself.
+// mutedConn discards all responses before the upgrade, including those of net/http itself, while silent returns true.
 type mutedConn struct {
 	net.Conn
 	silent   func() bool

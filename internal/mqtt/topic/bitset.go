@@ -38,15 +38,15 @@ func (b bitset) each(f func(int)) {
 	}
 }
 
-// members is a set of small numbers: a list, or a bitset if that is not much larger. So its size depends on how many
-// numbers there are, not on their values.
-type members struct {
+// numberSet is a set of small numbers: a list, or a bitset if that is not much larger. So its size depends on how many numbers there
+// are, not on their values.
+type numberSet struct {
 	few  []int  // unordered
 	many bitset // instead of few
 	size int
 }
 
-func (m *members) add(i int) {
+func (m *numberSet) add(i int) {
 	m.size++
 	switch {
 	case m.many == nil:
@@ -61,7 +61,7 @@ func (m *members) add(i int) {
 }
 
 // remove removes a number, which must be in the set.
-func (m *members) remove(i int) {
+func (m *numberSet) remove(i int) {
 	m.size--
 	if m.many != nil {
 		if m.many.remove(i); len(m.many) > 2*m.size {
@@ -77,7 +77,7 @@ func (m *members) remove(i int) {
 }
 
 // pack converts a list to a bitset once that is no larger. It checks only when the list has doubled.
-func (m *members) pack() {
+func (m *numberSet) pack() {
 	if m.size < 16 || m.size&(m.size-1) != 0 || slices.Max(m.few)/64 >= m.size {
 		return
 	}
@@ -88,13 +88,13 @@ func (m *members) pack() {
 }
 
 // unpack converts a bitset to a list.
-func (m *members) unpack() {
+func (m *numberSet) unpack() {
 	few := make([]int, 0, m.size+1)
 	m.many.each(func(i int) { few = append(few, i) })
 	m.few, m.many = few, nil
 }
 
-// include adds the intersection of the others. b must be at least as long as left.
+// include adds the numbers that are in both left and other. b must be at least as long as left.
 func (b bitset) include(left, other bitset) {
 	for i := range min(len(left), len(other)) {
 		b[i] |= left[i] & other[i]

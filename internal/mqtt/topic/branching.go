@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// A filter with no more levels and wildcards than these is always in the tree. A name visits at most 3,213 nodes
-// for such filters with +, however many there are: one for each way to put at most plusLevels wildcards into the
-// beginnings of branchLevels levels.
+// A filter with at most branchLevels levels and plusLevels wildcards + is always stored in the tree. However many such filters there
+// are, matching a name visits at most 3,213 nodes: one for each way to put up to plusLevels wildcards into a prefix of up to
+// branchLevels levels.
 const (
 	branchLevels = 16
 	plusLevels   = 3
@@ -20,11 +20,11 @@ func branches(filter string) bool {
 	return plus > plusLevels || plus > 0 && strings.Count(filter, "/") >= branchLevels
 }
 
-// branching holds the filters for whose shapes the tree has no room.
+// branching holds the filters that would exceed maxShapes in the tree.
 //
-// For each position and each level that some filter has there, a bitmap says which filters have it. So 64 filters
-// at a time are compared with a level of a name. (Lakshman and Stiliadis classify packets in this way, "High-speed
-// policy-based packet forwarding using efficient multi-dimensional range matching", SIGCOMM 1998.)
+// For each depth, and each level that occurs at that depth, a bitmap says which filters have it. So 64 filters at a time are compared
+// with a level of a name. (Lakshman and Stiliadis classify packets in this way, "High-speed policy-based packet forwarding using
+// efficient multi-dimensional range matching", SIGCOMM 1998.)
 //
 // Its zero value is empty and ready.
 type branching[K comparable, V any] struct {
@@ -37,13 +37,12 @@ type branching[K comparable, V any] struct {
 	keep        []int  // buffer of match
 }
 
-// column says which filters have which level at one position. A filter is in one of its sets at each position up to its
-// end.
+// column says which filters have which level at one depth. At each depth up to its end, a filter is in exactly one of the sets.
 type column struct {
-	exact map[string]*members // by level
-	plus  bitset              // filters with + here
-	all   bitset              // filters with # here
-	end   bitset              // filters that ended at the position before
+	exact map[string]*numberSet // by level
+	plus  bitset                // filters with + here
+	all   bitset                // filters with # here
+	end   bitset                // filters whose last level is at the previous depth
 }
 
 func (b *branching[K, V]) has(filter string) bool {
@@ -94,8 +93,8 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 	return true
 }
 
-// each calls at with the column of each level of a filter, and then ends with the following one, unless the filter ends
-// with #.
+// each calls at for each level of a filter, with the column of that depth. Unless the filter ends with #, it then calls ends with the
+// next column.
 func (b *branching[K, V]) each(filter string, at func(*column, string), ends func(*column)) {
 	i := 0
 	for level := range strings.SplitSeq(filter, "/") {
@@ -107,7 +106,7 @@ func (b *branching[K, V]) each(filter string, at func(*column, string), ends fun
 	}
 }
 
-// column returns the column of a position, and creates it if it is the next one.
+// column returns the column of a depth, and creates it if it is the next one.
 func (b *branching[K, V]) column(i int) *column {
 	if i == len(b.columns) {
 		b.columns = append(b.columns, column{})
@@ -125,9 +124,9 @@ func (c *column) add(level string, number int) {
 		m := c.exact[level]
 		if m == nil {
 			if c.exact == nil {
-				c.exact = map[string]*members{}
+				c.exact = map[string]*numberSet{}
 			}
-			m = &members{}
+			m = &numberSet{}
 			c.exact[strings.Clone(level)] = m // a substring would keep the whole filter in memory
 		}
 		m.add(number)

@@ -26,21 +26,21 @@ const maxChunk = 512
 // Len returns the number of names.
 func (n *Names[V]) Len() int { return n.size }
 
-// place is the position of a name: chunks[chunk][at]. It is past the end if chunk is len(chunks).
-type place struct{ chunk, at int }
+// cursor points to the name at chunks[chunk][at]. It is past the end if chunk is len(chunks).
+type cursor struct{ chunk, at int }
 
-// find returns the place of the first name that is not less than the given one, and whether they are equal.
-func (n *Names[V]) find(name string) (place, bool) {
+// find returns a cursor to the first name that is not less than the given one, and whether they are equal.
+func (n *Names[V]) find(name string) (cursor, bool) {
 	c, _ := slices.BinarySearchFunc(n.chunks, name, func(chunk []named[V], name string) int {
 		return strings.Compare(chunk[len(chunk)-1].name, name)
 	})
 	if c == len(n.chunks) {
-		return place{chunk: c}, false
+		return cursor{chunk: c}, false
 	}
 	at, found := slices.BinarySearchFunc(n.chunks[c], name, func(e named[V], name string) int {
 		return strings.Compare(e.name, name)
 	})
-	return place{c, at}, found
+	return cursor{c, at}, found
 }
 
 // Get returns the value of a name, and whether it exists.
@@ -85,7 +85,7 @@ func (n *Names[V]) Set(name string, value V) bool {
 		n.chunks = [][]named[V]{nil}
 	}
 	if p.chunk == len(n.chunks) {
-		p = place{p.chunk - 1, len(n.chunks[p.chunk-1])}
+		p = cursor{p.chunk - 1, len(n.chunks[p.chunk-1])}
 	}
 	chunk := slices.Insert(n.chunks[p.chunk], p.at, named[V]{name, value})
 	n.chunks[p.chunk] = chunk
@@ -130,8 +130,8 @@ func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool
 	n.MatchSome(filter, after, &steps, f)
 }
 
-// MatchSome is Match with a limit on the names that it examines, which it takes from steps. It returns the name to
-// continue from, and whether there may be more.
+// MatchSome matches names like Match, but examines at most *steps of them, and subtracts their number from *steps. It returns the
+// name to continue from, and whether there may be more.
 func (n *Names[V]) MatchSome(filter, after string, steps *int, f func(name string, value V) bool) (last string, more bool) {
 	p, found := n.find(after)
 	if found {
@@ -174,7 +174,7 @@ func (n *Names[V]) All() iter.Seq2[string, V] {
 }
 
 // entry returns the entry at p, or nil past the end. It moves p to the next chunk if necessary.
-func (n *Names[V]) entry(p *place) *named[V] {
+func (n *Names[V]) entry(p *cursor) *named[V] {
 	if p.chunk < len(n.chunks) && p.at == len(n.chunks[p.chunk]) {
 		p.chunk, p.at = p.chunk+1, 0
 	}

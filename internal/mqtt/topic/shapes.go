@@ -2,8 +2,8 @@ package topic
 
 import "strings"
 
-// A shape says which levels of a filter are +: a leading 1, then one bit for each level. So s>>1 is the shape of the filter
-// without its last level. Of all filters' beginnings with the same shape, only one can match a name, so a name visits at most as
+// A shape says which levels of a filter are +: a leading 1, then one bit for each level. So s>>1 is the shape of the filter without
+// its last level. Of all filter prefixes with the same shape, only one can match a given name. So matching a name visits at most as
 // many nodes of the tree as there are shapes.
 type shape uint64
 
@@ -24,8 +24,8 @@ func shapeOf(filter string) shape {
 	return s
 }
 
-// shapes holds the shapes of the tree's filters with many wildcards, and of their beginnings. It counts for each the
-// subscriptions that have it and the shapes that extend it by one level.
+// shapes holds the shapes of the tree's filters with many wildcards, and the shapes of their prefixes. The value is a reference
+// count: the subscriptions with that shape, plus the shapes that extend it by one level.
 type shapes map[shape]int
 
 // admits reports whether there is room for a shape.

@@ -8,7 +8,7 @@ const (
 	QueuePrefix  = "$queue/" // of a subscription to a queue
 )
 
-// Other prefixes that the broker has for itself.
+// Other prefixes that the broker reserves.
 const (
 	ProgramPrefix = "$foxmq/"        // of the topics and client IDs of programs that embed a node
 	ReceiptPrefix = "$SYS/receipts/" // of a request for a receipt
@@ -20,7 +20,7 @@ func IsSystem(s string) bool { return s == "$SYS" || strings.HasPrefix(s, "$SYS/
 // BridgeState returns the only topic below $SYS to which a client may publish. Mosquitto's bridges say there whether they are connected.
 func BridgeState(client string) string { return "$SYS/broker/connection/" + client + "/state" }
 
-// DeadSuffix turns the name of a queue into that of its dead letters.
+// DeadSuffix is appended to a queue's name to get the name of its dead-letter queue.
 const DeadSuffix = ".dead"
 
 // MaxQueueName is the maximum length of a queue's name in bytes.

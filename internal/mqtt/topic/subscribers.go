@@ -54,7 +54,7 @@ func (s *subscribers[K, V]) set(key K, value V) bool {
 	return true
 }
 
-// remove removes a key, whose place the last one takes, and reports whether it existed.
+// remove removes a key, and reports whether it existed. The last key of the list fills the gap.
 func (s *subscribers[K, V]) remove(key K) bool {
 	i := s.find(key)
 	if i < 0 {

@@ -2,8 +2,8 @@ package topic
 
 import "strings"
 
-// The bytes after / and $, and the one that turns a string into the next one. All strings that begin with "a/" are
-// between "a/" and "a0".
+// Bounds in the sort order: the byte after /, the byte after $, and the suffix that turns a string into the next greater one. For
+// example, all strings that begin with "a/" are between "a/" and "a0".
 const (
 	afterSlash  = "0"
 	afterDollar = "%"
@@ -51,8 +51,8 @@ func levelEnd(name string, start int) int {
 	return len(name)
 }
 
-// mismatch returns the successor if the filter has the level want, with or without more behind it, and name has another
-// level at start. Matching strings with the same levels before have want there.
+// mismatch returns the successor for a name whose level at start is not the filter's level want. The argument more says whether the
+// filter continues after want.
 func mismatch(name string, start, plus int, want string, more bool) (string, bool) {
 	if exact := name[:start] + want; exact > name {
 		return exact, true
@@ -65,8 +65,7 @@ func mismatch(name string, start, plus int, want string, more bool) (string, boo
 	return skip(name, plus)
 }
 
-// skip returns the successor if no string from name on matches that has the same levels up to plus, the end of the
-// level compared with the last +.
+// skip returns the successor when no further match shares name[:plus], which ends with the level that was compared with the last +.
 func skip(name string, plus int) (string, bool) {
 	if plus < 0 {
 		return "", false

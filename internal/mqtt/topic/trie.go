@@ -73,7 +73,8 @@ func head(s string) (level, rest string) {
 	return s[:end], s[end:]
 }
 
-// next returns the child of n for a level and as much of the rest as leads to a node, and creates it if necessary.
+// next descends from n to the child for a level, and returns it with the part of rest that remains below it. It creates or splits a
+// node if necessary.
 func (n *node[K, V]) next(level, rest string) (*node[K, V], string) {
 	child := n.child(level)
 	if child == nil {
@@ -174,13 +175,13 @@ func (n *node[K, V]) remove(filter string, key K) bool {
 		removed = child.remove(rest[1:], key)
 	}
 	if removed && child.here.len() == 0 && child.below.len() == 0 {
-		n.tidy(level, child)
+		n.prune(level, child)
 	}
 	return removed
 }
 
-// tidy removes a child at which no filter ends, unless filters diverge there.
-func (n *node[K, V]) tidy(level string, child *node[K, V]) {
+// prune removes a child at which no filter ends, unless filters diverge there.
+func (n *node[K, V]) prune(level string, child *node[K, V]) {
 	switch {
 	case child.plus == nil && child.exact == nil:
 		n.set(level, nil)

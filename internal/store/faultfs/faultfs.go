@@ -1,10 +1,10 @@
 // Package faultfs is an in-memory file system that loses power, fills up and fails on demand, for tests and the
 // simulator.
 //
-// It keeps what a process sees apart from what is on disk: data gets there when the file is synced, names when their
-// directory is. After a power loss each file keeps none, all, a torn beginning, or any sectors of its unsynced data,
-// and each directory any of its changed names. A failed sync loses data in the same way, and a later successful one
-// does not restore it, as on Linux. Directories themselves are never lost. All of it is determined by a seed.
+// It keeps what a process sees apart from what is on disk: data gets there when the file is synced, names when their directory is.
+// After a power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each directory keeps any
+// of its changed names. A failed sync loses data in the same way, and a later successful one does not restore it, as on Linux.
+// Directories themselves are never lost. All of it is determined by a seed.
 //
 // # Concurrency
 //
@@ -169,7 +169,7 @@ func (f *FS) reset() {
 	f.off, f.cutAt, f.hook, f.capacity = false, 0, nil, -1
 }
 
-// Clone returns a copy, as a backup of the directories would, without faults.
+// Clone returns a copy of all files as a process sees them, like a backup. The copy has no faults.
 func (f *FS) Clone(seed uint64) *FS {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,12 +14,12 @@ type file struct {
 	fs       *FS
 	name     string
 	node     *inode
-	life     int // in which it was opened
+	life     int // FS.life when the file was opened
 	writable bool
 	closed   bool // guarded by fs.mu
 }
 
-// begin starts an operation, as FS.begin does.
+// begin starts an operation on the file. Without an error it returns with fs.mu held.
 func (f *file) begin(kind Kind) (cut bool, err error) {
 	cut, err = f.fs.begin(kind, f.name)
 	if err != nil {

@@ -32,26 +32,26 @@ func (m move) in(dir string) bool {
 type loss int
 
 const (
-	allOfIt loss = iota
-	nothing
-	someEnd
-	anyPart
-	losses
+	loseAll loss = iota
+	loseNothing
+	loseEnd
+	loseRandom
+	lossKinds
 )
 
 // kept decides which of n changes survive.
 func (l loss) kept(rng *rand.Rand, n int) func(i int) bool {
 	end := 0
-	if l == someEnd {
+	if l == loseEnd {
 		end = rng.IntN(n + 1)
 	}
 	return func(i int) bool {
 		switch l {
-		case nothing:
+		case loseNothing:
 			return true
-		case someEnd:
+		case loseEnd:
 			return i < end
-		case anyPart:
+		case loseRandom:
 			return rng.IntN(2) == 0
 		}
 		return false
@@ -60,7 +60,7 @@ func (l loss) kept(rng *rand.Rand, n int) func(i int) bool {
 
 // loseNames decides which changes of names survive.
 func (f *FS) loseNames() {
-	kept := loss(f.rng.IntN(int(losses))).kept(f.rng, len(f.moves))
+	kept := loss(f.rng.IntN(int(lossKinds))).kept(f.rng, len(f.moves))
 	for i, m := range f.moves {
 		if kept(i) {
 			m.apply(f.disk)
@@ -71,10 +71,10 @@ func (f *FS) loseNames() {
 
 // inode is a file. Its slices may share arrays, so data is copied before it is changed, except for appending.
 type inode struct {
-	data   []byte   // as a process sees it
-	disk   []byte   // as it would be if all changes were lost
-	dirty  []change // since the last sync
-	parted bool     // a failed sync lost something that the process still sees
+	data     []byte   // as a process sees it
+	disk     []byte   // as it would be if all changes were lost
+	dirty    []change // since the last sync
+	diverged bool     // data and disk differ, because a failed sync lost something
 }
 
 // change is a write, or a truncation if data is nil.
@@ -116,7 +116,7 @@ func (i *inode) write(at int64, data []byte) {
 
 // sync puts all changes on disk.
 func (i *inode) sync() {
-	if !i.parted {
+	if !i.diverged {
 		i.disk, i.dirty = slices.Clip(i.data), nil
 		return
 	}
@@ -127,25 +127,25 @@ func (i *inode) sync() {
 }
 
 // restart makes the process see what is on disk.
-func (i *inode) restart() { i.data, i.parted = slices.Clip(i.disk), false }
+func (i *inode) restart() { i.data, i.diverged = slices.Clip(i.disk), false }
 
 // lose puts the surviving changes on disk. The process still sees all of them.
 func (i *inode) lose(rng *rand.Rand) {
 	if len(i.dirty) == 0 {
 		return
 	}
-	i.parted = true
-	how := loss(rng.IntN(int(losses)))
+	i.diverged = true
+	how := loss(rng.IntN(int(lossKinds)))
 	kept := how.kept(rng, len(i.dirty))
 	for n, c := range i.dirty {
 		switch {
 		case kept(n):
-			if c.data != nil && how == anyPart {
+			if c.data != nil && how == loseRandom {
 				i.scatter(c, rng)
 			} else {
 				i.disk = c.apply(i.disk)
 			}
-		case how == someEnd:
+		case how == loseEnd:
 			i.tear(c, rng)
 			i.dirty = nil
 			return

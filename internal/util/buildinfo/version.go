@@ -1,4 +1,4 @@
-// Package buildinfo knows the version of the program.
+// Package buildinfo reports the version of the program.
 package buildinfo
 
 import (
@@ -8,10 +8,10 @@ import (
 
 const module = "github.com/foxmq/foxmq"
 
-// Stamped is what the linker wrote into the command, if anything. It is set before anybody asks.
+// Stamped is the version that the linker set for the command, or "". It is set before the first call of Version.
 var Stamped string
 
-// Version returns the version: the stamped one, or that of the module which the program was built from.
+// Version returns the stamped version, or else the version of the FoxMQ module that the program was built from.
 func Version() string {
 	if Stamped != "" {
 		return Stamped

@@ -49,8 +49,8 @@ func decodeAnchor(content string) (a anchor, err error) {
 	return a, nil
 }
 
-// due returns what the time should be according to the file. An invalid file is ignored.
-func (c *Config) due(now Moment) (time int64, ok bool) {
+// timeFromFile returns the present time according to the clock file. An invalid file is ignored.
+func (c *Config) timeFromFile(now Moment) (time int64, ok bool) {
 	if c.Dir == "" {
 		return 0, false
 	}
@@ -72,7 +72,7 @@ func (c *Config) due(now Moment) (time int64, ok bool) {
 // write writes the file, unless none is configured or the machine does not report its uptime.
 func (c *Clock) write() {
 	c.mu.Lock()
-	a := c.then
+	a := c.anchor
 	c.mu.Unlock()
 	if c.cfg.Dir == "" || a.boot == "" {
 		return

@@ -15,9 +15,9 @@
 // median, so it never overtakes the fastest correct clock. A faulty member can neither pull the others ahead nor hold
 // them back.
 //
-// Where the median would not rise, each transaction adds a microsecond. More than a million transactions a second, which
-// a faulty member can produce from nothing, therefore push the cluster's time ahead of all clocks, and these follow. If
-// they did not, the cluster's time would stand still until they had caught up.
+// Where the median would not rise, each transaction adds a microsecond. More than a million transactions a second, which a faulty
+// member can produce at will, therefore push the cluster's time ahead of all clocks, and the clocks follow. If they did not, the
+// cluster's time would stand still until they had caught up.
 //
 // # Concurrency
 //
@@ -36,8 +36,8 @@ import (
 // Tolerance is how far apart two clocks may be before one of them counts as wrong.
 const Tolerance = time.Minute
 
-// lookEvery is how often Run checks the system's clock.
-const lookEvery = 10 * time.Second
+// checkEvery is how often Run checks the system's clock.
+const checkEvery = 10 * time.Second
 
 // Moment is a reading of the machine's clocks.
 type Moment struct {
@@ -48,10 +48,10 @@ type Moment struct {
 
 // Config configures a Clock. The zero value uses the system's clock and stores nothing.
 type Config struct {
-	Dir    string        // of the file that outlives a restart; "": none
+	Dir    string        // directory of the clock file, which survives a restart; "": no file
 	Logger *zap.Logger   // nil: silent
-	Steady func() int64  // monotonic ns since any moment; nil: of this process
-	Look   func() Moment // nil: this machine, or if Steady is set, that as the system's clock
+	Steady func() int64  // monotonic clock in ns, with any origin; nil: the process's
+	Look   func() Moment // reads the machine's clocks; nil: the real ones, or Steady as the system's clock if that is set
 }
 
 func (c *Config) defaults() {
@@ -64,7 +64,7 @@ func (c *Config) defaults() {
 		steady := c.Steady
 		c.Look = func() Moment { return Moment{Wall: steady()} }
 	default:
-		c.Look = look
+		c.Look = readMachine
 	}
 	if c.Steady == nil {
 		start := time.Now()
@@ -78,28 +78,28 @@ type Clock struct {
 	base   int64         // Now when Steady was 0
 	ahead  atomic.Int64  // ns by which Time is ahead of Now; never falls
 	agreed atomic.Bool   // Time is close to the cluster's time
-	unkept chan struct{} // capacity 1: the file must be written
+	dirty  chan struct{} // the clock file must be written
 
-	off int64 // last result of system, ignoring small changes; used by Run only
+	offset int64 // last result of systemOffset, ignoring small changes; used by Run only
 
-	mu   sync.Mutex
-	then anchor // Time at one moment of the machine; guarded by mu
+	mu     sync.Mutex
+	anchor anchor // relates Time to the machine's uptime; guarded by mu
 }
 
-// New returns a clock that starts with the system's time, or with that derived from the file.
+// New returns a clock that starts at the system's time, or at the time derived from the clock file if the two differ much.
 func New(cfg Config) *Clock {
 	cfg.defaults()
 	now := cfg.Look()
 	start := now.Wall
-	if due, ok := cfg.due(now); ok && far(now.Wall-due) {
+	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
 		start = due
 		cfg.Logger.Warn("system clock was changed while the node was down; using the time that really passed",
 			rounded("ahead_by", now.Wall-due), zap.Time("time", time.Unix(due/1e9, 0).UTC()))
 	}
 	c := &Clock{
-		cfg: cfg, base: start - cfg.Steady(), unkept: make(chan struct{}, 1), then: anchor{now.Boot, now.Uptime, start},
+		cfg: cfg, base: start - cfg.Steady(), dirty: make(chan struct{}, 1), anchor: anchor{now.Boot, now.Uptime, start},
 	}
-	c.off = c.system(now)
+	c.offset = c.systemOffset(now)
 	return c
 }
 
@@ -116,7 +116,7 @@ func (c *Clock) Now() int64 { return c.base + c.cfg.Steady() }
 // Ahead returns the ns by which Time is ahead of Now.
 func (c *Clock) Ahead() int64 { return c.ahead.Load() }
 
-// Time returns the node's idea of the cluster's time, in ns since 1970. It may jump forward.
+// Time returns the node's estimate of the cluster's time, in ns since 1970. It may jump forward.
 func (c *Clock) Time() int64 { return c.Now() + c.Ahead() }
 
 // Wall returns what the system's clock shows.
@@ -126,73 +126,72 @@ func (c *Clock) Wall() int64 { return c.cfg.Look().Wall }
 func (c *Clock) System(at int64) int64 {
 	ahead := time.Duration(c.Wall() - c.Time())
 	if !far(int64(ahead)) {
-		return at // all nodes must report the same
+		return at // unchanged, so that all nodes report the same time
 	}
 	return at + int64(ahead.Round(time.Second))
 }
 
-// Agreed takes the latest time that the cluster agreed on. If Time was far behind, it jumps to that, and moved is true.
+// Agreed tells the clock the latest time that the cluster agreed on. If Time was far behind, it jumps there, and moved is true.
 func (c *Clock) Agreed(on int64) (moved bool) {
 	apart := on - c.Time()
 	switch {
 	case apart > int64(Tolerance):
-		c.follow(on)
+		c.jumpTo(on)
 		return true
 	case apart >= -int64(Tolerance) && !c.agreed.Load():
-		c.keep()
+		c.requestWrite()
 	}
 	return false
 }
 
-// follow moves Time forward.
-func (c *Clock) follow(to int64) {
+// jumpTo moves Time forward.
+func (c *Clock) jumpTo(to int64) {
 	now := c.cfg.Look()
 	c.mu.Lock()
 	by := max(0, to-c.Time()) // Run may have moved it meanwhile
 	c.ahead.Add(by)
-	c.then = anchor{now.Boot, now.Uptime, c.Time()}
+	c.anchor = anchor{now.Boot, now.Uptime, c.Time()}
 	c.mu.Unlock()
-	c.keep()
+	c.requestWrite()
 	c.cfg.Logger.Warn("this node's clock was behind the cluster's time; moved it forward",
 		rounded("behind_by", by), zap.Time("time", time.Unix(to/1e9, 0).UTC()))
 }
 
-// keep makes Run write the file. Only a time that the cluster agrees with is worth keeping; otherwise the system's
-// clock may be right at the next start.
-func (c *Clock) keep() {
+// requestWrite makes Run write the clock file. It is called only when the cluster agrees with the time. Otherwise the system's clock
+// is the better guess at the next start.
+func (c *Clock) requestWrite() {
 	c.agreed.Store(true)
 	select {
-	case c.unkept <- struct{}{}:
+	case c.dirty <- struct{}{}:
 	default:
 	}
 }
 
 // Run checks the clock until ctx is done, and calls moved when Time jumps forward. It returns nil.
 func (c *Clock) Run(ctx context.Context, moved func()) error {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(checkEvery)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-c.unkept:
+		case <-c.dirty:
 			c.write()
 		case <-ticker.C:
-			if c.look() {
+			if c.check() {
 				moved()
 			}
 		}
 	}
 }
 
-// look compares the clock with the machine's. It reports whether Time jumped forward, because the machine was
-// suspended.
-func (c *Clock) look() (moved bool) {
+// check compares the clock with the machine's clocks. It reports whether Time jumped forward because the machine was suspended.
+func (c *Clock) check() (moved bool) {
 	now := c.cfg.Look()
-	if off := c.system(now); far(off - c.off) {
+	if off := c.systemOffset(now); far(off - c.offset) {
 		c.cfg.Logger.Warn("system clock was changed; this node keeps its own time",
-			rounded("by", off-c.off), zap.String("until", c.restart(now)))
-		c.off = off
+			rounded("by", off-c.offset), zap.String("until", c.changeAppliesWhen(now)))
+		c.offset = off
 	}
 	slept := c.catchUp(now)
 	if slept > 0 {
@@ -201,19 +200,19 @@ func (c *Clock) look() (moved bool) {
 	return slept > 0
 }
 
-// system returns how far the system's clock is ahead of a steady one. Each step of the system's clock changes that.
-func (c *Clock) system(now Moment) int64 {
+// systemOffset returns how far the system's clock is ahead of a monotonic one. The result changes when the system's clock is set.
+func (c *Clock) systemOffset(now Moment) int64 {
 	if now.Boot == "" {
 		return now.Wall - c.Now()
 	}
 	return now.Wall - now.Uptime
 }
 
-// catchUp moves Time forward by what it missed and returns that; small differences are ignored.
+// catchUp adds the time for which the machine was suspended to Time, and returns it. Small differences are ignored.
 func (c *Clock) catchUp(now Moment) (ns int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	due, ok := c.then.at(now)
+	due, ok := c.anchor.at(now)
 	missed := due - c.Time()
 	if !ok || missed <= int64(Tolerance) {
 		return 0
@@ -222,8 +221,8 @@ func (c *Clock) catchUp(now Moment) (ns int64) {
 	return missed
 }
 
-// restart returns when a change of the system's clock takes effect.
-func (c *Clock) restart(now Moment) string {
+// changeAppliesWhen describes, for the log, when a change of the system's clock takes effect.
+func (c *Clock) changeAppliesWhen(now Moment) string {
 	if now.Boot == "" || !c.agreed.Load() {
 		return "this node restarts"
 	}

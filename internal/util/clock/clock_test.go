@@ -50,7 +50,7 @@ func (m *machine) run() *Clock {
 func (m *machine) order(c *Clock, ahead time.Duration) {
 	c.Agreed(start + int64(m.passed+ahead))
 	select {
-	case <-c.unkept:
+	case <-c.dirty:
 		c.write()
 	default:
 	}
@@ -153,7 +153,7 @@ func TestSystemClockChanges(t *testing.T) {
 	for _, wrong := range []time.Duration{time.Second, -time.Hour, -time.Hour} {
 		m.passed += time.Minute
 		m.wrong = wrong
-		if c.look() {
+		if c.check() {
 			t.Error("it was put forward")
 		}
 	}
@@ -162,7 +162,7 @@ func TestSystemClockChanges(t *testing.T) {
 		t.Errorf("until %v", until)
 	}
 	m.wrong = 0
-	c.look()
+	c.check()
 	m.expect(t, c, 0, "system clock was changed", "system clock was changed")
 }
 
@@ -177,10 +177,10 @@ func TestSuspended(t *testing.T) {
 			m.order(c, 0)
 			warnings = append(warnings, "behind the cluster")
 		}
-		if c.look() == told {
+		if c.check() == told {
 			t.Errorf("told by the cluster: %t, put forward by itself: %t", told, !told)
 		}
-		c.look()
+		c.check()
 		m.expect(t, c, 0, warnings...)
 	}
 }
@@ -271,7 +271,7 @@ func TestThisMachine(t *testing.T) {
 	ended := make(chan error)
 	go func() { ended <- c.Run(ctx, func() {}) }()
 	c.Agreed(c.Time())
-	if look().Boot != "" {
+	if readMachine().Boot != "" {
 		kit.Await(t, "the file", func() bool { _, err := os.Stat(filepath.Join(dir, "CLOCK")); return err == nil })
 	}
 	cancel()

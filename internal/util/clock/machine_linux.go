@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Boot identifies the machine's boot; "" if unknown. Containers have that of their machine.
+// Boot returns the ID of the machine's present boot, or "" if it is unknown. Containers share the ID of their host.
 func Boot() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -18,8 +18,9 @@ func Boot() string {
 	return strings.TrimSpace(string(id))
 }
 
-// counting is Boot with the time namespace, since a container may have its own uptime. Both are constant for a process.
-var counting = sync.OnceValue(func() string {
+// uptimeID identifies the source of the uptime: the boot and the time namespace, since a container may have its own uptime. Both are
+// constant for a process.
+var uptimeID = sync.OnceValue(func() string {
 	boot := Boot()
 	if boot == "" {
 		return ""
@@ -28,11 +29,11 @@ var counting = sync.OnceValue(func() string {
 	return boot + namespace
 })
 
-// look reads this machine's clocks.
-func look() Moment {
+// readMachine reads this machine's clocks.
+func readMachine() Moment {
 	now := Moment{Wall: time.Now().UnixNano()}
 	var uptime unix.Timespec
-	if boot := counting(); boot != "" && unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime) == nil {
+	if boot := uptimeID(); boot != "" && unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime) == nil {
 		now.Boot, now.Uptime = boot, uptime.Nano()
 	}
 	return now

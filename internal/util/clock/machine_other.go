@@ -4,8 +4,8 @@ package clock
 
 import "time"
 
-// Boot identifies the machine's boot; "" if unknown.
+// Boot returns "", since the ID of the machine's boot is unknown on this system.
 func Boot() string { return "" }
 
-// look reads this machine's clocks, of which there is only the system's here.
-func look() Moment { return Moment{Wall: time.Now().UnixNano()} }
+// readMachine reads the system's clock. The uptime is unknown on this system.
+func readMachine() Moment { return Moment{Wall: time.Now().UnixNano()} }

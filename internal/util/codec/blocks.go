@@ -1,5 +1,3 @@
-// Package codec reads and writes blocks of bytes, each behind its length as an unsigned varint. An empty block marks the
-// end of a list.
 package codec
 
 import (
@@ -10,16 +8,16 @@ import (
 	"io"
 )
 
-// ErrMalformed means that bytes from elsewhere are not what they should be.
+// ErrMalformed is wrapped by errors about input that does not have the expected format.
 var ErrMalformed = errors.New("malformed")
 
-// AppendBlock appends a block.
+// AppendBlock appends a block: the length of b as an unsigned varint, and b.
 func AppendBlock(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// trusted is how much memory is allocated for a length that was only claimed, in bytes.
-const trusted = 1 << 20
+// firstAlloc limits the bytes that are allocated for a block before its data has arrived, since its length may be false.
+const firstAlloc = 1 << 20
 
 // ReadBlock reads a block of at most limit bytes.
 func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
@@ -30,7 +28,7 @@ func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
 	if length > uint64(limit) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, length, limit)
 	}
-	b := make([]byte, min(int(length), trusted))
+	b := make([]byte, min(int(length), firstAlloc))
 	for have := 0; ; {
 		n, err := io.ReadFull(r, b[have:])
 		if err != nil {
@@ -45,13 +43,13 @@ func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
 	}
 }
 
-// Writer writes blocks through a buffer. After an error it only returns that error.
+// BlockWriter writes blocks through a buffer. After an error, every call returns that error.
 type Writer struct {
 	to  *bufio.Writer
 	err error
 }
 
-// NewWriter returns a Writer.
+// NewBlockWriter returns a BlockWriter that writes to to.
 func NewWriter(to io.Writer) *Writer { return &Writer{to: bufio.NewWriterSize(to, 64<<10)} }
 
 // Number writes a number as an unsigned varint.
@@ -76,13 +74,13 @@ func (w *Writer) Record(key, value []byte) error {
 	return w.Block(value)
 }
 
-// End writes an empty block and empties the buffer.
+// End writes an empty block, which marks the end of a list, and flushes the buffer.
 func (w *Writer) End() error {
 	_ = w.Number(0) // Flush returns the error
 	return w.Flush()
 }
 
-// Flush empties the buffer. If NewWriter was given a bufio.Writer of 64 KiB or more, it is that one.
+// Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, it serves as the buffer and is flushed.
 func (w *Writer) Flush() error {
 	if w.err == nil {
 		w.err = w.to.Flush()
@@ -90,5 +88,5 @@ func (w *Writer) Flush() error {
 	return w.err
 }
 
-// Err returns the error of writing, if there was one.
+// Err returns the first write error, or nil.
 func (w *Writer) Err() error { return w.err }

@@ -25,7 +25,7 @@ func TestClaimedLength(t *testing.T) {
 		t.Errorf("nothing comes, and the error is %v", err)
 	}
 	runtime.ReadMemStats(&after)
-	if taken := after.TotalAlloc - before.TotalAlloc; taken > 2*trusted {
+	if taken := after.TotalAlloc - before.TotalAlloc; taken > 2*firstAlloc {
 		t.Errorf("%d bytes were allocated for a claim", taken)
 	}
 	if _, err := read(claim, limit-1); !errors.Is(err, ErrMalformed) {
@@ -34,7 +34,7 @@ func TestClaimedLength(t *testing.T) {
 }
 
 func TestLongBlock(t *testing.T) {
-	long := bytes.Repeat([]byte("0123456789"), 5*trusted/10+1)
+	long := bytes.Repeat([]byte("0123456789"), 5*firstAlloc/10+1)
 	got, err := read(AppendBlock(nil, long), limit)
 	if err != nil || !bytes.Equal(got, long) {
 		t.Errorf("%d bytes come back as %d, %v", len(long), len(got), err)

@@ -1,8 +1,3 @@
-// Package codec is a stream format with checksums, which reveal changed, missing and added bytes.
-//
-// A chunk is its length (u32), a checksum (u32) and up to 64 KiB. The checksum is CRC-32C over the lengths and bytes of
-// all chunks so far, so chunks cannot be reordered. An empty chunk marks the end, and nothing may follow it. Numbers
-// are big-endian.
 package codec
 
 import (
@@ -20,15 +15,19 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ChunkWriter writes bytes in chunks. After an error it only returns that error.
+// ChunkWriter writes a stream with checksums, which reveal changed, missing and added bytes. After an error, every call returns that
+// error.
+//
+// A chunk is its length (u32), a checksum (u32) and up to 64 KiB. The checksum is CRC-32C over the lengths and bytes of all chunks so
+// far, so chunks cannot be reordered. An empty chunk marks the end, and nothing may follow it. Numbers are big-endian.
 type ChunkWriter struct {
 	to    io.Writer
 	sum   uint32
-	chunk []byte // being filled, after space for its head
+	chunk []byte // the chunk being filled; it begins with space for the length and checksum
 	err   error
 }
 
-// NewChunkWriter returns a Writer. The stream is complete only after Close.
+// NewChunkWriter returns a ChunkWriter. The stream is complete only after Close.
 func NewChunkWriter(to io.Writer) *ChunkWriter {
 	return &ChunkWriter{to: to, chunk: make([]byte, headSize, headSize+chunkSize)}
 }
@@ -67,10 +66,10 @@ func (w *ChunkWriter) flush() {
 	w.chunk = w.chunk[:headSize]
 }
 
-// ErrDamaged is wrapped by a Reader's errors about the format.
+// ErrDamaged is wrapped by a ChunkReader's errors about the format.
 var ErrDamaged = errors.New("damaged")
 
-// ChunkReader reads what a Writer wrote. It returns io.EOF only after the end mark. After an error it only returns that
+// ChunkReader reads what a ChunkWriter wrote. It returns io.EOF only after the end mark. After an error, every call returns that
 // error.
 type ChunkReader struct {
 	from  io.Reader
@@ -81,7 +80,7 @@ type ChunkReader struct {
 	err   error
 }
 
-// NewChunkReader returns a Reader of from.
+// NewChunkReader returns a ChunkReader that reads from from.
 func NewChunkReader(from io.Reader) *ChunkReader { return &ChunkReader{from: from} }
 
 // Read implements io.Reader.

@@ -24,7 +24,7 @@ func (d *Decoder) Fail(what string) {
 	}
 }
 
-// Resume continues behind what another decoder has read from Rest, or takes over its error.
+// Resume takes the result of another decoding function that was given Rest: the bytes that it left, or its error.
 func (d *Decoder) Resume(rest []byte, err error) {
 	switch {
 	case d.Err != nil:

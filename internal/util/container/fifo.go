@@ -1,4 +1,4 @@
-// Package container has the queues that the project uses in several places.
+// Package container has two generic queues: FIFO and the priority queue Heap.
 package container
 
 // block is the size of the blocks of a long FIFO.
@@ -7,14 +7,14 @@ const block = 64
 // FIFO is a first-in, first-out queue that reuses its memory. Items beyond the first block are in further blocks, so a long queue is
 // never copied, and takes little more memory than its items. The zero value is empty.
 type FIFO[T any] struct {
-	items []T // the length is a power of two
+	items []T // ring buffer with the oldest items; its length is a power of two
 	start int
 	size  int // number of items in items
 
-	later [][]T // full blocks, except for the last one
+	later [][]T // the newer items, in blocks; all but the last are full
 	spare [][]T // empty blocks
 
-	// Keep is for how many items memory is kept beyond need, in a queue that fills and empties all the time.
+	// Keep is the number of items for which an emptied queue keeps memory. Set it for a queue that fills and empties often.
 	Keep int
 }
 
@@ -59,7 +59,7 @@ func (q *FIFO[T]) fresh() []T {
 	return fresh
 }
 
-// At returns the item after the i oldest ones.
+// At returns the item at index i; the oldest has index 0.
 func (q *FIFO[T]) At(i int) *T {
 	if i < q.size {
 		return &q.items[(q.start+i)&(len(q.items)-1)]

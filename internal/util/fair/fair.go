@@ -1,6 +1,6 @@
-// Package fair schedules waiting requests fairly: first among users, then among the addresses of each, then among its clients.
-// Whoever has been served least is next, so a client with few requests does not wait for those with many, and nobody waits for an
-// idle client.
+// Package fair schedules waiting requests fairly: first among users, then among a user's addresses, then among an address's clients.
+// The one that has been served least is next, so a client with few requests does not wait for those with many, and nobody waits for
+// an idle client.
 //
 // A Queue orders requests, a Semaphore is a weighted semaphore that serves waiters fairly, and Turns limits how many
 // goroutines work at a time.
@@ -13,7 +13,7 @@ import "net/netip"
 
 // Key identifies the client that makes a request.
 type Key struct {
-	User    uint64     // stands for a user; zero for all that have none, or none yet
+	User    uint64     // identifies a user; zero for anonymous clients and before login
 	Address netip.Addr // see Host; the zero address is valid
 	Client  uint64     // identifies a client of that address
 }
@@ -21,7 +21,7 @@ type Key struct {
 func (k Key) user() Key    { return Key{User: k.User} }
 func (k Key) address() Key { return Key{User: k.User, Address: k.Address} }
 
-// Host returns the address that stands for a host: for IPv6 that of its /64 network.
+// Host returns the address under which a host is counted. For IPv6 that is the address of its /64 network.
 func Host(a netip.Addr) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if !a.Is6() {

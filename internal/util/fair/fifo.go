@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// keptRequests is the largest capacity that an empty fifo keeps, and spareRequests the largest that it passes on.
+// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger one, up to spareRequests, goes to the spare pool.
 const keptRequests, spareRequests = 16, 4096
 
 // request is a waiting value and its cost.
@@ -17,7 +17,7 @@ type request[T any] struct {
 // fifo holds the requests of one client. The zero value is empty.
 type fifo[T any] struct {
 	all   []request[T]
-	spare *sync.Pool // large slices that the fifos of a queue have emptied; nil: they are not reused
+	spare *sync.Pool // large empty slices, shared by the fifos of a Queue; nil: they are not reused
 	head  int        // index of the first request in all
 }
 
@@ -42,7 +42,7 @@ func (f *fifo[T]) push(r request[T]) {
 func (f *fifo[T]) pop() {
 	f.all[f.head] = request[T]{}
 	f.head++
-	f.tidy()
+	f.recycle()
 }
 
 // remove removes the last request that matches; ok is false if there is none.
@@ -50,15 +50,15 @@ func (f *fifo[T]) remove(matches func(*T) bool) (value T, ok bool) {
 	for at := len(f.all) - 1; at >= f.head; at-- {
 		if value = f.all[at].value; matches(&value) {
 			f.all = slices.Delete(f.all, at, at+1)
-			f.tidy()
+			f.recycle()
 			return value, true
 		}
 	}
 	return *new(T), false
 }
 
-// tidy reuses the memory of an empty fifo, unless it is large.
-func (f *fifo[T]) tidy() {
+// recycle resets an empty fifo, and gives up its slice if that is large.
+func (f *fifo[T]) recycle() {
 	if f.len() > 0 {
 		return
 	}

@@ -1,70 +1,70 @@
 package fair
 
-// nowhere is the place of a flow that is not in line.
-const nowhere = -1
+// notQueued is the index of a flow that is not in its parent's heap.
+const notQueued = -1
 
-// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its virtual times count the cost served to
-// each flow of the same parent that always had a request waiting.
+// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they advance by the cost
+// that a flow is served if it always has a request waiting.
 type flow[T any] struct {
 	key    Key
 	parent *flow[T] // nil: the root
-	start  uint64   // virtual time at which the next request is due
-	finish uint64   // virtual time at which the last one was done
-	since  uint64   // arrival number in the parent, which breaks ties of start
-	place  int      // index in the parent's line, or nowhere
+	start  uint64   // virtual time at which the next request starts
+	finish uint64   // virtual time at which the last request finished
+	since  uint64   // order of arrival in the parent's heap, which breaks ties of start
+	index  int      // in the parent's heap, or notQueued
 
-	requests fifo[T] // of a client only
+	requests fifo[T] // only clients have requests
 
-	credit   uint64     // how far before now a returning child may start
+	credit   uint64     // how far before now a child may start after a pause
 	now      uint64     // start of the child served last; at first the credit
 	latest   uint64     // latest finish of a child
-	arrivals uint64     // number of children that have joined the line
-	line     []*flow[T] // heap of the children with waiting requests
+	arrivals uint64     // number of times that a child has entered the heap
+	heap     []*flow[T] // the children with waiting requests, the next one to serve first
 }
 
 // child returns the child with the key, and adds it to the flows of its level if it is new.
 func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	c := level[key]
 	if c == nil {
-		c = &flow[T]{key: key, parent: f, place: nowhere, credit: f.credit, now: f.credit}
+		c = &flow[T]{key: key, parent: f, index: notQueued, credit: f.credit, now: f.credit}
 		level[key] = c
 	}
 	return c
 }
 
-// forgotten advances the parent's time before this flow is dropped.
-func (f *flow[T]) forgotten() { f.parent.now = max(f.parent.now, f.finish+f.credit) }
+// beforeDrop advances the parent's time past this flow's finish, so that the flow gains nothing by being dropped.
+func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit) }
 
-func (f *flow[T]) waiting() bool { return f.place != nowhere }
+func (f *flow[T]) waiting() bool { return f.index != notQueued }
 
 // empty reports whether no request waits here or below.
-func (f *flow[T]) empty() bool { return f.requests.len() == 0 && len(f.line) == 0 }
+func (f *flow[T]) empty() bool { return f.requests.len() == 0 && len(f.heap) == 0 }
 
 // leaf returns the client to serve next.
 func (f *flow[T]) leaf() *flow[T] {
-	for len(f.line) > 0 {
-		f = f.line[0]
+	for len(f.heap) > 0 {
+		f = f.heap[0]
 	}
 	return f
 }
 
-// awake puts a flow with a request into its parent's line, and the parents into theirs.
-func (f *flow[T]) awake() {
+// enqueue puts a flow that has a request into its parent's heap, and does the same for its ancestors.
+func (f *flow[T]) enqueue() {
 	for ; f.parent != nil && !f.waiting(); f = f.parent {
 		p := f.parent
 		f.start = p.due(f.finish)
 		f.since = p.arrivals
 		p.arrivals++
-		f.place = len(p.line)
-		p.line = append(p.line, f)
-		p.up(f.place)
+		f.index = len(p.heap)
+		p.heap = append(p.heap, f)
+		p.up(f.index)
 	}
 }
 
-// due returns when a request that arrives now is due, for a child whose last one finished at finish.
+// due returns the start time for a request that arrives now from a child whose last request finished at finish.
 func (f *flow[T]) due(finish uint64) uint64 { return max(f.now-f.credit, finish) }
 
-// served charges a served request to a client in line and to its parents.
+// served charges the cost of a served request to a waiting client and its ancestors.
 func (f *flow[T]) served(cost uint64) {
 	for ; f.parent != nil; f = f.parent {
 		p := f.parent
@@ -75,11 +75,11 @@ func (f *flow[T]) served(cost uint64) {
 			continue
 		}
 		f.start = f.finish
-		p.down(f.place)
+		p.down(f.index)
 	}
 }
 
-// charge charges a cost to a client, in line or not, and to its parents.
+// charge charges a cost to a client, waiting or not, and to its ancestors.
 func (f *flow[T]) charge(cost uint64) {
 	for ; f.parent != nil; f = f.parent {
 		p := f.parent
@@ -88,81 +88,82 @@ func (f *flow[T]) charge(cost uint64) {
 		} else {
 			f.start += cost
 			f.finish = f.start
-			p.down(f.place)
+			p.down(f.index)
 		}
 		p.latest = max(p.latest, f.finish)
 	}
 }
 
-// ahead reports whether a child that is not in line would be served first; nil is an unknown child.
-func (f *flow[T]) ahead(below *flow[T]) bool {
-	if len(f.line) == 0 {
+// ahead reports whether a child that is not in the heap would be served first. Pass nil for an unknown child.
+func (f *flow[T]) ahead(child *flow[T]) bool {
+	if len(f.heap) == 0 {
 		return true
 	}
 	var finish uint64
-	if below != nil {
-		finish = below.finish
+	if child != nil {
+		finish = child.finish
 	}
-	return f.due(finish) < f.line[0].start
+	return f.due(finish) < f.heap[0].start
 }
 
-// before reports whether f is served before g; both are in line.
+// before reports whether f is served before g. Both are in the same heap.
 func (f *flow[T]) before(g *flow[T]) bool {
 	return f.start < g.start || f.start == g.start && f.since < g.since
 }
 
-// leave removes a child from the line. When the line becomes empty, all children are about even.
-func (f *flow[T]) leave(below *flow[T]) {
-	last := len(f.line) - 1
-	place := below.place
-	f.put(place, f.line[last])
-	f.line[last] = nil
-	f.line = f.line[:last]
-	below.place = nowhere
-	if place < last {
-		f.up(place)
-		f.down(place)
+// leave removes a child from the heap. When the heap becomes empty, the time advances to the latest finish, so that past costs no
+// longer count.
+func (f *flow[T]) leave(child *flow[T]) {
+	last := len(f.heap) - 1
+	index := child.index
+	f.put(index, f.heap[last])
+	f.heap[last] = nil
+	f.heap = f.heap[:last]
+	child.index = notQueued
+	if index < last {
+		f.up(index)
+		f.down(index)
 	}
 	if last == 0 {
 		f.now = max(f.now, f.latest)
 	}
 }
 
-func (f *flow[T]) put(place int, below *flow[T]) {
-	f.line[place] = below
-	below.place = place
+func (f *flow[T]) put(index int, child *flow[T]) {
+	f.heap[index] = child
+	child.index = index
 }
 
-// up restores the heap from a place towards the front.
-func (f *flow[T]) up(place int) {
-	moved := f.line[place]
-	for place > 0 {
-		above := (place - 1) / 2
-		if !moved.before(f.line[above]) {
+// up moves the child at an index towards the front until the heap is in order.
+func (f *flow[T]) up(index int) {
+	moved := f.heap[index]
+	for index > 0 {
+		above := (index - 1) / 2
+		if !moved.before(f.heap[above]) {
 			break
 		}
-		f.put(place, f.line[above])
-		place = above
+		f.put(index, f.heap[above])
+		index = above
 	}
-	f.put(place, moved)
+	f.put(index, moved)
 }
 
-// down restores the heap from a place towards the back.
-func (f *flow[T]) down(place int) {
-	moved := f.line[place]
+// down moves the child at an index towards the back until the heap is in order.
+func (f *flow[T]) down(index int) {
+	moved := f.heap[index]
 	for {
-		next := 2*place + 1
-		if next >= len(f.line) {
+		next := 2*index + 1
+		if next >= len(f.heap) {
 			break
 		}
-		if next+1 < len(f.line) && f.line[next+1].before(f.line[next]) {
+		if next+1 < len(f.heap) && f.heap[next+1].before(f.heap[next]) {
 			next++
 		}
-		if !f.line[next].before(moved) {
+		if !f.heap[next].before(moved) {
 			break
 		}
-		f.put(place, f.line[next])
-		place = next
+		f.put(index, f.heap[next])
+		index = next
 	}
-	f.put(place, moved)
+	f.put(index, moved)
 }

@@ -5,8 +5,8 @@ import "sync"
 // maxIdle is how many clients without requests are remembered.
 const maxIdle = 4096
 
-// Queue orders requests by what their clients have been served; those of one client are first in, first out. Its memory
-// is bounded by the waiting requests and a few hundred bytes for each of maxIdle clients.
+// Queue serves first the client that has been served least. The requests of one client are first in, first out. Its memory is bounded
+// by the waiting requests and a few hundred bytes for each of maxIdle clients.
 //
 // It is not safe for concurrent use.
 type Queue[T any] struct {
@@ -34,7 +34,7 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f := q.client(key)
 	f.requests.push(request[T]{value, cost})
 	q.count++
-	f.awake()
+	f.enqueue()
 }
 
 // Front returns the next request, or nil, and its cost. The pointer is valid until the queue changes.
@@ -62,7 +62,7 @@ func (q *Queue[T]) Serve(cost int64) Key {
 	return f.key
 }
 
-// advance returns the client to serve next, and advances the time to its turn.
+// advance returns the client to serve next, and advances the virtual time to the start of its request.
 func (q *Queue[T]) advance() *flow[T] {
 	f := q.root.leaf()
 	for up := f; up.parent != nil; up = up.parent {
@@ -81,7 +81,7 @@ func (q *Queue[T]) Ahead(key Key) bool {
 		if f == nil || !f.waiting() {
 			return parent.ahead(f)
 		}
-		if parent.line[0] != f {
+		if parent.heap[0] != f {
 			return false
 		}
 		parent = f
@@ -123,7 +123,7 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 	f := q.clients[key]
 	if f == nil {
 		if len(q.clients) >= q.count+maxIdle {
-			q.forget()
+			q.dropIdle()
 		}
 		f = q.root.child(q.users, key.user()).child(q.addresses, key.address()).child(q.clients, key)
 		f.requests.spare = &q.spare
@@ -132,13 +132,13 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 	return f
 }
 
-// forget drops all clients without requests. It advances the time to where they would have been served, so that they
-// gain nothing by it.
-func (q *Queue[T]) forget() {
+// dropIdle drops all clients without requests. It advances the virtual time past their last requests, so that they gain nothing by
+// being dropped.
+func (q *Queue[T]) dropIdle() {
 	for _, level := range [...]map[Key]*flow[T]{q.clients, q.addresses, q.users} {
 		for key, f := range level {
 			if !f.waiting() {
-				f.forgotten()
+				f.beforeDrop()
 				delete(level, key)
 			}
 		}

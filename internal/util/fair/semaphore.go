@@ -9,7 +9,7 @@ import (
 type Semaphore struct {
 	mu      sync.Mutex
 	free    int64                 // guarded by mu
-	waiting *Queue[chan struct{}] // closed when acquired; guarded by mu
+	waiting *Queue[chan struct{}] // a waiter's channel is closed when its request is granted; guarded by mu
 }
 
 // NewSemaphore returns a semaphore of the given size; see NewQueue for the credit.
@@ -24,14 +24,14 @@ func (s *Semaphore) TryAcquire(key Key, n int64) bool {
 	return s.take(key, n)
 }
 
-// take is TryAcquire with mu held.
+// take acquires n if it is free and no waiter comes first. The caller holds mu.
 func (s *Semaphore) take(key Key, n int64) bool {
 	if s.free < n || !s.waiting.Ahead(key) {
 		return false
 	}
 	s.free -= n
 	s.waiting.Charge(key, n)
-	s.call() // the next waiter may want less
+	s.grant() // the next waiter may want less
 	return true
 }
 
@@ -42,25 +42,25 @@ func (s *Semaphore) Acquire(ctx context.Context, key Key, n int64) error {
 		s.mu.Unlock()
 		return nil
 	}
-	turn := make(chan struct{})
-	s.waiting.Push(key, turn, n)
+	granted := make(chan struct{})
+	s.waiting.Push(key, granted, n)
 	s.mu.Unlock()
 	select {
-	case <-turn:
+	case <-granted:
 		return nil
 	case <-ctx.Done():
-		return s.giveUp(ctx, key, n, turn)
+		return s.giveUp(ctx, key, n, granted)
 	}
 }
 
 // giveUp withdraws a request, and releases it if it was granted meanwhile.
-func (s *Semaphore) giveUp(ctx context.Context, key Key, n int64, turn chan struct{}) error {
+func (s *Semaphore) giveUp(ctx context.Context, key Key, n int64, granted chan struct{}) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, ok := s.waiting.Remove(key, func(other *chan struct{}) bool { return *other == turn }); !ok {
+	if _, ok := s.waiting.Remove(key, func(other *chan struct{}) bool { return *other == granted }); !ok {
 		s.free += n
 	}
-	s.call()
+	s.grant()
 	return ctx.Err()
 }
 
@@ -69,18 +69,18 @@ func (s *Semaphore) Release(n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free += n
-	s.call()
+	s.grant()
 }
 
-// call grants the requests that are next.
-func (s *Semaphore) call() {
+// grant serves waiters in order, as long as enough is free. The caller holds mu.
+func (s *Semaphore) grant() {
 	for {
-		turn, n := s.waiting.Front()
-		if turn == nil || n > s.free {
+		granted, n := s.waiting.Front()
+		if granted == nil || n > s.free {
 			return
 		}
 		s.free -= n
-		close(*turn)
+		close(*granted)
 		s.waiting.Pop()
 	}
 }
@@ -90,7 +90,7 @@ func (s *Semaphore) Charge(key Key, cost int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting.Charge(key, cost)
-	s.call()
+	s.grant()
 }
 
 // Waiting returns the number of waiters.

@@ -20,7 +20,7 @@ type Turns struct {
 	waits   uint64                // how often a goroutine had to wait; guarded by mu
 }
 
-// NewTurns allows n turns at a time. After so much work, a goroutine makes way for those that wait.
+// NewTurns allows n turns at a time. A turn should end after length units of work if other goroutines wait.
 func NewTurns(n int, length int64) *Turns {
 	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length)}
 	t.free.Store(int64(n))
@@ -85,8 +85,8 @@ func (t *Turn) Take() {
 	}
 }
 
-// wait queues for a turn. A goroutine that ends its turn meanwhile either sees wanted or has freed the turn before
-// give.
+// wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either sees wanted above 0 and calls give, or
+// has freed its turn before the call of give here.
 func (t *Turn) wait() {
 	if t.ready == nil {
 		t.ready = make(chan struct{}, 1)
@@ -104,7 +104,7 @@ func (t *Turn) wait() {
 // Spend adds work done in the turn.
 func (t *Turn) Spend(work int) { t.work += int64(work) }
 
-// Due reports whether the turn has reached its length while others wait. If nobody waits, the work is forgotten.
+// Due reports whether the turn has reached its length while others wait. If nobody waits, the work is reset to 0.
 func (t *Turn) Due() bool {
 	if !t.taken || t.work < t.of.length {
 		return false
@@ -116,7 +116,7 @@ func (t *Turn) Due() bool {
 	return false
 }
 
-// End gives the turn back, if it is taken. A goroutine with a turn must wait for nothing but locks.
+// End gives the turn back, if it is taken. A goroutine must end its turn before it blocks on anything but a lock.
 func (t *Turn) End() {
 	if !t.taken {
 		return

@@ -1,4 +1,3 @@
-// Package files writes files atomically: a reader, or a crash, finds either the old content or the new.
 package files
 
 import (
@@ -17,10 +16,10 @@ type File struct {
 	Mode fs.FileMode
 }
 
-// Write writes one file, and replaces the one that exists.
+// Write writes one file atomically, and replaces an existing one. A reader, or a crash, finds either the old content or the new.
 func Write(f File) error { return WriteAll([]File{f}, true) }
 
-// WriteStream replaces the file at path with what write writes. If write fails, the old file stays.
+// WriteStream atomically replaces the file at path with the output of write. If write fails, the old file stays.
 func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) (err error) {
 	p, err := prepare(path, mode, write)
 	if err == nil {
@@ -33,8 +32,8 @@ func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) 
 	return nil
 }
 
-// WriteAll writes all files or none. Existing files are replaced, or without replace cause an error that wraps
-// fs.ErrExist. The data is synced when WriteAll returns.
+// WriteAll writes all files or none. If replace is false, an existing file is an error that wraps fs.ErrExist. The data is synced
+// when WriteAll returns.
 func WriteAll(files []File, replace bool) (err error) {
 	var written []*pending
 	defer func() {
@@ -65,11 +64,11 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// pending is a file being written, in its own directory so that renaming is atomic.
+// pending is a file being written. Its temporary file is in the same directory, so that renaming is atomic.
 type pending struct {
 	path      string
-	temp      string // new content; "" once it is in place
-	old       string // old content, if there was any
+	temp      string // path of the new content
+	old       string // path of a link to the old content; "": none
 	committed bool
 }
 
@@ -79,7 +78,7 @@ func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pe
 	if err != nil {
 		return nil, err
 	}
-	give(temp, path)
+	inheritOwner(temp, path)
 	if err = write(temp); err == nil {
 		err = errors.Join(temp.Chmod(mode), temp.Sync())
 	}
@@ -105,7 +104,7 @@ func (p *pending) commit(keepOld bool) error {
 	return nil
 }
 
-// finish removes temporary files, after restoring the old content unless ok.
+// finish removes temporary files. Unless ok is true, it first restores the old content.
 func (p *pending) finish(ok bool) error {
 	var err error
 	switch {

@@ -9,44 +9,45 @@ import (
 	"go.uber.org/zap"
 )
 
-// Content is what a configuration file says. While the file cannot be read, is invalid or has become empty, its last content stays in
-// force.
+// ConfigFile is a configuration file that is reloaded when it changes. While the file is unreadable, is invalid or has become empty,
+// its last content stays in force.
 type Content struct {
 	*Watched
-	// AllowEmpty puts a file that has become empty in force all the same, once it has stayed empty or when a reload is forced.
+	// AllowEmpty accepts a file that has become empty, once it has stayed empty for emptyPolls polls or when a reload is forced.
 	AllowEmpty bool
 
-	limit Limit
-	apply func(data []byte) error // parses the content and puts it in force
-	full  bool                    // it was not empty when it was last read
-	doubt int                     // how many more looks must find it unchanged until its emptiness counts; 0: it is not waiting for that
+	limit     Limit
+	apply     func(data []byte) error // parses the content and puts it in force
+	nonEmpty  bool                    // the file was not empty when it was last read
+	pollsLeft int                     // polls that must still find the file unchanged before it is accepted as empty; 0: not waiting
 }
 
-// emptyLooks is how many looks a file must stay empty for AllowEmpty. A tool that rewrites a file empties it for a moment.
-const emptyLooks = 3
+// emptyPolls is how many polls a file must stay empty for AllowEmpty. A tool that rewrites a file empties it for a moment.
+const emptyPolls = 3
 
 // errEmptied reports a file that became empty, because of a full disk or an editor that has not finished. That must
 // neither close all connections nor allow everything.
 var errEmptied = errors.New("file is empty; add a comment to it if that is intended")
 
-// errPipe reports a pipe at a reload, which would wait for a writer and hold up all other reloads and the node's shutdown.
+// errPipe is returned when the file to reload is a pipe. Reading it would wait for a writer, and block all other reloads and the
+// node's shutdown.
 var errPipe = errors.New("file is a pipe, which is read only at the start; use a regular file")
 
-// NewContent returns the content of a file that has not been read.
+// NewConfigFile returns a ConfigFile that has not been read yet.
 func NewContent(path string, log *zap.Logger, apply func(data []byte) error) *Content {
 	c := &Content{Watched: Watch(path), limit: Settings, apply: apply}
 	c.Log = log
 	return c
 }
 
-// NewUsersContent is NewContent for a file of users or their permissions, which may be larger.
+// NewUsersFile returns a ConfigFile with the higher size limit for files of users or permissions.
 func NewUsersContent(path string, log *zap.Logger, apply func(data []byte) error) *Content {
 	c := NewContent(path, log, apply)
 	c.limit = Users
 	return c
 }
 
-// Read reads the file for the first time, and reports whether there is one.
+// Read reads the file for the first time, and reports whether it exists.
 func (c *Content) Read() (exists bool, err error) {
 	_, err = c.Look()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,14 +56,14 @@ func (c *Content) Read() (exists bool, err error) {
 	return true, c.load(err, true)
 }
 
-// Refresh reads the file if it has changed, or if force is set, and reports whether its content was put in force. Problems are logged:
-// a missing or unreadable file once, and one that never existed not at all.
+// Refresh reads the file if it has changed, or if force is set, and reports whether its content was put in force. It logs problems. A
+// missing or unreadable file is logged once, and a file that never existed is not logged.
 func (c *Content) Refresh(force bool) bool {
 	changed, err := c.Look()
 	gone := errors.Is(err, fs.ErrNotExist)
-	if c.doubt > 0 && !changed {
-		c.doubt--
-		force = force || c.doubt == 0
+	if c.pollsLeft > 0 && !changed {
+		c.pollsLeft--
+		force = force || c.pollsLeft == 0
 	}
 	if !changed && (!force || gone) {
 		return false
@@ -71,10 +72,10 @@ func (c *Content) Refresh(force bool) bool {
 		err = errPipe
 	}
 	log := c.Log.With(zap.String("file", c.Path()))
-	c.doubt = 0
+	c.pollsLeft = 0
 	switch err = c.load(err, force && c.AllowEmpty); {
 	case errors.Is(err, errEmptied) && c.AllowEmpty:
-		c.doubt = emptyLooks
+		c.pollsLeft = emptyPolls
 		log.Warn("configuration file has become empty; that counts if it stays so")
 	case gone:
 		log.Warn("configuration file is gone; its last contents stay in force")
@@ -86,7 +87,7 @@ func (c *Content) Refresh(force bool) bool {
 	return err == nil
 }
 
-// load reads the file after a Look, which has returned the error.
+// load reads and applies the file. The argument err is the error of the preceding Poll.
 func (c *Content) load(err error, mayBeEmpty bool) error {
 	var data []byte
 	if err == nil {
@@ -96,10 +97,10 @@ func (c *Content) load(err error, mayBeEmpty bool) error {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	full := len(bytes.TrimSpace(data)) > 0
-	if c.full && !full && !mayBeEmpty {
+	if c.nonEmpty && !full && !mayBeEmpty {
 		return errEmptied
 	}
-	if c.full = full; !full {
+	if c.nonEmpty = full; !full {
 		c.Log.Warn("configuration file is empty", zap.String("file", c.Path()))
 	}
 	return c.apply(data)

@@ -1,9 +1,3 @@
-// Package files detects changed files by polling, which works on every file system, for replaced files and behind
-// symbolic links.
-//
-// # Concurrency
-//
-// A File, or a Content, belongs to one goroutine at a time, and so does a Watcher's Run. Reload may be called from any goroutine.
 package files
 
 import (
@@ -15,27 +9,27 @@ import (
 	"go.uber.org/zap"
 )
 
-// PollInterval is the polling interval.
+// PollInterval is how often a Watcher polls.
 const PollInterval = time.Second
 
-// Watched is a watched file.
+// Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
 type Watched struct {
 	Log *zap.Logger // warns of a mounted file that was replaced; nil: silent
 
 	path   string
-	seen   fs.FileInfo // by the last Look; nil: none, or no file
-	warned bool        // about a mounted file that was replaced
+	seen   fs.FileInfo // result of the last Poll; nil: no poll yet, or no file
+	warned bool        // the replacement of a mounted file has been logged
 }
 
-// Watch returns a file that has not been looked at.
+// Watch returns a Watched for a path. It does not poll yet.
 func Watch(path string) *Watched { return &Watched{path: path} }
 
 // Path returns the file's path.
 func (f *Watched) Path() string { return f.path }
 
-// Look reports whether the file's identity, size or modification time has changed since the last Look. The first Look
-// of an existing file reports a change. An error, such as fs.ErrNotExist, means that the file cannot be read; it is a
-// change if there was one before.
+// Poll reports whether the file's identity, size or modification time has changed since the last Poll. The first Poll of an existing
+// file reports a change. An error, such as fs.ErrNotExist, means that the file cannot be read. That counts as a change if the last
+// Poll found the file.
 func (f *Watched) Look() (changed bool, err error) {
 	before := f.seen
 	now, err := os.Stat(f.path)
@@ -44,14 +38,14 @@ func (f *Watched) Look() (changed bool, err error) {
 		return before != nil, err
 	}
 	f.seen = now
-	f.warn()
+	f.warnIfReplaced()
 	return before == nil || !os.SameFile(before, now) ||
 		!before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size(), nil
 }
 
-// warn logs once that the mounted file was replaced on the host: what is visible here will never change again.
-func (f *Watched) warn() {
-	lost := nameless(f.seen)
+// warnIfReplaced logs once that a mounted file was replaced on the host. The container then sees the old file for ever.
+func (f *Watched) warnIfReplaced() {
+	lost := unlinked(f.seen)
 	if lost && !f.warned && f.Log != nil {
 		f.Log.Warn("mounted file was replaced on the host; restart the container, or mount its directory",
 			zap.String("file", f.path))
@@ -59,14 +53,14 @@ func (f *Watched) warn() {
 	f.warned = lost && f.Log != nil
 }
 
-// Watcher triggers looks at files.
-type Watcher struct{ reload chan struct{} } // holds a token while a Reload waits for Run
+// Watcher calls a function that polls files: periodically, and on request.
+type Watcher struct{ reload chan struct{} }
 
 // NewWatcher returns a Watcher.
 func NewWatcher() *Watcher { return &Watcher{make(chan struct{}, 1)} }
 
-// Run calls look periodically until ctx ends, with force after a Reload.
-func (w *Watcher) Run(ctx context.Context, look func(force bool)) {
+// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set.
+func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 	ticker := time.NewTicker(PollInterval)
 	defer ticker.Stop()
 	for {
@@ -74,14 +68,14 @@ func (w *Watcher) Run(ctx context.Context, look func(force bool)) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			look(false)
+			poll(false)
 		case <-w.reload:
-			look(true)
+			poll(true)
 		}
 	}
 }
 
-// Reload makes Run look now, with force.
+// Reload makes Run poll now, with force set.
 func (w *Watcher) Reload() {
 	select {
 	case w.reload <- struct{}{}:

@@ -6,17 +6,17 @@ import (
 	"os"
 )
 
-// Limit is the largest size of a kind of file. Parsing takes several times a file's size in memory, and a device or a pipe may
-// never end.
+// SizeLimit is the largest size of a kind of file. Files are limited because parsing takes several times their size in memory, and
+// because a device or a pipe may never end.
 type Limit struct {
 	bytes  int64
 	remedy string
 }
 
 var (
-	// Settings is the limit of settings, address books, keys, certificates, tokens, bridges and secrets.
+	// SettingsLimit applies to settings, address books, keys, certificates, tokens, bridges and secrets.
 	Settings = Limit{16 << 20, "check that it is the right file"}
-	// Users is the limit of files with users or their permissions. It has room for about 900,000 users.
+	// UsersLimit applies to files with users or their permissions. It has room for about 900,000 users.
 	Users = Limit{128 << 20, "check that it is the right file, or keep users in a database"}
 )
 
@@ -28,7 +28,7 @@ func (l Limit) Check(path string, size int64) error {
 	return nil
 }
 
-// ReadBytes returns a file as it is.
+// ReadBytes returns a file's content without checking its encoding.
 func (l Limit) ReadBytes(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {

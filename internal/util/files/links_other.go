@@ -4,4 +4,4 @@ package files
 
 import "io/fs"
 
-func nameless(fs.FileInfo) bool { return false }
+func unlinked(fs.FileInfo) bool { return false }

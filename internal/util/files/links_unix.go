@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// nameless reports whether the file has no name any more where it is stored, so that it is visible only through a
-// mount.
-func nameless(info fs.FileInfo) bool {
+// unlinked reports whether the file has been removed from its directory, so that it is visible only through a mount.
+func unlinked(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && stat.Nlink == 0
 }

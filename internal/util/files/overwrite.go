@@ -10,14 +10,13 @@ import (
 	"path/filepath"
 )
 
-// Overwrite changes the content of an existing file in place, so that containers that mount it see the change, and
-// owner, mode and links stay. A reader finds the old text or the new one, perhaps followed by empty lines. Until it is
-// done a hidden file beside it has the new text, which stays there if power fails. A read-only file in a writable
-// directory is replaced.
+// Overwrite changes the content of an existing file in place, so that containers that mount it see the change, and owner, mode and
+// links stay. A reader finds the old text or the new one, perhaps followed by empty lines. During the write, a hidden file in the
+// same directory holds the new text, so that it survives a power loss. A read-only file in a writable directory is replaced.
 func Overwrite(path string, text []byte) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		return replaceLocked(path, text)
+		return replaceReadOnly(path, text)
 	}
 	if err != nil {
 		return err
@@ -36,14 +35,15 @@ func Overwrite(path string, text []byte) (err error) {
 			defer func() { err = errors.Join(err, os.Remove(spare.temp)) }()
 		}
 	}
-	if err := exchange(f, len(old), text); err != nil { // such as a full disk
-		return errors.Join(err, exchange(f, len(text), old))
+	if err := writeInPlace(f, len(old), text); err != nil { // such as a full disk
+		return errors.Join(err, writeInPlace(f, len(text), old))
 	}
 	return nil
 }
 
-// exchange overwrites a text of the given length in one write, padded so that nothing of the old one is left.
-func exchange(f *os.File, length int, text []byte) error {
+// writeInPlace overwrites a text of the given length in one write. It pads the new text with newlines, so that nothing of the old one
+// is left.
+func writeInPlace(f *os.File, length int, text []byte) error {
 	padding := bytes.Repeat([]byte{'\n'}, max(0, length-len(text)))
 	if _, err := f.WriteAt(append(bytes.Clone(text), padding...), 0); err != nil {
 		return err
@@ -51,8 +51,8 @@ func exchange(f *os.File, length int, text []byte) error {
 	return errors.Join(f.Truncate(int64(len(text))), f.Sync())
 }
 
-// replaceLocked replaces a read-only file and keeps its mode.
-func replaceLocked(path string, text []byte) error {
+// replaceReadOnly replaces a read-only file and keeps its mode.
+func replaceReadOnly(path string, text []byte) error {
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err

@@ -4,5 +4,5 @@ package files
 
 import "os"
 
-// give does nothing: new files get their access rights from the directory.
-func give(*os.File, string) {}
+// inheritOwner does nothing: new files get their access rights from the directory.
+func inheritOwner(*os.File, string) {}

@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// give gives a file that root writes to the owner of the one that it replaces, or else of the directory: a node that runs as
-// another user must read what an administrator adds to its configuration. Where root may not do that, the file stays root's.
-func give(f *os.File, path string) {
+// inheritOwner gives a file that root writes the owner of the file that it replaces, or else of the directory. A node that runs as
+// another user must be able to read what an administrator adds to its configuration. If that fails, root stays the owner.
+func inheritOwner(f *os.File, path string) {
 	if os.Geteuid() != 0 {
 		return
 	}

@@ -1,4 +1,3 @@
-// Package files reads text files as people and editors save them.
 package files
 
 import (
@@ -15,7 +14,7 @@ var errUTF16 = errors.New("the file is in UTF-16; save it as UTF-8")
 
 var errBinary = errors.New("the file is not text; keys and certificates must be in PEM form")
 
-// ReadText reads a text file within the limit of Settings.
+// ReadText reads a UTF-8 text file within SettingsLimit.
 func ReadText(path string) ([]byte, error) { return Settings.Read(path) }
 
 // Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that names the file.

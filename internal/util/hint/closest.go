@@ -2,7 +2,7 @@ package hint
 
 import "strings"
 
-// OnTypo adds to an error about a name that does not exist which of the existing ones may have been meant, if one is near.
+// OnTypo adds the hint "did you mean ...?" to an error about an unknown name, if one of the names is similar to the typed one.
 func OnTypo(err error, prefix, typed string, names []string) error {
 	if meant := closest(typed, names); meant != "" {
 		return With(err, "did you mean %s%s?", prefix, meant)
@@ -10,8 +10,8 @@ func OnTypo(err error, prefix, typed string, names []string) error {
 	return err
 }
 
-// closest returns which of the words somebody may have meant who typed another one, "" if none is near: one letter in three may be
-// wrong, and an end may be missing.
+// closest returns the word that is most similar to the typed one, or "" if none is similar. One letter in three may be wrong, or the
+// end may be missing.
 func closest(typed string, words []string) string {
 	if len(typed) < 2 {
 		return ""
@@ -30,9 +30,9 @@ func closest(typed string, words []string) string {
 	return best
 }
 
-// distance returns how many letters have to be put in, left out or changed to make a of b (Levenshtein's distance).
+// distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed to turn a into b.
 func distance(a, b string) int {
-	row := make([]int, len(b)+1) // from the part of a so far to each beginning of b
+	row := make([]int, len(b)+1) // distances from the prefix of a read so far to each prefix of b
 	for j := range row {
 		row[j] = j
 	}

@@ -1,4 +1,4 @@
-// Package hint lets an error say what mends it.
+// Package hint attaches advice to an error: what the user can do about it.
 package hint
 
 import (

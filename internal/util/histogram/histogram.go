@@ -25,7 +25,7 @@ type Histogram struct {
 	Seconds float64             `json:"seconds" jsonschema:"their sum"`
 }
 
-// Add returns the durations of both.
+// Add returns the sum of two histograms.
 func (h Histogram) Add(other Histogram) Histogram {
 	for i, n := range other.Counts {
 		h.Counts[i] += n
@@ -54,8 +54,8 @@ func (h Histogram) Count() (count uint64) {
 	return count
 }
 
-// Quantile estimates the duration that the fraction q of all did not exceed. Like Prometheus it interpolates within a bucket, and
-// returns at most the highest bound. It returns 0 if the histogram is empty.
+// Quantile estimates the q-quantile, with q from 0 to 1. Like Prometheus it interpolates within a bucket, and returns at most the
+// highest bound. It returns 0 if the histogram is empty.
 func (h Histogram) Quantile(q float64) time.Duration {
 	rank, lower := q*float64(h.Count()), time.Duration(0)
 	if rank <= 0 {
@@ -71,7 +71,7 @@ func (h Histogram) Quantile(q float64) time.Duration {
 	return lower
 }
 
-// Cumulative returns, by each bound in seconds, how many durations did not exceed it.
+// Cumulative maps each bucket's bound, in seconds, to the number of durations that did not exceed it.
 func (h Histogram) Cumulative() map[float64]uint64 {
 	all, count := make(map[float64]uint64, buckets), uint64(0)
 	for i, upper := range bounds {
@@ -81,12 +81,10 @@ func (h Histogram) Cumulative() map[float64]uint64 {
 	return all
 }
 
-// Meter is a Histogram while it counts. The zero value is ready.
-//
-// Concurrency: safe for use by many goroutines.
+// Recorder collects durations for a Histogram. The zero value is ready, and it is safe for concurrent use.
 type Meter struct {
 	counts [buckets + 1]atomic.Uint64
-	micros atomic.Uint64 // in ns the sum could overflow within days
+	micros atomic.Uint64 // sum of the durations in µs; in ns it could overflow within days
 }
 
 // Read returns what was counted so far.
@@ -99,15 +97,15 @@ func (m *Meter) Read() Histogram {
 }
 
 // Batch returns an empty batch. The caller must flush it.
-func (m *Meter) Batch() Batch { return Batch{meter: m} }
+func (m *Meter) Batch() Batch { return Batch{recorder: m} }
 
 // Batch counts durations on one goroutine. Messages that are handled together have waited about equally long, so most of them need
 // neither a search nor an atomic operation.
 type Batch struct {
-	meter  *Meter
-	bucket int
-	count  uint64
-	sum    time.Duration
+	recorder *Meter
+	bucket   int
+	count    uint64
+	sum      time.Duration
 }
 
 // Observe counts a duration.
@@ -120,11 +118,11 @@ func (b *Batch) Observe(d time.Duration) {
 	b.sum += max(d, 0)
 }
 
-// Flush adds the batch to its meter and empties it.
+// Flush adds the batch to its Recorder and empties it.
 func (b *Batch) Flush() {
 	if b.count > 0 {
-		b.meter.counts[b.bucket].Add(b.count)
-		b.meter.micros.Add(uint64(b.sum.Round(time.Microsecond).Microseconds()))
+		b.recorder.counts[b.bucket].Add(b.count)
+		b.recorder.micros.Add(uint64(b.sum.Round(time.Microsecond).Microseconds()))
 		b.count, b.sum = 0, 0
 	}
 }

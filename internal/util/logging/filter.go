@@ -21,12 +21,12 @@ var levels = map[string]zapcore.Level{
 
 // Filter is the lowest level written for each target.
 type Filter struct {
-	level   zapcore.Level // of targets without a directive
+	level   zapcore.Level // for targets without a directive
 	targets []directive
 }
 
 type directive struct {
-	target string // and everything below it
+	target string // the directive also applies to all targets below this one
 	level  zapcore.Level
 }
 

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// format appends one entry, with the end of its line.
+// format appends one entry, including its newline.
 type format func(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error)
 
 func formatter(name string, colour bool) format {
@@ -74,10 +74,10 @@ func appendJSON(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, e
 	return append(dst, "}\n"...), nil
 }
 
-// paint writes the formats for people, in colour if true.
+// paint writes the human-readable formats, in colour if it is true.
 type paint bool
 
-// appendFull: 2024-04-12T23:14:00Z  INFO foxmq::mqtt::broker: listening for connections listen_addr=0.0.0.0:1883
+// appendFull writes, for example: 2024-04-12T23:14:00Z INFO foxmq::mqtt::broker: listening for connections listen_addr=0.0.0.0:1883
 func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
 	dst = p.append(dst, dim, timestamp(e.Time)+" ")
 	dst = p.appendLevel(dst, e.Level)
@@ -86,7 +86,7 @@ func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) 
 	return append(p.appendFields(dst, " ", "=", fields), '\n'), nil
 }
 
-// appendCompact: 23:14:00  INFO listening for connections listen_addr=0.0.0.0:1883
+// appendCompact writes, for example: 23:14:00 INFO listening for connections listen_addr=0.0.0.0:1883
 func (p paint) appendCompact(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
 	dst = p.append(dst, dim, e.Time.UTC().Format(time.TimeOnly)+" ")
 	dst = p.appendLevel(dst, e.Level)
@@ -94,7 +94,7 @@ func (p paint) appendCompact(dst []byte, e *zapcore.Entry, fields []zapcore.Fiel
 	return append(p.appendFields(dst, " ", "=", fields), '\n'), nil
 }
 
-// appendPretty is the full form with each field on a line of its own.
+// appendPretty writes the full format with each field on a line of its own.
 func (p paint) appendPretty(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
 	dst, _ = p.appendFull(dst, e, nil)
 	dst = p.appendFields(dst[:len(dst)-1], "\n    ", ": ", fields)
@@ -129,7 +129,7 @@ func values(f zapcore.Field) [][2]string {
 	return [][2]string{{f.Key, fmt.Sprint(v)}}
 }
 
-// word quotes a text unless it is clearly one value.
+// word quotes a text that is empty or has spaces, quotes or equals signs.
 func word(s string) string {
 	if s == "" || strings.ContainsAny(s, " \"=") {
 		return strconv.Quote(s)

@@ -8,14 +8,14 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// A Limit writes a burst of each message, and then one per interval.
+// A logger from Limit writes each message up to limitBurst times at once, and then once per limitInterval.
 const (
 	limitBurst    = 10
 	limitInterval = time.Second
 )
 
-// Limit returns a logger for messages that outsiders can cause as often as they like. It drops messages that are too
-// frequent, and the next one has the number dropped.
+// Limit returns a logger for messages that outsiders can cause as often as they like. It drops messages that are too frequent, and
+// reports their number in the field left_out of the next one.
 func Limit(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
 		return &limited{c, &budgets{of: map[string]*budget{}}}
@@ -28,7 +28,7 @@ type limited struct {
 	budgets *budgets
 }
 
-// budgets holds what each message may still write. Messages are constants, so there are few.
+// budgets holds the rate limit of each message. Messages are constants, so there are few.
 type budgets struct {
 	mu sync.Mutex
 	of map[string]*budget // guarded by mu

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// ShortestSecret is the least length in bytes of a secret that Without looks for. Shorter ones occur in any text by chance.
+	// ShortestSecret is the minimum length in bytes of a secret that Without looks for. Shorter ones occur in any text by chance.
 	ShortestSecret = 6
-	// ShortestToken is the least length of a secret that gets a digest from Alias. A shorter one could be guessed from it.
+	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter secret could be guessed from its
+	// digest.
 	ShortestToken = 16
 
 	blank       = "***"
@@ -27,9 +28,9 @@ var (
 	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew. The
 	// shortest header, {"alg":"none"}, has 19 characters.
 	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
-	// wholeWebToken matches less: a name such as gateway-0123456789abcdef.ewr1 is none.
+	// wholeWebToken is stricter, so that it does not match a name such as gateway-0123456789abcdef.ewr1.
 	wholeWebToken = regexp.MustCompile(`e(?:yJ|yA|wo|w0)[\w=-]{16,}\.e[wy3][\w=-]+\.`)
-	// labelled match a secret after the text that announces it, which is the first group.
+	// labelled has patterns for a secret that follows a label, such as "password=". The first group is the label.
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
 		regexp.MustCompile(`(?i)([?&][\w.-]*(?:token|key|secret|password|passwd|pwd|sig|signature|auth)=)[^\s&"]+`),
@@ -38,7 +39,7 @@ var (
 	}
 )
 
-// Alias returns what is shown in place of a secret. Long ones can be told apart by it.
+// Alias returns the text to show instead of a secret. For a long secret it is a digest, so that different secrets can be told apart.
 func Alias(secret string) string {
 	if len(secret) < ShortestToken {
 		return blank
@@ -46,8 +47,8 @@ func Alias(secret string) string {
 	return fmt.Sprintf("%s%.10x", aliasPrefix, sha256.Sum256([]byte(secret)))
 }
 
-// Redact hides the credentials that show by their form: JWTs, passwords and keys in URLs, and the values of Authorization headers.
-// Loggers of this package apply it to every field.
+// Redact hides the credentials that can be recognized by their form: JWTs, passwords and keys in URLs, and the values of
+// Authorization headers. Loggers of this package apply it to every field.
 func Redact(text string) string {
 	if strings.Contains(text, ".") {
 		text = webToken.ReplaceAllStringFunc(text, Alias)
@@ -98,7 +99,7 @@ func LooksRandom(name string) bool {
 	return len(name) >= ShortestToken && changes >= manyChanges
 }
 
-// HideRandom returns an alias for a name that could be a generated token, and any other name or an alias as it is.
+// HideRandom returns an alias for a name that could be a generated token. Other names, and aliases, are returned unchanged.
 func HideRandom(name string) string {
 	if LooksRandom(name) && !strings.HasPrefix(name, aliasPrefix) {
 		return Alias(name)
@@ -106,7 +107,7 @@ func HideRandom(name string) string {
 	return name
 }
 
-// RedactField returns the field, or if Redact and Without change its text, a field with the result.
+// RedactField applies Redact and Without to a field's text. If they change nothing, it returns the field itself.
 func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 	var text string
 	switch f.Type {

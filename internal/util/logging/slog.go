@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Zap returns a logger that writes to one of the standard library. Without one it logs nothing.
+// Zap returns a zap logger that writes to a slog logger. For nil it returns one that logs nothing.
 func Zap(to *slog.Logger) *zap.Logger {
 	if to == nil {
 		return zap.NewNop()
@@ -68,15 +68,15 @@ func attr(f zapcore.Field) slog.Attr {
 		return slog.Any(f.Key, v)
 	}
 	if len(object.Fields) == 0 {
-		return slog.Attr{} // which handlers leave out
+		return slog.Attr{} // handlers skip an empty Attr
 	}
 	return slog.Any(f.Key, object.Fields)
 }
 
-// Trace is below zap's levels, and 4 below slog's: the levels of slog are 4 apart.
+// slogLevel converts a zap level. The levels of zap are 1 apart, those of slog 4, and info is 0 in both.
 func slogLevel(l zapcore.Level) slog.Level { return slog.Level(l) * 4 }
 
-// Slog returns a logger of the standard library that writes to log. Zap gives that back.
+// Slog returns a slog logger that writes to log. Passing the result to Zap returns log again.
 func Slog(log *zap.Logger) *slog.Logger { return slog.New(&toZap{log}) }
 
 // toZap is a slog.Handler that writes to a zap.Logger.

@@ -1,7 +1,3 @@
-// Package merkle computes the SHA-256 of many short messages.
-//
-// Each round of SHA-256 waits for the one before it, so a single message leaves half of a processor's SHA unit idle. On amd64 a Batch
-// hashes two messages at a time. Elsewhere, with the build tag purego and in FIPS mode it calls crypto/sha256.
 package merkle
 
 import (
@@ -10,9 +6,10 @@ import (
 	"slices"
 )
 
-// Batch collects messages. The zero value is empty.
+// Batch computes the SHA-256 of many short messages. The zero value is empty. It is not safe for concurrent use.
 //
-// Concurrency: for one goroutine.
+// Each round of SHA-256 waits for the one before it, so a single message leaves half of a processor's SHA unit idle. On amd64 a Batch
+// hashes two messages at a time. Elsewhere, with the build tag purego and in FIPS mode it calls crypto/sha256.
 type Batch struct {
 	// Buffer holds the messages. Append one and call End. Its bytes may be changed until Sum.
 	Buffer []byte

@@ -1,4 +1,5 @@
-// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256.
+// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. An [Edge] adds leaves and computes
+// the root, [Prove] and [RootFromPath] make and check inclusion proofs, and a [Batch] hashes many leaves or nodes fast.
 package merkle
 
 import (
@@ -36,7 +37,7 @@ type Node struct {
 	Number uint64
 }
 
-// Add appends a leaf, and calls completed, unless it is nil, for each inner node that is now full: one on average.
+// Add appends a leaf. Unless completed is nil, it is called for each inner node that is now full, which is one on average.
 func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	top, height := leaf, 0
 	for e.has(height) {
@@ -50,7 +51,8 @@ func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	e.Size++
 }
 
-// AddAll appends leaves, and overwrites them. It hashes the inner nodes of each height together, in b, which must be empty.
+// AddAll appends leaves, and uses their slice as scratch space. It hashes the inner nodes of each height together in b, which must be
+// empty.
 func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 	join := func(left, right *Hash) {
 		b.Buffer = append(append(append(b.Buffer, nodePrefix), left[:]...), right[:]...)
@@ -73,7 +75,7 @@ func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 
 func (e *Edge) has(height int) bool { return e.Size>>height&1 == 1 }
 
-// Lookup is a Source of the nodes on the edge.
+// Lookup returns the hash of a node if it is one of the edge's peaks. It can serve as a Source.
 func (e *Edge) Lookup(n Node) (Hash, bool) {
 	if !e.has(n.Height) || n.Number != e.Size>>n.Height-1 {
 		return Hash{}, false

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// paired says whether sumTwo may be used. A processor with AVX2 has the part of CPUID that hasSHA reads.
+// paired reports whether sumTwo may be used. AVX2 is checked first because it guarantees the CPUID leaf that hasSHA reads.
 var paired = cpu.X86.HasAVX2 && hasSHA() && !fips140.Enabled()
 
 // sum hashes each message together with the next one that has as many blocks.
@@ -17,7 +17,7 @@ func (b *Batch) sum(sums []Hash) {
 		b.sumEach(sums)
 		return
 	}
-	var waiting [32]int // by their blocks: 1 + the index of a message without a partner
+	var waiting [32]int // by number of blocks: 1 + the index of a message without a partner
 	for i, m := range b.messages {
 		switch n := m.blocks(); {
 		case n >= len(waiting):
@@ -37,12 +37,12 @@ func (b *Batch) sum(sums []Hash) {
 	}
 }
 
-// sumTwo hashes two padded messages of so many blocks, at least one.
+// sumTwo hashes two padded messages of the same number of blocks, which must not be 0.
 //
 //go:noescape
 func sumTwo(sumA, sumB *Hash, a, b *byte, blocks int)
 
-// hasSHA reports whether the processor has the SHA extensions, which package cpu does not tell.
+// hasSHA reports whether the processor has the SHA extensions, which package cpu does not report.
 func hasSHA() bool
 
 // The initial hash value (FIPS 180-4, 5.3.3), in the order in which the instructions hold it: f, e, b, a and h, g, d, c.

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Source returns the hash of a node, if it has it. For a node that it lacks it is asked for the children.
+// Source returns the hash of a node, if it has it. If it lacks an inner node, the hash is computed from the node's children.
 type Source func(Node) (Hash, bool)
 
 // ErrMissing is returned by Prove if the source lacks a leaf and all nodes above it.
@@ -23,7 +23,7 @@ func (s span) split() (left, right span) {
 	return span{s.from, middle}, span{middle, s.to}
 }
 
-// siblings returns the subtrees beside the way from a leaf to the root, the lowest first.
+// siblings returns the siblings of the subtrees on the path from a leaf to the root, the lowest first.
 func siblings(position, size uint64) (all []span) {
 	for s := (span{0, size}); s.size() > 1; {
 		if left, right := s.split(); position < left.to {
@@ -77,7 +77,8 @@ func Prove(src Source, position, size uint64) (path []Hash, err error) {
 	return path, nil
 }
 
-// Climb returns the root to which an audit path leads. Ok is false if the leaf is not in the tree, or the path has the wrong length.
+// RootFromPath computes the root from a leaf and its audit path. It fails if the position is not in the tree, or the path has the
+// wrong length.
 func Climb(leaf Hash, position, size uint64, path []Hash) (root Hash, ok bool) {
 	beside := siblings(position, size)
 	if position >= size || len(path) != len(beside) {

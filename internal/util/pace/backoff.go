@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Backoff computes the pauses between attempts. Its step begins at Min and doubles up to Max.
+// Backoff computes the pauses between attempts. The pause begins at Min, which must be above 0, and doubles up to Max.
 type Backoff struct {
 	Min, Max time.Duration
-	// Jitter is the largest part of a step, from 0 to 1, that is left out at random. It keeps those who failed at the same moment
-	// from colliding again and again.
+	// Jitter is the largest fraction, from 0 to 1, by which a pause is shortened at random. It spreads out the retries of callers
+	// that failed at the same moment.
 	Jitter float64
 
-	step time.Duration // the next one; 0 means Min
+	step time.Duration // the next pause before jitter; 0 means Min
 }
 
 // Next returns the next pause.

@@ -1,8 +1,5 @@
-// Package pace decides how long to wait: between attempts (Backoff), for a rate (Meter), or until something happens (Signal, Sleep).
+// Package pace decides how long to wait: between attempts (Backoff), to keep to a rate (Meter), or until something happens (Signal,
+// Sleep). For a plain rate with a burst, use a Limiter of golang.org/x/time/rate.
 //
-// A plain rate with a burst, which several goroutines share or wait for, is a Limiter of golang.org/x/time/rate.
-//
-// # Concurrency
-//
-// A Signal may be used from any goroutine. A Backoff and a Meter belong to one at a time.
+// A Signal is safe for concurrent use; a Backoff and a Meter are not.
 package pace

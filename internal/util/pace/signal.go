@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Signal wakes one goroutine. Signals that it has not taken yet count as one.
+// Signal wakes one goroutine. Raising it several times before it is received has the same effect as raising it once.
 type Signal chan struct{}
 
 // NewSignal returns a Signal that has not been raised.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Raise never waits.
+// Raise wakes the waiting goroutine, or else the next one that waits. It never blocks.
 func (s Signal) Raise() {
 	select {
 	case s <- struct{}{}:
@@ -31,5 +31,5 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Sleep waits for d. It returns false, and at once, if ctx has ended.
+// Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }

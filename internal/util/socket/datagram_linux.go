@@ -10,37 +10,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Datagram is what one read of a UDP socket returns.
-type Datagram struct {
+// datagram is what one read of a UDP socket returns.
+type datagram struct {
 	Data, Control []byte
 	Addr          netip.AddrPort
 }
 
-// Batch is how many datagrams Receive reads at most.
-const Batch = 8
+// batchSize is the maximum number of datagrams for one call of recvmmsg.
+const batchSize = 8
 
-// Receive is recvmmsg(2). It fills the slices of the first n datagrams up to their capacities, and sets their lengths.
-func Receive(fd uintptr, into *[Batch]Datagram) (n int, err error) {
-	var headers [Batch]struct { // struct mmsghdr
+// recvmmsg calls recvmmsg(2). It fills the slices of the first n datagrams up to their capacities, and sets their lengths.
+func recvmmsg(fd uintptr, into *[batchSize]datagram) (n int, err error) {
+	var headers [batchSize]struct { // struct mmsghdr
 		unix.Msghdr
 		length uint32
 	}
-	var data [Batch]unix.Iovec
-	var addrs [Batch]sockaddr
+	var data [batchSize]unix.Iovec
+	var addrs [batchSize]sockaddr
 	for i := range into {
 		d := &into[i]
 		data[i] = iovec(d.Data[:cap(d.Data)])
 		headers[i].Msghdr = header(&addrs[i], &data[i], d.Control[:cap(d.Control)])
 	}
-	n, err = result(syscall.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&headers)), Batch, 0, 0, 0))
+	n, err = result(syscall.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&headers)), batchSize, 0, 0, 0))
 	for i := range n {
-		into[i] = Datagram{into[i].Data[:headers[i].length], into[i].Control[:headers[i].Controllen], addrs[i].decode()}
+		into[i] = datagram{into[i].Data[:headers[i].length], into[i].Control[:headers[i].Controllen], addrs[i].decode()}
 	}
 	return n, err
 }
 
-// Send is sendmsg(2). It returns false if the datagram was not sent, and is to be sent in the ordinary way.
-func Send(fd uintptr, d Datagram) bool {
+// sendmsg calls sendmsg(2). If it returns false, the datagram was not sent, and the caller must send it through package net.
+func sendmsg(fd uintptr, d datagram) bool {
 	if len(d.Data) >= large || !d.Addr.IsValid() || d.Addr.Addr().Zone() != "" {
 		return false
 	}

@@ -23,17 +23,17 @@ func TestDatagramsKeepTheirDataAndSender(t *testing.T) {
 			texts := []string{"a", "longer", "end"}
 			for _, text := range texts {
 				sent := false
-				if raw.Control(func(fd uintptr) { sent = Send(fd, Datagram{Data: []byte(text), Addr: self}) }) != nil || !sent {
+				if raw.Control(func(fd uintptr) { sent = sendmsg(fd, datagram{Data: []byte(text), Addr: self}) }) != nil || !sent {
 					t.Fatalf("%q was not sent", text)
 				}
 			}
-			var batch [Batch]Datagram
+			var batch [batchSize]datagram
 			for i := range batch {
 				batch[i].Data = make([]byte, 0, 16)
 			}
 			for n := 0; len(texts) > 0; texts = texts[n:] {
 				waited := raw.Read(func(fd uintptr) bool {
-					n, err = Receive(fd, &batch)
+					n, err = recvmmsg(fd, &batch)
 					return !errors.Is(err, syscall.EAGAIN)
 				})
 				if waited != nil || err != nil {

@@ -1,8 +1,9 @@
-// Package socket makes system calls that cannot block, without telling Go's scheduler.
+// Package socket has low-level helpers for sockets: cheap reads and writes, and the tuning of quic-go's UDP sockets.
 //
-// An ordinary system call in a process that was idle wakes the runtime's monitor thread, which then polls every 20 µs in case the
-// call blocks. Under light load that costs more than the calls themselves. The monitor also preempts goroutines that run for long,
-// so large transfers are made in the ordinary way. Only Linux has this shortcut.
+// On Linux, Read, Write and Poll make their system calls without telling Go's scheduler. An ordinary system call in an idle process
+// wakes the runtime's monitor thread, which then polls every 20 µs in case the call blocks. Under light load that costs more than the
+// calls themselves. Large writes still use ordinary calls, since the monitor also preempts goroutines that run for long. Descriptors
+// must be non-blocking, as those of package net are, and errors are of type syscall.Errno.
 //
-// All descriptors must be non-blocking, as those of package net are. Errors are of type syscall.Errno.
+// All functions are safe for concurrent use.
 package socket

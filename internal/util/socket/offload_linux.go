@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	maxRead    = 64 << 10 // bytes that the kernel joins at most
+	maxRead    = 64 << 10 // the most bytes that the kernel joins into one read
 	maxControl = 256      // bytes of control messages
 )
 
-// Offload turns on generic receive offload (UDP_GRO), with which consecutive datagrams of a sender pass the kernel as one. The
-// result is for quic-go, which reads it by ReadBatch only. If the socket does not support that, it is returned as it is.
+// Offload turns on generic receive offload (UDP_GRO), with which the kernel joins consecutive datagrams of a sender. The result must
+// be read only by ReadBatch, as quic-go does. A socket without support for it is returned unchanged.
 func Offload(conn net.PacketConn) net.PacketConn {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {
@@ -33,7 +33,7 @@ func Offload(conn net.PacketConn) net.PacketConn {
 	o := &offloaded{UDPConn: socket, raw: raw}
 	o.receive = o.tryReceive
 	for i := range o.reads {
-		o.reads[i] = Datagram{Data: make([]byte, maxRead), Control: make([]byte, maxControl)}
+		o.reads[i] = datagram{Data: make([]byte, maxRead), Control: make([]byte, maxControl)}
 	}
 	return o
 }
@@ -42,15 +42,15 @@ func Offload(conn net.PacketConn) net.PacketConn {
 type offloaded struct {
 	*net.UDPConn
 	raw     syscall.RawConn
-	receive func(fd uintptr) bool // tryReceive
-	err     error                 // of its last call
-	reads   [Batch]Datagram
+	receive func(fd uintptr) bool // tryReceive, bound once so that a read does not allocate
+	err     error                 // result of the last tryReceive
+	reads   [batchSize]datagram
 	sender  *net.UDPAddr // of left[0]
-	left    []Datagram   // of reads, those that were not returned in full
+	left    []datagram   // the reads that have not been returned in full
 	offset  int          // of the next datagram in left[0]
 }
 
-// ReadBatch is [ipv4.PacketConn.ReadBatch] for messages of one buffer each.
+// ReadBatch implements [ipv4.PacketConn.ReadBatch] for messages of one buffer each.
 func (o *offloaded) ReadBatch(into []ipv4.Message, _ int) (n int, err error) {
 	if len(o.left) == 0 {
 		if err := o.raw.Read(o.receive); err != nil {
@@ -75,18 +75,18 @@ func (o *offloaded) ReadBatch(into []ipv4.Message, _ int) (n int, err error) {
 	return n, nil
 }
 
-// tryReceive reads what has come, and returns false if that is nothing.
+// tryReceive reads the datagrams that have arrived. It returns false if there are none.
 func (o *offloaded) tryReceive(fd uintptr) bool {
-	n, err := Receive(fd, &o.reads)
+	n, err := recvmmsg(fd, &o.reads)
 	o.left, o.err = o.reads[:max(n, 0)], err
 	return !errors.Is(err, unix.EAGAIN)
 }
 
-// WriteMsgUDP is [net.UDPConn.WriteMsgUDP], which it only calls if it has to wait or report an error.
+// WriteMsgUDP tries the cheap system call first. It falls back to [net.UDPConn.WriteMsgUDP] to wait or to report an error.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
 	sent := false
 	send := func(fd uintptr) {
-		sent = Send(fd, Datagram{Data: data, Control: control, Addr: to.AddrPort()})
+		sent = sendmsg(fd, datagram{Data: data, Control: control, Addr: to.AddrPort()})
 	}
 	if o.raw.Control(send) != nil || !sent {
 		return o.UDPConn.WriteMsgUDP(data, control, to)

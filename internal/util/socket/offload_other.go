@@ -4,5 +4,5 @@ package socket
 
 import "net"
 
-// Offload returns the socket: only Linux has generic receive offload.
+// Offload returns the socket unchanged: only Linux has generic receive offload.
 func Offload(conn net.PacketConn) net.PacketConn { return conn }

@@ -5,15 +5,15 @@ import (
 	"unsafe"
 )
 
-// large is from how many bytes on a write is made in the ordinary way.
+// large is the size in bytes from which a write uses an ordinary system call.
 const large = 4 << 10
 
-// Read is read(2).
+// Read calls read(2).
 func Read(fd uintptr, p []byte) (int, error) {
 	return result(syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p))))
 }
 
-// Write is write(2).
+// Write calls write(2).
 func Write(fd uintptr, p []byte) (int, error) {
 	if len(p) >= large {
 		return syscall.Write(int(fd), p)
@@ -21,7 +21,7 @@ func Write(fd uintptr, p []byte) (int, error) {
 	return result(syscall.RawSyscall(syscall.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p))))
 }
 
-// Poll is epoll_wait(2) with a timeout of 0.
+// Poll calls epoll_wait(2) with a timeout of 0.
 func Poll(fd uintptr, events []syscall.EpollEvent) (int, error) {
 	return result(syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0))
 }

@@ -1,4 +1,3 @@
-// Package socket tunes quic-go's sockets and checks their buffers. Its functions may be called from any goroutine.
 package socket
 
 import (
@@ -10,17 +9,17 @@ import (
 	"go.uber.org/zap"
 )
 
-// wanted is the size in bytes that quic-go asks of the kernel for each buffer.
+// wanted is the size in bytes that quic-go requests from the kernel for each buffer.
 const wanted = 7 << 20
 
-// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error, which only the environment can do.
-// Call it before quic-go opens its first socket.
+// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error. Only an environment variable can
+// turn that off. Call it before quic-go opens its first socket.
 var SilenceBufferWarning = sync.OnceFunc(func() { _ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true") })
 
 // once limits the warning to the first socket.
 var once sync.Once
 
-// CheckBuffers warns, once in a process, if a socket prepared by quic-go has smaller buffers than it wants.
+// CheckBuffers logs a warning, once per process, if the kernel gave a socket smaller buffers than quic-go requested.
 func CheckBuffers(conn net.PacketConn, log *zap.Logger) {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {

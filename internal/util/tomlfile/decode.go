@@ -14,7 +14,7 @@ import (
 // decoder stores a tree in Go values by go-toml's rules: structs, maps with string keys, slices, pointers and any.
 type decoder struct {
 	file    string
-	fields  map[reflect.Type]map[string][]int // of each struct, the indexes by key in lower case
+	fields  map[reflect.Type]map[string][]int // for each struct type, the field indexes by key in lower case
 	unknown []*node
 }
 
@@ -53,7 +53,7 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 	return d.wrongType(n, "array")
 }
 
-// storeSingle leaves all but plain strings to the library, as a document of one key.
+// storeSingle stores a single value. It lets go-toml convert everything but plain strings, by passing it a document with one key.
 func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 	if n.kind == unstable.String && v.Kind() == reflect.String {
 		v.SetString(string(n.text))
@@ -63,7 +63,7 @@ func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 	document := reflect.New(reflect.MapOf(reflect.TypeFor[string](), v.Type()))
 	if err := toml.Unmarshal(append([]byte(key+"="), n.raw...), document.Interface()); err != nil {
 		text := strings.TrimPrefix(err.Error(), "toml: ")
-		if rest, ok := strings.CutPrefix(text, "cannot decode TOML "); ok { // which goes on with the name of a Go type
+		if rest, ok := strings.CutPrefix(text, "cannot decode TOML "); ok { // the rest names a Go type, which means nothing to users
 			kind, _, _ := strings.Cut(rest, " into ")
 			return d.wrongType(n, kind)
 		}
@@ -154,7 +154,7 @@ func (d *decoder) fieldsOf(t reflect.Type) map[string][]int {
 	return fields
 }
 
-// noteUnknown notes a key as it is written: a.b and not a, if a is only a part of longer keys.
+// noteUnknown records an unknown key as it is written: a.b and not a, if a is only a part of longer keys.
 func (d *decoder) noteUnknown(n *node) {
 	if n.kind != unstable.Table || n.origin == ownHeader {
 		d.unknown = append(d.unknown, n)

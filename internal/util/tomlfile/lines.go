@@ -2,7 +2,7 @@ package tomlfile
 
 import "strconv"
 
-// longestPath is the length of a path beyond which Lines leaves out the keys below it, each of which would repeat that path.
+// longestPath limits the paths whose keys Lines returns. Each key below a longer path would repeat it, and waste memory.
 const longestPath = 1024
 
 // Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login", "addresses[1].addr". Of
@@ -36,7 +36,7 @@ type Located[T any] struct {
 	Line  int
 }
 
-// locator is any *Located.
+// locator is implemented by every *Located.
 type locator interface{ locate(line int) (value any) }
 
 func (l *Located[T]) locate(line int) any {

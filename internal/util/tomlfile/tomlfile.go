@@ -1,7 +1,7 @@
 // Package tomlfile reads TOML files strictly: unknown keys are errors, and every error names file and line.
 //
-// The work is in proportion to the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses
-// only its parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
+// The time is linear in the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses only its
+// parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
 package tomlfile
 
 import (
@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// Error is an error in a file, with its place.
+// Error is an error in a file, with the file's name and the line.
 type Error struct {
 	File string
 	Line int // 1-based; 0: not about one line
@@ -26,11 +26,11 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err)
 }
 
-// Unwrap returns the error without its place.
+// Unwrap returns the error without file and line.
 func (e *Error) Unwrap() error { return e.Err }
 
-// mostUnknown is how many unknown keys an error names.
-const mostUnknown = 20
+// maxUnknown limits the unknown keys that an error names.
+const maxUnknown = 20
 
 // Decode decodes the content of a file into v, which is a pointer. Its errors are of type *Error, one for each unknown key.
 func Decode(file string, data []byte, v any) error {
@@ -40,16 +40,16 @@ func Decode(file string, data []byte, v any) error {
 	}
 	slices.SortStableFunc(unknown, func(a, b *node) int { return a.line - b.line })
 	var errs []error
-	for _, n := range unknown[:min(len(unknown), mostUnknown)] {
+	for _, n := range unknown[:min(len(unknown), maxUnknown)] {
 		errs = append(errs, &Error{File: file, Line: n.line, Err: fmt.Errorf("unknown key %q", n.key())})
 	}
-	if more := len(unknown) - mostUnknown; more > 0 {
+	if more := len(unknown) - maxUnknown; more > 0 {
 		errs = append(errs, &Error{File: file, Err: fmt.Errorf("%d more keys are unknown", more)})
 	}
 	return errors.Join(errs...)
 }
 
-// DecodeKnown is Decode that ignores unknown keys.
+// DecodeKnown decodes the content of a file into v, and ignores unknown keys.
 func DecodeKnown(file string, data []byte, v any) error {
 	_, err := decode(file, data, v)
 	return err

@@ -24,7 +24,7 @@ type node struct {
 	text     []byte // the content of a String
 }
 
-// origin is how a table came to exist, which decides what may add to it.
+// origin says how a table was created, which decides whether later lines may add to it.
 type origin uint8
 
 const (
@@ -38,7 +38,7 @@ type builder struct {
 	parser unstable.Parser
 	named  map[childKey]*node
 	offset int // of the last key or value
-	line   int // of the same
+	line   int // line of the last key or value
 }
 
 type childKey struct {
@@ -46,7 +46,7 @@ type childKey struct {
 	name   string
 }
 
-// parse returns the tree of a document. With an error, the tree has what came before it.
+// parse returns the tree of a document. After an error, the tree has everything before the error.
 func parse(file string, data []byte) (*node, error) {
 	b := builder{named: map[childKey]*node{}, line: 1}
 	b.parser.Reset(data)
@@ -75,12 +75,12 @@ func parse(file string, data []byte) (*node, error) {
 	return root, &Error{File: file, Line: b.line, Err: err}
 }
 
-// errNoBreakSpace reports an invisible mistake of word processors and web pages.
+// errNoBreakSpace reports a non-breaking space, which is invisible and often comes with text copied from a web page.
 var errNoBreakSpace = errors.New("there is a non-breaking space; write an ordinary one")
 
 var errDepth = fmt.Errorf("tables and arrays are nested more than %d levels deep", maxDepth)
 
-// advance counts the lines up to a position. The parser gives none for arrays.
+// advance counts the lines up to the start of a range. The parser gives no range for arrays.
 func (b *builder) advance(to unstable.Range) {
 	if offset := int(to.Offset); offset > b.offset {
 		b.line += bytes.Count(b.parser.Data()[b.offset:offset], []byte{'\n'})
@@ -95,7 +95,7 @@ func (b *builder) add(parent *node) *node {
 	return n
 }
 
-// child returns what a part of a key names in a table. If that is new, it is a table of the given origin.
+// child returns the node that one part of a key names in a table. A missing node is created as a table of the given origin.
 func (b *builder) child(table *node, part *unstable.Node, o origin) (n *node, isNew bool) {
 	b.advance(part.Raw)
 	key := childKey{table, string(part.Data)}
