@@ -1,9 +1,9 @@
 package listener
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // errNoCertificate is returned if there are neither certificate files nor generated certificates.
@@ -37,9 +38,7 @@ type Certificates struct {
 // NewCertificates reads the files.
 func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	c := &Certificates{config: config, watcher: files.NewWatcher()}
-	if c.config.Log == nil {
-		c.config.Log = zap.NewNop()
-	}
+	c.config.Log = cmp.Or(config.Log, zap.NewNop())
 	for _, file := range []string{config.CertFile, config.KeyFile, config.AuthoritiesFile} {
 		if file != "" {
 			watched := files.Watch(file)
@@ -136,9 +135,12 @@ func (c *Certificates) refresh(force bool) {
 
 // read builds the TLS configuration from the files.
 func (c *Certificates) read() (*tls.Config, error) {
-	authorities, err := readAuthorities(c.config.AuthoritiesFile)
+	authorities, err := tlsutil.ReadAuthorities(c.config.AuthoritiesFile)
+	if errors.Is(err, tlsutil.ErrNoCertificate) {
+		return nil, fmt.Errorf("%s: no PEM block CERTIFICATE", c.config.AuthoritiesFile)
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read authorities: %w", err)
 	}
 	if c.config.CertFile == "" {
 		if c.config.Generated == nil {
@@ -153,17 +155,40 @@ func (c *Certificates) read() (*tls.Config, error) {
 	return tlsutil.Server(*cert, authorities), nil
 }
 
-func readAuthorities(path string) (*x509.CertPool, error) {
-	if path == "" {
-		return nil, nil
-	}
-	data, err := files.ReadPEM(path)
+// loadPair loads a certificate with its intermediates, and its key.
+func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, error) {
+	cert, err := files.ReadPEM(certFile)
 	if err != nil {
-		return nil, fmt.Errorf("read authorities: %w", err)
+		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(data) {
-		return nil, fmt.Errorf("%s: no PEM block CERTIFICATE", path)
+	key, err := files.ReadPEM(keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificate's key: %w", err)
 	}
-	return pool, nil
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		err = fmt.Errorf("read certificate %s with key %s: %w", certFile, keyFile, err)
+		return nil, hint.With(err, "--tls-key-file names the key that the certificate was made for")
+	}
+	warnOfDates(&pair, certFile, time.Now(), log)
+	return &pair, nil
+}
+
+// expiryWarning is how long before its expiry a certificate causes a warning. For one that is valid for less than twelve weeks, a
+// sixth of its lifetime applies.
+const expiryWarning = 14 * 24 * time.Hour
+
+// warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept
+// it.
+func warnOfDates(pair *tls.Certificate, file string, now time.Time, log *zap.Logger) {
+	log = log.With(zap.String("file", file))
+	switch leaf := pair.Leaf; {
+	case now.After(leaf.NotAfter):
+		log.Warn("the certificate has expired, clients will refuse it", zap.Time("expired", leaf.NotAfter))
+	case leaf.NotAfter.Sub(now) < min(expiryWarning, leaf.NotAfter.Sub(leaf.NotBefore)/6):
+		log.Warn("the certificate expires soon", zap.Time("expires", leaf.NotAfter),
+			zap.String("hint", "renew it; the node reads the file again when it changes"))
+	case now.Before(leaf.NotBefore):
+		log.Warn("the certificate is not valid yet, clients will refuse it", zap.Time("valid_from", leaf.NotBefore))
+	}
 }

@@ -11,6 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 const (
@@ -122,7 +125,7 @@ func (l *ProxyListener) run() {
 
 // admit checks a connection's address, and counts it as waiting for its header if there is room.
 func (l *ProxyListener) admit(conn net.Conn) error {
-	if len(l.config.Trusted) > 0 && !within(l.config.Trusted, conn.RemoteAddr()) {
+	if len(l.config.Trusted) > 0 && !comesFrom(conn, l.config.Trusted) {
 		return errUntrusted
 	}
 	if l.waiting.Add(1) > maxHeaders {
@@ -181,16 +184,6 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 	return c, nil
 }
 
-// within reports whether a TCP address is in one of the networks.
-func within(networks []netip.Prefix, addr net.Addr) bool {
-	tcp, ok := addr.(*net.TCPAddr)
-	if !ok {
-		return false
-	}
-	ip := tcp.AddrPort().Addr().Unmap().WithZone("")
-	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(ip) })
-}
-
 // proxiedConn is a connection after its header.
 type proxiedConn struct {
 	net.Conn
@@ -198,7 +191,6 @@ type proxiedConn struct {
 	rest   []byte // data that arrived with the header; used by the reader
 }
 
-// Read implements net.Conn.
 func (c *proxiedConn) Read(p []byte) (int, error) {
 	if len(c.rest) == 0 {
 		return c.Conn.Read(p)
@@ -210,13 +202,13 @@ func (c *proxiedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// RemoteAddr implements net.Conn.
 func (c *proxiedConn) RemoteAddr() net.Addr { return c.remote }
 
 // CloseWrite closes the sending side, if the connection supports that.
-func (c *proxiedConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
+func (c *proxiedConn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
+
+// comesFrom reports whether a connection's remote address is in one of the networks.
+func comesFrom(conn net.Conn, networks []netip.Prefix) bool {
+	from := iplimit.Address(conn)
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(from) })
 }

@@ -1,11 +1,16 @@
 package listener
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -50,7 +55,6 @@ type tlsListener struct {
 	names      bool
 }
 
-// Accept implements net.Listener.
 func (l *tlsListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -70,7 +74,6 @@ type tlsConn struct {
 	failed error     // the handshake's error; set by once
 }
 
-// Read implements net.Conn.
 func (c *tlsConn) Read(p []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
@@ -78,7 +81,6 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// Write implements net.Conn.
 func (c *tlsConn) Write(p []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
@@ -103,4 +105,131 @@ func (c *tlsConn) ClientName() string {
 		return ""
 	}
 	return tlsutil.ClientName(c.ConnectionState())
+}
+
+// gatedConn is the connection below TLS. During the handshake, Read returns data only once the connection has a permit, which it
+// holds until the next Read or Write. So TLS computes only with a permit, and a stalled client holds none.
+type gatedConn struct {
+	net.Conn
+	permit atomic.Pointer[permit] // nil after the handshake
+}
+
+// permit is the state of one handshake in the semaphore that limits handshakes.
+type permit struct {
+	permits *fair.Semaphore
+	key     fair.Key
+	held    bool // used by the handshake's goroutine only
+	waited  bool // the handshake had to wait; used by its goroutine only
+
+	mu       sync.Mutex
+	deadline time.Time          // for reads; zero: none; guarded by mu
+	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
+}
+
+// errNoPermit ends a handshake that got no permit in time, which is not the client's fault.
+var errNoPermit = errors.New("too many TLS handshakes")
+
+// handshakeNumbers distinguishes handshakes of one address.
+var handshakeNumbers atomic.Uint64
+
+func newGatedConn(conn net.Conn, permits *fair.Semaphore) *gatedConn {
+	c := &gatedConn{Conn: conn}
+	c.permit.Store(&permit{permits: permits, key: fair.Key{Address: fair.Host(iplimit.Address(conn)), Client: handshakeNumbers.Add(1)}})
+	return c
+}
+
+func (c *gatedConn) Read(p []byte) (int, error) {
+	t := c.permit.Load()
+	if t == nil {
+		return c.Conn.Read(p)
+	}
+	t.release()
+	n, err := c.Conn.Read(p)
+	if t.waited && errors.Is(err, os.ErrDeadlineExceeded) {
+		err = errNoPermit // the client's data arrived in time, so the wait caused the timeout
+	}
+	if n == 0 || err != nil {
+		return n, err
+	}
+	return n, t.acquire()
+}
+
+// Write implements net.Conn. TLS has finished computing when it writes, so the permit is released before the write can block.
+func (c *gatedConn) Write(p []byte) (int, error) {
+	if t := c.permit.Load(); t != nil {
+		t.release()
+	}
+	return c.Conn.Write(p)
+}
+
+// end is called after the handshake.
+func (c *gatedConn) end() {
+	c.permit.Swap(nil).release()
+}
+
+func (c *gatedConn) SetDeadline(d time.Time) error {
+	c.limitWait(d)
+	return c.Conn.SetDeadline(d)
+}
+
+func (c *gatedConn) SetReadDeadline(d time.Time) error {
+	c.limitWait(d)
+	return c.Conn.SetReadDeadline(d)
+}
+
+func (c *gatedConn) Close() error {
+	c.limitWait(time.Unix(0, 1))
+	return c.Conn.Close()
+}
+
+func (c *gatedConn) limitWait(d time.Time) {
+	if t := c.permit.Load(); t != nil {
+		t.setDeadline(d)
+	}
+}
+
+// acquire waits for the permit, at most until the deadline.
+func (t *permit) acquire() error {
+	if t.permits.TryAcquire(t.key, 1) {
+		t.held = true
+		return nil
+	}
+	t.waited = true
+	ctx := t.waitContext()
+	defer t.giveUp()
+	if t.permits.Acquire(ctx, t.key, 1) != nil {
+		return errNoPermit
+	}
+	t.held = true
+	return nil
+}
+
+// waitContext returns the context for one wait.
+func (t *permit) waitContext() (ctx context.Context) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.deadline.IsZero() {
+		ctx, t.giveUp = context.WithCancel(context.Background())
+	} else {
+		ctx, t.giveUp = context.WithDeadline(context.Background(), t.deadline)
+	}
+	return ctx
+}
+
+// setDeadline sets the deadline. One in the past cancels the present wait; any other applies to the next wait.
+func (t *permit) setDeadline(d time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.deadline = d
+	if t.giveUp != nil && !d.IsZero() && !d.After(time.Now()) {
+		t.giveUp()
+	}
+}
+
+// release releases the permit, if it is held.
+func (t *permit) release() {
+	if t.held {
+		t.held = false
+		t.permits.Release(1)
+	}
 }

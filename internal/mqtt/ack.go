@@ -64,3 +64,39 @@ func appendExplanation(dst []byte, reason string, user UserProperties) []byte {
 	dst = append(dst, user...)
 	return finish(dst, start)
 }
+
+// Puback acknowledges a PUBLISH at QoS 1.
+type Puback Ack
+
+// Type implements Packet.
+func (*Puback) Type() Type { return TypePuback }
+
+// Append implements Packet.
+func (p *Puback) Append(dst []byte, v Version) []byte { return (*Ack)(p).append(dst, TypePuback, v) }
+
+// Pubrec acknowledges the receipt of a PUBLISH at QoS 2.
+type Pubrec Ack
+
+// Type implements Packet.
+func (*Pubrec) Type() Type { return TypePubrec }
+
+// Append implements Packet.
+func (p *Pubrec) Append(dst []byte, v Version) []byte { return (*Ack)(p).append(dst, TypePubrec, v) }
+
+// Pubrel answers a PUBREC: the sender will not send the message again.
+type Pubrel Ack
+
+// Type implements Packet.
+func (*Pubrel) Type() Type { return TypePubrel }
+
+// Append implements Packet.
+func (p *Pubrel) Append(dst []byte, v Version) []byte { return (*Ack)(p).append(dst, TypePubrel, v) }
+
+// Pubcomp answers a PUBREL. The packet identifier is free again.
+type Pubcomp Ack
+
+// Type implements Packet.
+func (*Pubcomp) Type() Type { return TypePubcomp }
+
+// Append implements Packet.
+func (p *Pubcomp) Append(dst []byte, v Version) []byte { return (*Ack)(p).append(dst, TypePubcomp, v) }

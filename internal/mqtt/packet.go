@@ -77,21 +77,6 @@ var fixedFlags = [16]byte{TypePubrel: 2, TypeSubscribe: 2, TypeUnsubscribe: 2}
 // dupFlag marks a PUBLISH that may have been sent before; in MQTT 3.1 also a PUBREL, SUBSCRIBE or UNSUBSCRIBE.
 const dupFlag = 8
 
-// Decode decodes a packet from the first byte of its fixed header and everything after the remaining length. A CONNECT
-// has its own version; all others are decoded as v. The error, if any, is an *Error. A Reader does the same for a
-// stream, and faster.
-//
-// Strings are copied, but byte slices in the packet, Forward and UserProperties refer to body.
-func Decode(first byte, body []byte, v Version) (Packet, error) {
-	d := decoder{rest: body, version: v, packet: Type(first >> 4)}
-	d.checkFirst(first)
-	p := d.decode(first)
-	if d.err != nil {
-		return nil, d.err
-	}
-	return p, nil
-}
-
 // checkFirst checks the first byte of a packet.
 func (d *decoder) checkFirst(first byte) {
 	flags := first & 0x0f

@@ -257,3 +257,18 @@ func TestUserPropertiesAll(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// Decode decodes a packet from the first byte of its fixed header and everything after the remaining length. A CONNECT
+// has its own version; all others are decoded as v. The error, if any, is an *Error. A Reader does the same for a
+// stream, and faster.
+//
+// Strings are copied, but byte slices in the packet, Forward and UserProperties refer to body.
+func Decode(first byte, body []byte, v Version) (Packet, error) {
+	d := decoder{rest: body, version: v, packet: Type(first >> 4)}
+	d.checkFirst(first)
+	p := d.decode(first)
+	if d.err != nil {
+		return nil, d.err
+	}
+	return p, nil
+}

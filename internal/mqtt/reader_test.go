@@ -181,3 +181,6 @@ func TestConnectErrorVersion(t *testing.T) {
 		}
 	}
 }
+
+// Version returns the version of further packets, 0 before the first CONNECT.
+func (r *Reader) Version() Version { return r.version }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -89,4 +90,22 @@ func copyFile(files FS, from, to string) error {
 		return err
 	}
 	return writeFile(files, to, all)
+}
+
+// readFile returns a file's content.
+func readFile(files FS, path string) ([]byte, error) {
+	f, err := files.Open(path, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	all := make([]byte, size)
+	if _, err := f.ReadAt(all, 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return all, nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -67,8 +69,8 @@ type Log struct {
 
 	dropOld bool // the next Trim removes all older segments, since they are useless; used by the checkpointer
 
-	written chan struct{} // there is unsynced data
-	syncing sync.Mutex    // held while files are synced, closed or removed, except by the appender
+	written pace.Signal // there is unsynced data
+	syncing sync.Mutex  // held while files are synced, closed or removed, except by the appender
 
 	mu        sync.Mutex
 	segments  []*segment         // ascending; guarded by mu
@@ -147,10 +149,7 @@ func (l *Log) append(records []Record) error {
 	if cap(l.buf) > keptBuffer {
 		l.buf = nil
 	}
-	select {
-	case l.written <- struct{}{}:
-	default:
-	}
+	l.written.Raise()
 	return nil
 }
 

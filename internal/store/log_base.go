@@ -2,11 +2,8 @@ package store
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"os"
 	"path/filepath"
 )
 
@@ -73,22 +70,4 @@ func readBase(files FS, path string, segment uint64) (base []byte, first bool, e
 		return nil, false, &CorruptError{Path: path, What: "it is that of another segment, or of another length"}
 	}
 	return base, version == baseOfFirst, nil
-}
-
-// readFile returns a file's content.
-func readFile(files FS, path string) ([]byte, error) {
-	f, err := files.Open(path, os.O_RDONLY)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	all := make([]byte, size)
-	if _, err := f.ReadAt(all, 0); err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return all, nil
 }

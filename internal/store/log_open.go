@@ -1,12 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // asideDir is the directory within the log's that has copies of corrupt segments.
@@ -34,12 +37,8 @@ func openLog(cfg LogConfig, from uint64) (*Log, removed, error) {
 }
 
 func (cfg LogConfig) withDefaults() LogConfig {
-	if cfg.FlushInterval == 0 {
-		cfg.FlushInterval = defaultFlush
-	}
-	if cfg.SegmentBytes == 0 {
-		cfg.SegmentBytes = segmentBytes
-	}
+	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
+	cfg.SegmentBytes = cmp.Or(cfg.SegmentBytes, segmentBytes)
 	return cfg
 }
 
@@ -241,7 +240,7 @@ func (cfg LogConfig) path(segment uint64) string { return filepath.Join(cfg.Dir,
 
 // newLog returns a log that continues after those segments.
 func newLog(cfg LogConfig, found []inspected, from uint64) *Log {
-	l := &Log{cfg: cfg, next: from, written: make(chan struct{}, 1), tails: map[*Tail]struct{}{}}
+	l := &Log{cfg: cfg, next: from, written: pace.NewSignal(), tails: map[*Tail]struct{}{}}
 	for i := range found {
 		in := &found[i]
 		l.segments = append(l.segments, &segment{

@@ -75,13 +75,10 @@ func recoverBase(cfg LogConfig, segment uint64) (base []byte, first bool, err er
 
 // removeBefore removes all segments before the given one.
 func (cfg LogConfig) removeBefore(before uint64) error {
-	names, err := cfg.FS.List(cfg.Dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if n, ok := numbered(name, logSuffix); ok && n < before {
-			err = errors.Join(err, cfg.FS.Remove(filepath.Join(cfg.Dir, name)))
+	numbers, err := listNumbered(cfg.FS, cfg.Dir, logSuffix)
+	for _, n := range numbers {
+		if n < before {
+			err = errors.Join(err, cfg.FS.Remove(cfg.path(n)))
 		}
 	}
 	return err

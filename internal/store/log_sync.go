@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // LogStats describes a log.
@@ -64,8 +66,6 @@ func (l *Log) syncActive(end int64) error {
 
 // run syncs new data every FlushInterval until ctx ends. Failures are retried, and reported by Stats.
 func (l *Log) run(ctx context.Context) error {
-	wait := time.NewTimer(l.cfg.FlushInterval)
-	defer wait.Stop()
 	var record <-chan time.Time // fires when the synced end is to be recorded; nil: nothing to record
 	for {
 		select {
@@ -78,16 +78,9 @@ func (l *Log) run(ctx context.Context) error {
 			continue
 		case <-l.written:
 		}
-		wait.Reset(l.cfg.FlushInterval)
-		select {
-		case <-ctx.Done():
-		case <-wait.C:
-		}
+		pace.Sleep(ctx, l.cfg.FlushInterval)
 		if l.flush() != nil {
-			select {
-			case l.written <- struct{}{}:
-			default:
-			}
+			l.written.Raise()
 		} else if !l.cfg.Replicated && record == nil {
 			record = time.After(recordEvery)
 		}

@@ -74,13 +74,10 @@ func (l *Log) drop(s *segment) error {
 }
 
 func (l *Log) dropBases(before uint64) error {
-	names, err := l.cfg.FS.List(l.cfg.Dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if n, ok := numbered(name, baseSuffix); ok && n < before && !l.isKept(n) {
-			err = errors.Join(err, removeIfThere(l.cfg.FS, filepath.Join(l.cfg.Dir, name)))
+	numbers, err := listNumbered(l.cfg.FS, l.cfg.Dir, baseSuffix)
+	for _, n := range numbers {
+		if n < before && !l.isKept(n) {
+			err = errors.Join(err, removeIfThere(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(n))))
 		}
 	}
 	return err

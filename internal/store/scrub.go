@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // maxCorrupt limits the keys in a ScrubReport.
@@ -165,26 +167,16 @@ func (r *scrub) damage(err error) error {
 // pause waits as long as reading the given number of bytes takes at the scrub's rate.
 func (r *scrub) pause(read int) error {
 	r.report.Bytes += int64(read)
-	if r.rate <= 0 {
-		return r.ctx.Err()
+	if r.rate > 0 {
+		pace.Sleep(r.ctx, time.Duration(float64(read)/float64(r.rate)*float64(time.Second)))
 	}
-	select {
-	case <-r.ctx.Done():
-		return r.ctx.Err()
-	case <-time.After(time.Duration(float64(read) / float64(r.rate) * float64(time.Second))):
-		return nil
-	}
+	return r.ctx.Err()
 }
 
 // scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it returns an error when the state is
 // damaged. A damaged log is only reported, since the next checkpoint replaces it.
 func (s *Store) scrubPeriodically(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(s.cfg.ScrubInterval):
-		}
+	for pace.Sleep(ctx, s.cfg.ScrubInterval) {
 		report, err := s.Scrub(ctx, s.cfg.ScrubRate)
 		if ctx.Err() != nil {
 			return nil
@@ -198,6 +190,7 @@ func (s *Store) scrubPeriodically(ctx context.Context) error {
 			return fmt.Errorf("scrub: %w", damage)
 		}
 	}
+	return nil
 }
 
 // state returns the damage of the state file, or nil.

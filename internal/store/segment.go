@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -120,4 +121,16 @@ func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte
 func checksum(number uint64, offset int64, framed []byte) uint32 {
 	const spread = 2654435761
 	return crc32.Update(uint32(offset)+uint32(number)*spread, castagnoli, framed)
+}
+
+// listNumbered returns the numbers of a directory's segments or bases in ascending order.
+func listNumbered(files FS, dir, suffix string) (numbers []uint64, err error) {
+	names, err := files.List(dir)
+	for _, name := range names {
+		if n, ok := numbered(name, suffix); ok {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, err
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 )
 
 // inspected is the result of examining a segment.
@@ -68,17 +67,10 @@ func (in *inspected) count(r *segmentReader) error {
 // inspectAll examines the segments of a directory in ascending order. A gap in the numbers yields an entry for the
 // first missing one.
 func inspectAll(files FS, dir string) ([]inspected, error) {
-	names, err := files.List(dir)
+	numbers, err := listNumbered(files, dir, logSuffix)
 	if err != nil {
 		return nil, err
 	}
-	var numbers []uint64
-	for _, name := range names {
-		if n, ok := numbered(name, logSuffix); ok {
-			numbers = append(numbers, n)
-		}
-	}
-	slices.Sort(numbers)
 	var all []inspected
 	for _, n := range numbers {
 		if len(all) > 0 && all[len(all)-1].number+1 < n {

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+	"go.uber.org/zap"
 )
 
 var (
@@ -263,4 +267,70 @@ func (s *state) size() int64 {
 		return 0
 	}
 	return info.Size()
+}
+
+// readHeader returns the header of the last transaction.
+func (s *state) readHeader() (header, error) {
+	tx, h, err := s.begin()
+	if err == nil {
+		_ = tx.Rollback() // ends the read transaction; cannot fail
+	}
+	return h, err
+}
+
+// unlimited is the address space of a process without a limit.
+const unlimited = math.MaxUint64
+
+// mapShare divides a limited address space: one state file may reserve a sixteenth of it. The rest is for the heap, which holds the
+// state too, and for the files of other nodes in the process and of a checkpoint that is being fetched.
+const mapShare = 16
+
+// mapSize returns the address space to reserve for a state file; it takes no memory. A file that outgrows it is mapped again.
+// That waits until all Views are closed, so a slow backup or peer would delay a checkpoint.
+func mapSize(space uint64) int {
+	size := largestMap
+	for uint64(size) > space/mapShare {
+		size /= 2 // bbolt rounds up to powers of two
+	}
+	return size
+}
+
+// explainMapping adds the remedy to an error of bbolt about mapping the file. When the file grows, bbolt keeps only the text of
+// the system's error, and has no map from then on.
+func explainMapping(err error) error {
+	if strings.HasSuffix(err.Error(), syscall.ENOMEM.Error()) || errors.Is(err, bolterrors.ErrInvalidMapping) {
+		return fmt.Errorf("%w; raise the limit of address space (ulimit -v, LimitAS=) and restart", err)
+	}
+	return err
+}
+
+// logHasAll reports whether the log has everything that was ever appended, so that the state can be rebuilt from it.
+// That is so until old segments are removed.
+func (s *Store) logHasAll() bool {
+	dir := filepath.Join(s.cfg.Dir, nameLog)
+	all, err := inspectAll(s.cfg.FS, dir)
+	if err != nil || len(all) == 0 || all[0].number != firstSegment || all[0].records == 0 || s.cfg.First == nil {
+		return false
+	}
+	if lost, err := recordsFollow(s.cfg.FS, dir, all[firstFlawed(all):]); err != nil || lost {
+		return false
+	}
+	record, err := firstRecord(s.cfg.FS, dir, firstSegment)
+	return err == nil && s.cfg.First(record)
+}
+
+// replaceState replaces a damaged state by an empty one, and moves the old file to the log's asideDir.
+func (s *Store) replaceState(damage error) (*state, error) {
+	path, aside := filepath.Join(s.cfg.Dir, nameState), filepath.Join(s.cfg.Dir, nameLog, asideDir)
+	if exists(path) {
+		if err := os.MkdirAll(aside, 0o700); err != nil {
+			return nil, err
+		}
+		if err := os.Rename(path, filepath.Join(aside, nameState)); err != nil {
+			return nil, err
+		}
+	}
+	s.cfg.Logger.Warn("state on disk is damaged; rebuilding it from the log, which is complete",
+		zap.Error(damage), zap.String("kept_in", aside))
+	return createState(path)
 }

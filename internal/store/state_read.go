@@ -128,3 +128,13 @@ func (s *state) corruptRecord(rec record) *CorruptError {
 
 // brief shortens a key for a log line.
 func brief(key []byte) []byte { return key[:min(len(key), 64)] }
+
+// loadAll calls f with every record of the last transaction.
+func (s *state) loadAll(f func(key, value []byte) error) error {
+	tx, h, err := s.begin()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	return s.load(tx, h.Records, f)
+}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,25 +66,16 @@ type Config struct {
 
 // withDefaults returns a copy with defaults for zero fields.
 func (c Config) withDefaults() Config {
-	setDefault(&c.FlushInterval, 100*time.Millisecond)
-	setDefault(&c.KeepBytes, 64<<20)
-	setDefault(&c.TailBytes, 2<<30)
-	setDefault(&c.ScrubInterval, 24*time.Hour)
-	setDefault(&c.ScrubRate, 4<<20)
-	setDefault(&c.Logger, zap.NewNop())
-	setDefault(&c.Boot, clock.Boot())
-	setDefault(&c.Level, firstLevel)
-	if c.FS == nil {
-		c.FS = OS()
-	}
+	c.FlushInterval = cmp.Or(c.FlushInterval, defaultFlush)
+	c.KeepBytes = cmp.Or(c.KeepBytes, 64<<20)
+	c.TailBytes = cmp.Or(c.TailBytes, 2<<30)
+	c.ScrubInterval = cmp.Or(c.ScrubInterval, 24*time.Hour)
+	c.ScrubRate = cmp.Or(c.ScrubRate, 4<<20)
+	c.Logger = cmp.Or(c.Logger, zap.NewNop())
+	c.Boot = cmp.Or(c.Boot, clock.Boot())
+	c.Level = cmp.Or(c.Level, firstLevel)
+	c.FS = cmp.Or(c.FS, OS())
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // ErrInstalled means that a fetched checkpoint is replacing the data: the store must be closed and opened again.
@@ -166,16 +158,15 @@ func (s *Store) open() (err error) {
 	if s.state, err = s.openState(); err != nil {
 		return err
 	}
-	tx, h, err := s.state.begin()
+	h, err := s.state.readHeader()
 	if err != nil {
 		return err
 	}
-	_ = tx.Rollback() // ends the read transaction; cannot fail
 	if err := s.openLog(h); err != nil {
 		return err
 	}
 	if s.Empty() {
-		s.recovered.Lost = usedAside(dir)
+		s.recovered.Lost = lastUsed(listAside(dir))
 	}
 	s.recovered.Copied = s.copied()
 	return syncDirs(dir, filepath.Dir(dir))
@@ -202,12 +193,8 @@ func hasCheckpoint(path string) bool {
 		return false
 	}
 	defer func() { _ = s.close() }()
-	tx, h, err := s.begin()
-	if err != nil {
-		return false
-	}
-	_ = tx.Rollback() // ends the read transaction; cannot fail
-	return h.Segment > 0
+	h, err := s.readHeader()
+	return err == nil && h.Segment > 0
 }
 
 // openLog opens the log from the checkpoint's segment on.
@@ -274,12 +261,7 @@ func (s *Store) Recovered() Recovered { return s.recovered }
 // State calls f with every record of the last checkpoint, in the order of View.Records. Key and value are valid until f returns; an
 // error of f is returned. Damage is a *CorruptError, which may occur after f has received some records.
 func (s *Store) State(f func(key, value []byte) error) error {
-	tx, h, err := s.state.begin()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }()
-	return s.state.load(tx, h.Records, f)
+	return s.state.loadAll(f)
 }
 
 // Replay calls f with the records of the log since the last checkpoint, in the order in which they were appended. Call
@@ -385,4 +367,32 @@ func (s *Store) Close() error {
 		errs = append(errs, s.lock.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// Stats describes a store. Its counters start at Open.
+type Stats struct {
+	Log LogStats
+
+	StateBytes int64  // size of the state file
+	Records    uint64 // number of records
+	DiskFree   int64  // free disk space in bytes; -1: unknown
+
+	Checkpoints        uint64
+	CheckpointTime     time.Time     // start of the last one; zero: none yet
+	CheckpointDuration time.Duration // its duration
+	CheckpointBytes    int64         // its size: records, base and meta
+
+	Scrubs uint64
+	Scrub  ScrubReport // the last complete one
+}
+
+// Stats describes the store. It may be called from any goroutine.
+func (s *Store) Stats() Stats {
+	s.mu.Lock()
+	stats := s.stats
+	s.mu.Unlock()
+	stats.Log = s.log.Stats()
+	stats.StateBytes = s.state.size()
+	stats.DiskFree = diskFree(s.cfg.Dir)
+	return stats
 }

@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Phones refuse server certificates that are valid for more than 825 days. An issued certificate is used for renewEvery. It is also
@@ -92,3 +94,23 @@ func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 		}
 	}
 }
+
+// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, for which a TLS client uses the system's
+// roots.
+func ReadAuthorities(path string) (*x509.CertPool, error) {
+	if path == "" {
+		return nil, nil
+	}
+	pem, err := files.ReadPEM(path)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has %w", path, ErrNoCertificate)
+	}
+	return pool, nil
+}
+
+// ErrNoCertificate is wrapped by the error of ReadAuthorities for a file without certificates.
+var ErrNoCertificate = errors.New("no certificate in PEM form")

@@ -58,7 +58,6 @@ type conn struct {
 	remote, local addr
 }
 
-// Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) { return c.in.read(p) }
 
 // Write implements net.Conn. It blocks while the buffer is full.
@@ -71,30 +70,23 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// LocalAddr implements net.Conn.
 func (c *conn) LocalAddr() net.Addr { return c.local }
 
-// RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
-// SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
 	c.in.setReadDeadline(t)
 	c.out.setWriteDeadline(t)
 	return nil
 }
 
-// SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error { c.in.setReadDeadline(t); return nil }
 
-// SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error { c.out.setWriteDeadline(t); return nil }
 
 // addr is the name of one end: the program's, or "broker".
 type addr string
 
-// Network implements net.Addr.
 func (addr) Network() string { return "program" }
 
-// String implements net.Addr.
 func (a addr) String() string { return string(a) }

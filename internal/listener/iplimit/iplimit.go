@@ -1,11 +1,24 @@
+// Package iplimit limits clients by their address: a Guard limits the connections of one address, and blocks addresses
+// with too many offences for a while.
+//
+// IPv6 addresses are counted by their /64 network, which a customer of an internet provider commonly gets (RFC 6177). Many honest
+// clients may share an address, behind a router or a load balancer, so both limits are off by default.
+//
+// The memory is bounded: offences and bans have tables of a fixed size, and only open connections are counted.
+//
+// # Concurrency
+//
+// All methods may be called from any goroutine. One lock guards everything, and is not held during I/O.
 package iplimit
 
 import (
+	"cmp"
 	"net/netip"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
@@ -33,7 +46,7 @@ type Guard struct {
 	offences offences             // guarded by mu
 	bans     bans                 // guarded by mu
 	stats    Stats                // guarded by mu
-	lastLine time.Time            // limits the log lines about bans
+	banLines *rate.Limiter        // limits the log lines about bans
 	unlogged int                  // bans since the last one that was logged; guarded by mu
 }
 
@@ -47,13 +60,14 @@ type Stats struct {
 
 // New returns a Guard.
 func New(config Config) *Guard {
-	if config.Log == nil {
-		config.Log = zap.NewNop()
-	}
+	config.Log = cmp.Or(config.Log, zap.NewNop())
 	if config.Now == nil {
 		config.Now = time.Now
 	}
-	return &Guard{config: config, refusals: logging.Limit(config.Log), open: map[netip.Prefix]int{}, bans: bans{until: map[netip.Prefix]time.Time{}}}
+	return &Guard{
+		config: config, refusals: logging.Limit(config.Log), banLines: rate.NewLimiter(rate.Every(logInterval), 1),
+		open: map[netip.Prefix]int{}, bans: bans{until: map[netip.Prefix]time.Time{}},
+	}
 }
 
 // networkOf returns the network that is counted as one client; ok is false without an address, as over a Unix socket.
@@ -105,13 +119,13 @@ const logInterval = time.Second
 
 // logBan logs a ban, unless there are too many. The caller holds mu.
 func (g *Guard) logBan(who netip.Prefix, now time.Time) {
-	if now.Sub(g.lastLine) < logInterval {
+	if !g.banLines.AllowN(now, 1) {
 		g.unlogged++
 		return
 	}
 	g.config.Log.Warn("address banned for a while", zap.Stringer("address", who),
 		zap.Duration("time", g.config.BanTime), zap.Int("not_logged_before", g.unlogged))
-	g.lastLine, g.unlogged = now, 0
+	g.unlogged = 0
 }
 
 // Stats returns the counters.

@@ -1,12 +1,13 @@
 package iplimit
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"sync"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // Listen returns a listener that passes on permitted connections of inner and closes the others without sending anything. Only
@@ -25,7 +26,6 @@ type listener struct {
 	watched func(net.Conn) bool
 }
 
-// Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -84,19 +84,13 @@ type conn struct {
 	leave func()
 }
 
-// Close implements net.Conn.
 func (c *conn) Close() error {
 	defer c.leave()
 	return c.Conn.Close()
 }
 
 // CloseWrite closes the sending side, if the connection supports that.
-func (c *conn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *conn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
 
 // ClientName returns the name in the client's verified certificate, or "".
 func (c *conn) ClientName() string {

@@ -1,6 +1,7 @@
 package quic
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"time"
@@ -57,20 +58,12 @@ func (c Config) withDefaults() (Config, error) {
 	if c.TLS == nil {
 		return c, errors.New("listen for QUIC: no TLS configuration")
 	}
-	orDefault(&c.HandshakeTimeout, 10*time.Second)
-	orDefault(&c.IdleTimeout, 2*time.Hour)
-	orDefault(&c.MaxHandshakes, 4096)
-	orDefault(&c.ValidateFrom, 128)
-	if c.Log == nil {
-		c.Log = zap.NewNop()
-	}
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 10*time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, 2*time.Hour)
+	c.MaxHandshakes = cmp.Or(c.MaxHandshakes, 4096)
+	c.ValidateFrom = cmp.Or(c.ValidateFrom, 128)
+	c.Log = cmp.Or(c.Log, zap.NewNop())
 	return c, nil
-}
-
-func orDefault[T int | time.Duration](field *T, value T) {
-	if *field == 0 {
-		*field = value
-	}
 }
 
 // quic returns the configuration for quic-go. That allows twice HandshakeIdleTimeout for a whole handshake.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
@@ -62,12 +62,7 @@ func clientTLS(c *tls.Config, addr string) *tls.Config {
 // Close waits a short time for the server to read the rest and close the connection, and then closes it itself.
 func (c *clientConn) Close() error {
 	_ = c.CloseWrite()
-	timeout := time.NewTimer(maxLinger)
-	defer timeout.Stop()
-	select {
-	case <-c.conn.Context().Done():
-	case <-timeout.C:
-	}
+	pace.Sleep(c.conn.Context(), maxLinger)
 	err := c.hangUp()
 	c.release()
 	return err

@@ -2,7 +2,10 @@ package websocket
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -144,7 +147,6 @@ func (s *socket) SetWriteDeadline(t time.Time) error {
 	return s.Conn.SetWriteDeadline(t)
 }
 
-// RemoteAddr implements net.Conn.
 func (s *socket) RemoteAddr() net.Addr {
 	if s.client != nil {
 		return s.client
@@ -180,4 +182,26 @@ func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	h.socket = &socket{Conn: conn, client: h.client}
 	return h.socket, buffers, nil
+}
+
+// Dial connects a client to a ws or wss URL. For wss config may be nil.
+func Dial(ctx context.Context, url string, config *tls.Config) (net.Conn, error) {
+	var s *socket
+	dialer := websocket.Dialer{
+		Subprotocols: protocols[:1], TLSClientConfig: config,
+		NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			var d net.Dialer
+			conn, err := d.DialContext(ctx, network, addr)
+			s = &socket{Conn: conn}
+			return s, err
+		},
+	}
+	ws, answer, err := dialer.DialContext(ctx, url, nil)
+	if err != nil && answer != nil {
+		return nil, fmt.Errorf("no WebSocket: %s", answer.Status)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return newConn(ws, s), nil
 }

@@ -12,7 +12,6 @@ type mutedListener struct {
 	silent func() bool
 }
 
-// Accept implements net.Listener.
 func (l mutedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -28,7 +27,6 @@ type mutedConn struct {
 	upgraded atomic.Bool
 }
 
-// Write implements net.Conn.
 func (c *mutedConn) Write(p []byte) (int, error) {
 	if !c.upgraded.Load() && c.silent() {
 		return len(p), nil

@@ -196,10 +196,6 @@ func (n *node[K, V]) prune(level string, child *node[K, V]) {
 	}
 }
 
-func (n *node[K, V]) empty() bool {
-	return len(n.exact) == 0 && n.plus == nil && n.here.len() == 0 && n.below.len() == 0
-}
-
 // Match calls f with every subscription whose filter matches a valid name, so a key may occur several times. The order
 // is deterministic. f must not change the Trie. Match does not allocate.
 func (t *Trie[K, V]) Match(name string, f func(K, V)) {

@@ -140,3 +140,7 @@ func heap() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+func (n *node[K, V]) empty() bool {
+	return len(n.exact) == 0 && n.plus == nil && n.here.len() == 0 && n.below.len() == 0
+}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"slices"
 	"syscall"
 )
@@ -47,6 +48,9 @@ type File interface {
 func OS() FS { return system{} }
 
 type system struct{}
+
+// directoriesSync reports whether this system can sync directories, and so needs to.
+const directoriesSync = runtime.GOOS != "windows"
 
 // Files are private: they contain clients' messages.
 const (

@@ -25,12 +25,15 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Tolerance is how far apart two clocks may be before one of them counts as wrong.
@@ -55,9 +58,7 @@ type Config struct {
 }
 
 func (c *Config) defaults() {
-	if c.Logger == nil {
-		c.Logger = zap.NewNop()
-	}
+	c.Logger = cmp.Or(c.Logger, zap.NewNop())
 	switch {
 	case c.Look != nil:
 	case c.Steady != nil:
@@ -75,10 +76,10 @@ func (c *Config) defaults() {
 // Clock is a node's clock. See the package comment.
 type Clock struct {
 	cfg    Config
-	base   int64         // Now when Steady was 0
-	ahead  atomic.Int64  // ns by which Time is ahead of Now; never falls
-	agreed atomic.Bool   // Time is close to the cluster's time
-	dirty  chan struct{} // the clock file must be written
+	base   int64        // Now when Steady was 0
+	ahead  atomic.Int64 // ns by which Time is ahead of Now; never falls
+	agreed atomic.Bool  // Time is close to the cluster's time
+	dirty  pace.Signal  // the clock file must be written
 
 	offset int64 // last result of systemOffset, ignoring small changes; used by Run only
 
@@ -97,7 +98,7 @@ func New(cfg Config) *Clock {
 			rounded("ahead_by", now.Wall-due), zap.Time("time", time.Unix(due/1e9, 0).UTC()))
 	}
 	c := &Clock{
-		cfg: cfg, base: start - cfg.Steady(), dirty: make(chan struct{}, 1), anchor: anchor{now.Boot, now.Uptime, start},
+		cfg: cfg, base: start - cfg.Steady(), dirty: pace.NewSignal(), anchor: anchor{now.Boot, now.Uptime, start},
 	}
 	c.offset = c.systemOffset(now)
 	return c
@@ -161,10 +162,7 @@ func (c *Clock) jumpTo(to int64) {
 // is the better guess at the next start.
 func (c *Clock) requestWrite() {
 	c.agreed.Store(true)
-	select {
-	case c.dirty <- struct{}{}:
-	default:
-	}
+	c.dirty.Raise()
 }
 
 // Run checks the clock until ctx is done, and calls moved when Time jumps forward. It returns nil.

@@ -1,3 +1,5 @@
+// Package codec has the parts that binary formats share. A [Decoder] reads fields from memory. A [BlockWriter] and [ReadBlock] write and
+// read streams of blocks, which are bytes preceded by their length. A [ChunkWriter] and a [ChunkReader] protect a stream with checksums.
 package codec
 
 import (

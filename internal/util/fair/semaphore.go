@@ -85,14 +85,6 @@ func (s *Semaphore) grant() {
 	}
 }
 
-// Charge adds a cost to a client beyond what it acquired, such as time. It has no effect while nobody waits.
-func (s *Semaphore) Charge(key Key, cost int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.waiting.Charge(key, cost)
-	s.grant()
-}
-
 // Waiting returns the number of waiters.
 func (s *Semaphore) Waiting() int {
 	s.mu.Lock()

@@ -162,3 +162,11 @@ func TestNobodyWaitsForRoomThatIsThere(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+// Charge adds a cost to a client beyond what it acquired, such as time. It has no effect while nobody waits.
+func (s *Semaphore) Charge(key Key, cost int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting.Charge(key, cost)
+	s.grant()
+}

@@ -4,6 +4,7 @@ package hint
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 type hinted struct {
@@ -31,4 +32,53 @@ func Of(err error) string {
 		return e.Hint()
 	}
 	return ""
+}
+
+// OnTypo adds the hint "did you mean ...?" to an error about an unknown name, if one of the names is similar to the typed one.
+func OnTypo(err error, prefix, typed string, names []string) error {
+	if meant := closest(typed, names); meant != "" {
+		return With(err, "did you mean %s%s?", prefix, meant)
+	}
+	return err
+}
+
+// closest returns the word that is most similar to the typed one, or "" if none is similar. One letter in three may be wrong, or the
+// end may be missing.
+func closest(typed string, words []string) string {
+	if len(typed) < 2 {
+		return ""
+	}
+	typed = strings.ToLower(typed)
+	best, least := "", min((len(typed)+2)/3, 3)+1
+	for _, word := range words {
+		d := distance(typed, strings.ToLower(word))
+		if len(typed) > 2 && strings.HasPrefix(word, typed) {
+			d = min(d, 1)
+		}
+		if d < least {
+			best, least = word, d
+		}
+	}
+	return best
+}
+
+// distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed to turn a into b.
+func distance(a, b string) int {
+	row := make([]int, len(b)+1) // distances from the prefix of a read so far to each prefix of b
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			changed := diagonal
+			if a[i] != b[j] {
+				changed++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(changed, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
 }

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/time/rate"
 )
 
 // A logger from Limit writes each message up to limitBurst times at once, and then once per limitInterval.
@@ -35,16 +36,14 @@ type budgets struct {
 }
 
 type budget struct {
-	full    time.Time // when the whole burst is available again
-	leftOut int       // dropped since the last one written
+	rate    *rate.Limiter
+	leftOut int // dropped since the last one written
 }
 
-// With implements zapcore.Core.
 func (l *limited) With(fields []zapcore.Field) zapcore.Core {
 	return &limited{l.Core.With(fields), l.budgets}
 }
 
-// Check implements zapcore.Core.
 func (l *limited) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if l.Core.Check(e, nil) == nil {
 		return checked
@@ -65,17 +64,13 @@ func (b *budgets) spend(message string, now time.Time) (leftOut int, ok bool) {
 	defer b.mu.Unlock()
 	of := b.of[message]
 	if of == nil {
-		of = &budget{}
+		of = &budget{rate: rate.NewLimiter(rate.Every(limitInterval), limitBurst)}
 		b.of[message] = of
 	}
-	if of.full.Before(now) {
-		of.full = now
-	}
-	if of.full.Sub(now) > (limitBurst-1)*limitInterval {
+	if !of.rate.AllowN(now, 1) {
 		of.leftOut++
 		return 0, false
 	}
-	of.full = of.full.Add(limitInterval)
 	leftOut, of.leftOut = of.leftOut, 0
 	return leftOut, true
 }

@@ -52,17 +52,14 @@ func (o *output) write(entry []byte) error {
 	return err
 }
 
-// Enabled implements zapcore.Core.
 func (c *core) Enabled(level zapcore.Level) bool { return c.filter.any(level) }
 
-// With implements zapcore.Core.
 func (c *core) With(fields []zapcore.Field) zapcore.Core {
 	child := *c
 	child.with = append(c.with[:len(c.with):len(c.with)], fields...)
 	return &child
 }
 
-// Check implements zapcore.Core.
 func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if c.filter.allows(target(e.LoggerName), e.Level) {
 		return checked.AddCore(e, c)
@@ -70,7 +67,6 @@ func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.Ch
 	return checked
 }
 
-// Write implements zapcore.Core.
 func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	all := slices.Concat(c.with, fields)
 	for i := range all {

@@ -25,17 +25,14 @@ type toSlog struct {
 	fields  []zapcore.Field
 }
 
-// Enabled implements zapcore.Core.
 func (c *toSlog) Enabled(l zapcore.Level) bool {
 	return c.handler.Enabled(context.Background(), slogLevel(l))
 }
 
-// With implements zapcore.Core.
 func (c *toSlog) With(fields []zapcore.Field) zapcore.Core {
 	return &toSlog{c.handler, append(c.fields[:len(c.fields):len(c.fields)], fields...)}
 }
 
-// Check implements zapcore.Core.
 func (c *toSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if c.Enabled(e.Level) {
 		return to.AddCore(e, c)
@@ -43,7 +40,6 @@ func (c *toSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Check
 	return to
 }
 
-// Write implements zapcore.Core.
 func (c *toSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	r := slog.NewRecord(e.Time, slogLevel(e.Level), e.Message, 0)
 	r.AddAttrs(slog.String("target", target(e.LoggerName)))
@@ -55,7 +51,6 @@ func (c *toSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return c.handler.Handle(context.Background(), r)
 }
 
-// Sync implements zapcore.Core.
 func (*toSlog) Sync() error { return nil }
 
 func attr(f zapcore.Field) slog.Attr {
@@ -82,12 +77,10 @@ func Slog(log *zap.Logger) *slog.Logger { return slog.New(&toZap{log}) }
 // toZap is a slog.Handler that writes to a zap.Logger.
 type toZap struct{ log *zap.Logger }
 
-// Enabled implements slog.Handler.
 func (h *toZap) Enabled(_ context.Context, l slog.Level) bool {
 	return h.log.Core().Enabled(zapLevel(l))
 }
 
-// Handle implements slog.Handler.
 func (h *toZap) Handle(_ context.Context, r slog.Record) error {
 	fields := make([]zap.Field, 0, r.NumAttrs())
 	r.Attrs(func(a slog.Attr) bool { fields = append(fields, field(a)); return true })
@@ -95,7 +88,6 @@ func (h *toZap) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// WithAttrs implements slog.Handler.
 func (h *toZap) WithAttrs(attrs []slog.Attr) slog.Handler {
 	fields := make([]zap.Field, len(attrs))
 	for i, a := range attrs {
@@ -104,7 +96,6 @@ func (h *toZap) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &toZap{h.log.With(fields...)}
 }
 
-// WithGroup implements slog.Handler.
 func (h *toZap) WithGroup(name string) slog.Handler { return &toZap{h.log.With(zap.Namespace(name))} }
 
 func field(a slog.Attr) zap.Field { return zap.Any(a.Key, a.Value.Resolve().Any()) }

@@ -1,6 +1,12 @@
 package tomlfile
 
-import "strconv"
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/pelletier/go-toml/v2/unstable"
+)
 
 // longestPath limits the paths whose keys Lines returns. Each key below a longer path would repeat it, and waste memory.
 const longestPath = 1024
@@ -42,4 +48,66 @@ type locator interface{ locate(line int) (value any) }
 func (l *Located[T]) locate(line int) any {
 	l.Line = line
 	return &l.Value
+}
+
+// Expression is a table header or a key with its value in a document.
+type Expression struct {
+	Path  []string // full path of the table or key
+	First int      // first line, 1-based
+	Last  int      // last line
+}
+
+// Expressions returns the expressions of a valid document in order, without comments and empty lines.
+func Expressions(data []byte) []Expression {
+	var (
+		all   []Expression
+		table []string
+		p     unstable.Parser
+
+		counted uint32 // offset of the last expression
+		line    = 1    // and its line
+	)
+	p.Reset(data)
+	for p.NextExpression() {
+		e := p.Expression()
+		path, offset := keyOf(e)
+		if e.Kind == unstable.KeyValue {
+			path = slices.Concat(table, path)
+		} else {
+			table = path
+		}
+		line += bytes.Count(data[counted:offset], []byte{'\n'})
+		counted = offset
+		all = append(all, Expression{Path: path, First: line})
+	}
+	lines := bytes.Split(data, []byte{'\n'})
+	for i := range all {
+		next := len(lines) + 1
+		if i+1 < len(all) {
+			next = all[i+1].First
+		}
+		all[i].Last = lastLine(lines[:next-1])
+	}
+	return all
+}
+
+// keyOf returns the parts of an expression's key, and its offset in the document.
+func keyOf(e *unstable.Node) (parts []string, offset uint32) {
+	for key := e.Key(); key.Next(); {
+		if parts == nil {
+			offset = key.Node().Raw.Offset
+		}
+		parts = append(parts, string(key.Node().Data))
+	}
+	return parts, offset
+}
+
+// lastLine returns the number of the last line that is neither empty nor a comment.
+func lastLine(lines [][]byte) int {
+	for n := len(lines); n > 0; n-- {
+		if line := bytes.TrimSpace(lines[n-1]); len(line) > 0 && line[0] != '#' {
+			return n
+		}
+	}
+	return 0
 }

@@ -1,0 +1,289 @@
+package listener
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// renewCheckEvery is how often Generated checks whether its certificate needs to be renewed.
+const renewCheckEvery = time.Minute
+
+// GeneratedConfig configures Generated.
+type GeneratedConfig struct {
+	Dir     string // directory of the certificate files
+	Node    int    // the node's member number
+	Key     *ecdsa.PrivateKey
+	NoFile  bool     // the key was given without a file, so files in Dir may not last: use no authority
+	Names   []string // host names and IP addresses
+	Machine bool     // a listener is bound to all addresses of the machine, which may change
+	Log     *zap.Logger
+}
+
+// Generated makes the certificates of a node that was given none. The node's own authority, whose key is in authority_N.pem, signs
+// them, and clients trust the authority through key_N.crt.
+//
+// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust it accept no other. So a node whose
+// key_N.crt has such a certificate keeps using it, except for clients that ask for a name which it lacks.
+type Generated struct {
+	config     GeneratedConfig
+	authority  *tlsutil.Authority // nil: there is only the self-signed certificate
+	selfSigned *tls.Certificate   // nil: no client trusts one
+	issued     *tls.Certificate   // signed by the authority
+	checked    time.Time          // when issued was last checked for renewal
+}
+
+// NewGenerated reads the certificate files, and writes those that are missing.
+func NewGenerated(config GeneratedConfig) (*Generated, error) {
+	o := &Generated{config: config}
+	path := filepath.Join(config.Dir, selfSignedFile(config.Node))
+	var err error
+	if !config.NoFile {
+		if o.authority, err = loadAuthority(config); err != nil {
+			return nil, err
+		}
+	}
+	if o.authority == nil {
+		o.selfSigned, err = loadSelfSigned(path, config.Key, config.Names, config.Log)
+		return o, err
+	}
+	trusted := [][]byte{o.authority.Certificate.Raw}
+	der := readCertificate(path)
+	if leaf, err := x509.ParseCertificate(der); err == nil && tlsutil.Serves(leaf, config.Key, nil) {
+		o.selfSigned = &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: config.Key, Leaf: leaf}
+		trusted = [][]byte{der, o.authority.Certificate.Raw}
+	}
+	publish(path, trusted, config.Log)
+	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
+	now := time.Now()
+	if o.issued, err = o.authority.Issue(config.Key, o.names(), now); err != nil {
+		return nil, err
+	}
+	o.checked = now
+	return o, nil
+}
+
+// loadAuthority reads the authority's key, or creates it. It returns nil if the key cannot be written.
+func loadAuthority(config GeneratedConfig) (*tlsutil.Authority, error) {
+	path := filepath.Join(config.Dir, fmt.Sprintf("authority_%d.pem", config.Node))
+	data, err := files.ReadPEM(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return makeAuthority(path, config)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the authority's key: %w", err)
+	}
+	block, _ := pem.Decode(data)
+	if block == nil {
+		return nil, fmt.Errorf("%s: no PEM block; remove the file to get the authority of the node's key", path)
+	}
+	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	key, ok := parsed.(*ecdsa.PrivateKey)
+	if !ok {
+		return nil, fmt.Errorf("%s: not an ECDSA key", path)
+	}
+	return tlsutil.NewAuthority(key)
+}
+
+func makeAuthority(path string, config GeneratedConfig) (*tlsutil.Authority, error) {
+	key, err := tlsutil.DeriveAuthorityKey(config.Key)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("make authority: %w", err)
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o600}); err != nil {
+		config.Log.Warn("cannot write authority's key; using only a self-signed certificate", zap.Error(err))
+		return nil, nil
+	}
+	return tlsutil.NewAuthority(key)
+}
+
+// publish writes certificates to a file for clients to trust, unless the file already has them. Failure is only logged.
+func publish(path string, certificates [][]byte, log *zap.Logger) {
+	var text []byte
+	for _, der := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	if present, err := files.Settings.ReadBytes(path); err == nil && bytes.Equal(present, text) {
+		return
+	}
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+		log.Warn("cannot write certificate for clients to trust", zap.Error(err))
+		return
+	}
+	log.Info("self-signed certificate written", zap.String("file", path))
+}
+
+// names returns the names for the issued certificate.
+func (o *Generated) names() []string {
+	names := slices.Clone(o.config.Names)
+	if o.config.Machine {
+		names = append(names, machineAddresses()...)
+	}
+	return unique(names)
+}
+
+// machineAddresses returns the addresses by which others can reach this machine, in order.
+func machineAddresses() []string {
+	const most = 64                  // a machine with many containers has thousands, and clients read the certificate at each handshake
+	found, _ := net.InterfaceAddrs() // on an error there are none
+	var all []netip.Addr
+	for _, addr := range found {
+		if prefix, err := netip.ParsePrefix(addr.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
+			all = append(all, prefix.Addr().Unmap())
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	names := make([]string, 0, most)
+	for _, addr := range all[:min(len(all), most)] {
+		names = append(names, addr.String())
+	}
+	return names
+}
+
+// renew issues a new certificate if that is due or the machine's addresses have changed, and reports whether it did.
+func (o *Generated) renew(now time.Time) bool {
+	if since := now.Sub(o.checked); o.authority == nil || since >= 0 && since < renewCheckEvery {
+		return false
+	}
+	o.checked = now
+	issued, err := o.authority.Issue(o.config.Key, o.names(), now)
+	if err != nil {
+		o.config.Log.Error("certificate not renewed; the old one stays in force", zap.Error(err))
+		return false
+	}
+	if bytes.Equal(issued.Certificate[0], o.issued.Certificate[0]) {
+		return false
+	}
+	o.issued = issued
+	o.config.Log.Info("certificate renewed", zap.Time("valid_until", issued.Leaf.NotAfter))
+	return true
+}
+
+// tls returns the TLS configuration with the present certificates.
+func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
+	selfSigned, issued, names := o.selfSigned, o.issued, o.config.Names
+	switch {
+	case selfSigned == nil:
+		return tlsutil.Server(*issued, authorities)
+	case issued == nil:
+		return tlsutil.Server(*selfSigned, authorities)
+	}
+	config := tlsutil.Server(*selfSigned, authorities)
+	config.Certificates = nil // so that GetCertificate is also called for clients that name no server
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		name := requestedName(hello)
+		given := slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
+		if given && !tlsutil.Serves(selfSigned.Leaf, o.config.Key, []string{name}) {
+			return issued, nil
+		}
+		return selfSigned, nil
+	}
+	return config
+}
+
+// requestedName returns the server name that a client asks for. A client that connects to an IP address sends none, so the
+// connection's local address is used.
+func requestedName(hello *tls.ClientHelloInfo) string {
+	if hello.ServerName != "" || hello.Conn == nil {
+		return hello.ServerName
+	}
+	addr, err := netip.ParseAddrPort(hello.Conn.LocalAddr().String())
+	if err != nil { // a Unix socket
+		return ""
+	}
+	return addr.Addr().Unmap().WithZone("").String()
+}
+
+// authorityFile returns the name of the file with the certificate of a node's authority.
+func authorityFile(node int) string { return fmt.Sprintf("authority_%d.crt", node) }
+
+// loadSelfSigned returns a certificate of the node's key for the names, and writes it to the file for clients to trust. An
+// existing file is kept if its key and names match. Failure to write it is only logged.
+func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Logger) (*tls.Certificate, error) {
+	der := readCertificate(path)
+	if leaf, err := x509.ParseCertificate(der); err == nil && tlsutil.Serves(leaf, key, names) {
+		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+	}
+	der, err := tlsutil.SelfSigned(key, names)
+	if err != nil {
+		return nil, err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+		log.Warn("cannot write self-signed certificate; using it from memory", zap.Error(err))
+	} else {
+		log.Info("self-signed certificate written", zap.String("file", path), zap.Strings("names", names))
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+}
+
+// readCertificate returns the DER of the certificate in a file, or nil.
+func readCertificate(path string) []byte {
+	data, err := files.Settings.ReadBytes(path)
+	if err != nil {
+		return nil
+	}
+	block, _ := pem.Decode(data)
+	if block == nil || block.Type != "CERTIFICATE" {
+		return nil
+	}
+	return block.Bytes
+}
+
+// certificateNames returns the names for a certificate: the server name, the hosts of the listen addresses, and the loopback names.
+func certificateNames(serverName string, addresses ...string) []string {
+	names := []string{serverName}
+	for _, address := range addresses {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil || host == "" {
+			continue
+		}
+		if ip, err := netip.ParseAddr(host); err == nil {
+			if ip.IsUnspecified() {
+				continue
+			}
+			host = ip.Unmap().WithZone("").String()
+		}
+		names = append(names, host)
+	}
+	names = append(names, "localhost", "127.0.0.1", "::1")
+	return unique(names)
+}
+
+// unique removes duplicates and keeps the order.
+func unique(names []string) []string {
+	var all []string
+	for _, name := range names {
+		if !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	return all
+}
+
+// selfSignedFile returns the file name of a node's self-signed certificate.
+func selfSignedFile(node int) string { return fmt.Sprintf("key_%d.crt", node) }

@@ -1,0 +1,97 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+)
+
+// Handoff passes connections that the embedding program makes or accepts to the node's present broker. While no broker runs, as
+// during a restart of the node, the connections wait.
+type Inside struct {
+	conns chan net.Conn
+	done  chan struct{}
+	once  sync.Once
+}
+
+// NewHandoff returns a Handoff without a listener.
+func NewInside() *Inside { return &Inside{conns: make(chan net.Conn), done: make(chan struct{})} }
+
+// Close makes waiting and future calls of Offer fail, and ends Serve.
+func (i *Inside) Close() { i.once.Do(func() { close(i.done) }) }
+
+// Offer waits until a listener has accepted the connection. After an error the connection is closed.
+func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
+	var err error
+	select {
+	case i.conns <- conn:
+		return nil
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-i.done:
+		err = net.ErrClosed
+	}
+	conn.Close()
+	return err
+}
+
+// Serve offers every connection that l accepts, until l fails or the Handoff is closed. In the second case it returns nil. It closes
+// l.
+func (i *Inside) Serve(l net.Listener) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer l.Close()
+	go func() {
+		select {
+		case <-i.done:
+			l.Close()
+		case <-ctx.Done():
+		}
+	}()
+	for {
+		conn, err := l.Accept()
+		if err == nil {
+			err = i.Take(ctx, conn)
+		}
+		select {
+		case <-i.done:
+			return nil
+		default:
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// Listen returns a listener that accepts the offered connections until it is closed.
+func (i *Inside) Listen() net.Listener { return &handoffListener{from: i, closed: make(chan struct{})} }
+
+type handoffListener struct {
+	from   *Inside
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *handoffListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.from.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *handoffListener) Close() error {
+	err := errors.New("closed already")
+	l.once.Do(func() { close(l.closed); err = nil })
+	return err
+}
+
+func (*handoffListener) Addr() net.Addr { return handoffAddr{} }
+
+type handoffAddr struct{}
+
+func (handoffAddr) Network() string { return "program" }
+func (handoffAddr) String() string  { return "program" }

@@ -1,0 +1,343 @@
+package listener
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/netip"
+	"runtime"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/listener/quic"
+	"github.com/foxmq/foxmq/internal/listener/websocket"
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// Set holds the open listeners of a node.
+type Set struct {
+	cfg          Config
+	open         []net.Listener
+	addrs        map[string]net.Addr   // by the names that Addr takes
+	certificates *Certificates         // nil: no listener needs any
+	handshakes   *Handshakes           // shared by the TLS listeners
+	proxied      []*ProxyListener      // the PROXY protocol layers within the listeners
+	websockets   []*websocket.Listener // started by Run
+	quic         *quic.Listener        // started by Run; nil: off
+
+	adminCertificates *Certificates // nil: the admin listener has none of its own
+}
+
+// Open opens all listeners that the configuration asks for. After an error none is open.
+func Open(cfg Config) (*Set, error) {
+	s := &Set{
+		cfg: cfg, addrs: map[string]net.Addr{},
+		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // half of the processors stay free for connected clients
+	}
+	if err := s.openAll(); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// CheckCertificates reads the certificate files that Open would read. It generates no certificate.
+func Check(cfg Config) error {
+	_, adminErr := cfg.adminCertificates()
+	if !cfg.tls() {
+		return adminErr
+	}
+	_, err := NewCertificates(cfg.certificates())
+	if errors.Is(err, errNoCertificate) {
+		return adminErr
+	}
+	return errors.Join(err, adminErr)
+}
+
+func (s *Set) openAll() (err error) {
+	if s.adminCertificates, err = s.cfg.adminCertificates(); err != nil {
+		return err
+	}
+	if s.cfg.tls() {
+		if err := s.loadCertificates(); err != nil {
+			return err
+		}
+	}
+	if s.cfg.ProxyProtocol && len(s.cfg.TrustedProxies) == 0 {
+		s.cfg.Log.Named("mqtt::listener").Warn("no trusted proxies are named, so the PROXY protocol is believed from anybody")
+	}
+	cfg := &s.cfg
+	for _, kind := range []struct {
+		name   string
+		flag   string // the flag that sets its address
+		wanted bool
+		open   func() error
+	}{
+		{"mqtt", "mqtt-addr", true, func() error { return s.openMQTT("MQTT clients", "mqtt::broker", cfg.MQTTAddr, nil) }},
+		{"mqtts", "mqtts-addr", cfg.MQTTS, func() error { return s.openMQTT("MQTT clients over TLS", "mqtt::tls", cfg.MQTTSAddr, s.certificates) }},
+		{"ws", "websockets-addr", cfg.WebSockets, func() error { return s.openWeb("WebSockets", "mqtt::websocket", cfg.WebSocketsAddr, nil) }},
+		{"wss", "secure-websockets-addr", cfg.SecureWebSockets, func() error {
+			return s.openWeb("WebSockets over TLS", "mqtt::websocket", cfg.SecureWebSocketsAddr, s.certificates)
+		}},
+		{"quic", "quic-addr", cfg.QUIC, s.openQUIC},
+		{"unix", "", cfg.UnixSocket != "", s.openUnix},
+	} {
+		if !kind.wanted {
+			continue
+		}
+		if err := kind.open(); err != nil {
+			if kind.flag != "" {
+				err = ExplainInUse(err, kind.flag)
+			}
+			return err
+		}
+		s.addrs[kind.name] = s.open[len(s.open)-1].Addr()
+	}
+	return nil
+}
+
+// loadCertificates reads or generates the certificates of the TLS listeners.
+func (s *Set) loadCertificates() (err error) {
+	cfg, log := &s.cfg, s.cfg.Log.Named("tls")
+	var own *Generated
+	if cfg.TLSCertFile == "" {
+		var addresses []string
+		if cfg.MQTTS {
+			addresses = append(addresses, cfg.MQTTSAddr)
+		}
+		if cfg.SecureWebSockets {
+			addresses = append(addresses, cfg.SecureWebSocketsAddr)
+		}
+		if cfg.QUIC {
+			addresses = append(addresses, cfg.QUICAddr)
+		}
+		if cfg.adminShares() {
+			addresses = append(addresses, cfg.AdminAddr)
+		}
+		if own, err = NewGenerated(GeneratedConfig{
+			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
+			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: log,
+		}); err != nil {
+			return err
+		}
+	}
+	files := cfg.certificates()
+	files.Generated = own
+	s.certificates, err = NewCertificates(files)
+	return err
+}
+
+// bindsAll reports whether a listener with this address is bound to all addresses of the machine.
+func bindsAll(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// openMQTT opens a listener for MQTT over TCP, or, with certificates, over TLS.
+func (s *Set) openMQTT(what, name, addr string, certificates *Certificates) error {
+	l, err := s.listenTCP(what, name, addr)
+	if err != nil {
+		return err
+	}
+	if s.cfg.ProxyProtocol {
+		proxied := NewProxyListener(l, ProxyConfig{
+			Trusted: s.cfg.TrustedProxies, Timeout: s.cfg.ConnectTimeout, Refused: s.logRefusal(name),
+		})
+		s.proxied = append(s.proxied, proxied)
+		l = proxied
+	}
+	l = s.cfg.Guard.Listen(l, nil)
+	if certificates != nil {
+		l = s.handshakes.Listen(l, certificates.TLS(), s.cfg.TLSUsernameFromCert)
+	}
+	s.add(l)
+	return nil
+}
+
+// logRefusal returns a function that logs a connection refused by the PROXY protocol layer.
+func (s *Set) logRefusal(name string) func(net.Conn, error) {
+	log := logging.Limit(s.cfg.Log.Named(name))
+	return func(conn net.Conn, why error) {
+		level := zap.InfoLevel
+		if errors.Is(why, io.EOF) { // a health check that only connects
+			level = zap.DebugLevel
+		}
+		log.Log(level, "connection refused", zap.Stringer("remote_addr", conn.RemoteAddr()), zap.Error(why))
+	}
+}
+
+// openWeb opens a listener for WebSockets, over TLS if there are certificates.
+func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error {
+	l, err := s.listenTCP(what, name, addr)
+	if err != nil {
+		return err
+	}
+	// A trusted proxy is not limited here. Its clients are limited below, once their addresses are known.
+	l = s.cfg.Guard.Listen(l, func(conn net.Conn) bool { return !comesFrom(conn, s.cfg.TrustedProxies) })
+	if certificates != nil {
+		l = s.handshakes.Listen(l, certificates.WebTLS(), false)
+	}
+	web := websocket.New(l, websocket.Config{
+		Origins: s.cfg.WebSocketsOrigins, TrustedProxies: s.cfg.TrustedProxies, HandshakeTimeout: s.cfg.ConnectTimeout,
+		Silent: s.cfg.Silent,
+	})
+	s.websockets = append(s.websockets, web)
+	s.add(s.cfg.Guard.Listen(web, isForwarded))
+	return nil
+}
+
+// isForwarded reports whether a trusted proxy has supplied the connection's remote address.
+func isForwarded(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }
+
+func (s *Set) openUnix() error {
+	l, err := ListenUnix(s.cfg.UnixSocket)
+	if err != nil {
+		return fmt.Errorf("listen on Unix socket: %w", err)
+	}
+	s.announce("mqtt::unix", l)
+	s.add(l)
+	return nil
+}
+
+// listenTCP opens a listener and logs that under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of a
+// client that has no MQTT keep alive.
+func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen for %s: %w", what, err)
+	}
+	s.announce(name, l)
+	return l, nil
+}
+
+func (s *Set) announce(name string, l net.Listener) {
+	s.cfg.Log.Named(name).Info("listening for connections", zap.Stringer("listen_addr", l.Addr()))
+}
+
+func (s *Set) add(l net.Listener) { s.open = append(s.open, l) }
+
+// Run starts the listeners' background goroutines in the group. They run until ctx ends.
+func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
+	for _, web := range s.websockets {
+		group.Go(func() error { return web.Run(ctx) })
+	}
+	if s.quic != nil {
+		group.Go(func() error { return s.quic.Run(ctx) })
+	}
+	for _, certificates := range s.allCertificates() {
+		group.Go(func() error { return certificates.Run(ctx) })
+	}
+}
+
+// Reload reads the certificates again.
+func (s *Set) Reload() {
+	for _, certificates := range s.allCertificates() {
+		certificates.Reload()
+	}
+}
+
+func (s *Set) allCertificates() []*Certificates {
+	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates}, func(c *Certificates) bool { return c == nil })
+}
+
+// Addr returns the address of the listener mqtt, mqtts, ws, wss, quic or unix, or nil if that is not open.
+func (s *Set) Addr(name string) net.Addr { return s.addrs[name] }
+
+// All returns the listeners, for the broker to serve.
+func (s *Set) All() []net.Listener { return s.open }
+
+// Close closes the listeners. It is needed only if the broker never served them.
+func (s *Set) Close() {
+	for _, l := range s.open {
+		_ = l.Close()
+	}
+}
+
+// Stats has the listeners' counters for connections that have not reached the broker.
+type Stats struct {
+	TLS   HandshakeStats
+	Proxy ProxyStats
+	Web   websocket.Stats
+}
+
+// Stats returns the counters, summed over all listeners.
+func (s *Set) Stats() Stats {
+	all := Stats{TLS: s.handshakes.Stats()}
+	for _, p := range s.proxied {
+		one := p.Stats()
+		all.Proxy.Waiting += one.Waiting
+		all.Proxy.Refused += one.Refused
+	}
+	for _, web := range s.websockets {
+		one := web.Stats()
+		all.Web.Waiting += one.Waiting
+		all.Web.Refused += one.Refused
+	}
+	return all
+}
+
+// QUIC returns the counters of the QUIC listener, or nil if there is none.
+func (s *Set) QUIC() *quic.Stats {
+	if s.quic == nil {
+		return nil
+	}
+	return new(s.quic.Stats())
+}
+
+// openQUIC opens the listener for MQTT over QUIC.
+func (s *Set) openQUIC() error {
+	reset, err := resetKey(s.cfg.Key)
+	if err != nil {
+		return err
+	}
+	config := quic.Config{
+		TLS: s.certificates.TLS(quic.Protocol), HandshakeTimeout: s.cfg.ConnectTimeout,
+		IdleTimeout: quicIdleTimeout(s.cfg.MaxKeepAlive), ResetKey: reset, Log: s.cfg.Log.Named("mqtt::quic"),
+	}
+	if s.cfg.TLSUsernameFromCert {
+		config.ClientName = tlsutil.ClientName
+	}
+	if s.quic, err = quic.Listen(s.cfg.QUICAddr, config); err != nil {
+		return fmt.Errorf("listen for MQTT clients over QUIC: %w", err)
+	}
+	s.announce("mqtt::quic", s.quic)
+	s.add(s.cfg.Guard.Listen(s.quic, nil))
+	return nil
+}
+
+// resetKey derives QUIC's stateless reset key from the node's key. With it a restarted node tells clients that their old connections
+// are dead.
+func resetKey(key *ecdsa.PrivateKey) (*[32]byte, error) {
+	secret, err := key.Bytes()
+	if err != nil {
+		return nil, fmt.Errorf("derive reset key: %w", err)
+	}
+	derived, err := hkdf.Key(sha256.New, secret, nil, "foxmq mqtt stateless reset", 32)
+	if err != nil {
+		return nil, fmt.Errorf("derive reset key: %w", err)
+	}
+	return (*[32]byte)(derived), nil
+}
+
+// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half
+// times the keep alive [MQTT-3.1.2-22], and QUIC a minute more.
+func quicIdleTimeout(maxKeepAlive time.Duration) time.Duration {
+	if maxKeepAlive == 0 { // no cap
+		maxKeepAlive = math.MaxUint16 * time.Second
+	}
+	return maxKeepAlive*3/2 + time.Minute
+}

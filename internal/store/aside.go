@@ -1,0 +1,114 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// asideMark begins the suffix of a directory that was set aside.
+const asideMark = "aside-"
+
+// maxAside is how many set-aside directories are kept, besides the last one that the node used.
+const maxAside = 2
+
+// SetAside moves the contents of a data directory aside for inspection and returns the new path: dir, ".aside-" and the suffix. If
+// the directory cannot be renamed, since it is a mount point or a symbolic link or its parent is read-only, its contents move to
+// "aside-" and the suffix within it. Later suffixes must sort after earlier ones. Only the last two directories are kept, and the
+// last one from which the node took part in its cluster. The directory must not be open.
+func SetAside(dir, suffix string) (string, error) {
+	beside := dir + "." + asideMark
+	if exists(beside + suffix) {
+		return "", fmt.Errorf("set %s aside: %s: %w", dir, beside+suffix, os.ErrExist)
+	}
+	if err := rename(dir, beside+suffix); err != nil {
+		within := filepath.Join(dir, asideMark)
+		if err2 := moveContents(dir, within+suffix); err2 != nil {
+			return "", fmt.Errorf("set %s aside: %w", dir, errors.Join(err, err2))
+		}
+		return within + suffix, errors.Join(syncDirs(within+suffix, dir), pruneAside(within))
+	}
+	return beside + suffix, errors.Join(syncDirs(filepath.Dir(dir)), pruneAside(beside))
+}
+
+// rename renames a directory, but refuses a symbolic link, since a new directory in its place would be on another disk.
+func rename(dir, to string) error {
+	if info, err := os.Lstat(dir); err == nil && info.Mode()&os.ModeSymlink != 0 {
+		return fmt.Errorf("%s is a symbolic link", dir)
+	}
+	return os.Rename(dir, to)
+}
+
+// contents lists what a store has in its directory, in the order in which it is moved. Other files, such as lost+found, stay. If a
+// crash interrupts the move, Open must find a damaged or a new directory. So the state goes first, then the files that a new
+// directory must not have, and the version last.
+var contents = []string{
+	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
+}
+
+// moveContents moves a store's files to a new directory within the data directory.
+func moveContents(dir, aside string) error {
+	if err := os.Mkdir(aside, 0o700); err != nil {
+		return err
+	}
+	return moveAll(contents, dir, aside)
+}
+
+// moveAll moves those of the names that exist from one directory to another.
+func moveAll(names []string, from, to string) error {
+	for _, name := range names {
+		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// pruneAside removes the oldest set-aside directories beyond maxAside. The last one that was used always stays, since it may be all
+// that is left of the cluster's data.
+func pruneAside(path string) error {
+	all, err := withPrefix(path)
+	if err != nil {
+		return err
+	}
+	used := lastUsed(all)
+	for _, aside := range all[:max(0, len(all)-maxAside)] {
+		if aside != used {
+			err = errors.Join(err, os.RemoveAll(aside))
+		}
+	}
+	return err
+}
+
+// lastUsed returns the last of the set-aside directories with which the node took part in its cluster, or "".
+func lastUsed(all []string) string {
+	for _, aside := range slices.Backward(all) {
+		if !exists(filepath.Join(aside, nameUnused)) && (exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
+			return aside
+		}
+	}
+	return ""
+}
+
+// listAside returns the directories that were set aside beside a data directory, and then those within it.
+func listAside(dir string) []string {
+	beside, _ := withPrefix(dir + "." + asideMark) // none if the parent is unreadable
+	within, _ := withPrefix(filepath.Join(dir, asideMark))
+	return append(beside, within...)
+}
+
+// withPrefix returns the existing paths that differ from path only by a suffix of the last name, sorted.
+func withPrefix(path string) (all []string, err error) {
+	parent, prefix := filepath.Split(path)
+	entries, err := os.ReadDir(parent)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) {
+			all = append(all, filepath.Join(parent, e.Name()))
+		}
+	}
+	return all, err
+}

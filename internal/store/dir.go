@@ -1,0 +1,119 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// The contents of a data directory.
+const (
+	nameLock    = "LOCK"         // locked by the process that uses the directory
+	nameState   = "state.db"     // the records of the last checkpoint
+	nameLog     = "log"          // segments, and the bases of checkpoints that may still be needed
+	nameFetch   = "fetch"        // a checkpoint being fetched: a state.db, and at the end a log
+	nameInstall = "INSTALL"      // fetch is complete and replaces the others
+	nameUnused  = "UNUSED"       // the node has appended nothing of its own yet
+	nameNotes   = "EPOCH"        // notes that outlive checkpoints
+	nameProofs  = "CERTIFICATES" // proofs of the last checkpoints
+
+	nameRestoring = "restoring" // new contents of a Replacement
+	nameRestored  = "restored"  // new contents that are complete, and are being moved into place
+	nameReplaced  = "replaced"  // old contents, being moved out
+)
+
+// IdentityFile is the file in a data directory that names its node and cluster. Package identity writes it.
+const IdentityFile = "identity.toml"
+
+// HistoryDir is the directory of package history in a data directory. It is set aside and replaced with the state.
+const HistoryDir = "history"
+
+// Free returns the free bytes of the data directory's file system, or -1 if that is unknown.
+func (s *Store) Free() int64 { return diskFree(s.cfg.Dir) }
+
+// ErrInUse means that another process has the data directory open.
+var ErrInUse = errors.New("the data directory is in use by another process")
+
+// lockDir creates and locks the directory. The lock is held until the file is closed.
+func lockDir(dir string) (lock *os.File, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	lock, err = os.OpenFile(filepath.Join(dir, nameLock), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := lockFile(lock); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), lock.Close())
+	}
+	return lock, nil
+}
+
+const whatIsDirectory = "it is a directory"
+
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. It skips files that SetAside does not
+// move, and files without which a node must not start. Their readers check them.
+func checkKinds(dir string) error {
+	for _, name := range []string{nameLog, nameFetch} {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {
+			return &CorruptError{Path: filepath.Join(dir, name), What: "it is no directory"}
+		}
+	}
+	files := []string{nameState, nameProofs, nameUnsynced, nameUnused, nameInstall}
+	entries, _ := os.ReadDir(filepath.Join(dir, nameLog)) // none if it does not exist
+	for _, e := range entries {
+		if e.Name() != asideDir {
+			files = append(files, filepath.Join(nameLog, e.Name()))
+		}
+	}
+	for _, name := range files {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.IsDir() {
+			return &CorruptError{Path: filepath.Join(dir, name), What: whatIsDirectory}
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// syncDirs makes created, renamed and removed names durable.
+func syncDirs(dirs ...string) error {
+	for _, dir := range dirs {
+		if err := OS().SyncDir(dir); err != nil {
+			return fmt.Errorf("sync %s: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// ReadNotes returns what SetNotes last wrote into a data directory, or nil. A store may have the directory open.
+func ReadNotes(dir string) ([]byte, error) {
+	path := filepath.Join(dir, nameNotes)
+	notes, err := readSummed(OS(), path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		// This is not a *CorruptError, because the node would then set the directory aside and start without its notes.
+		return nil, fmt.Errorf("%s; move %s away, and this node fetches its state from the others", err.Error(), dir)
+	}
+	return notes, nil
+}
+
+// SetNotes replaces and syncs the notes: opaque bytes that outlive checkpoints and installs. It also resets Recovered.Copied for the
+// next Open, so the notes must record whether the directory is a copy. It is called by one goroutine at a time.
+func (s *Store) SetNotes(notes []byte) error {
+	err := writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
+	if err == nil && s.recovered.Copied {
+		err = s.writeInode()
+	}
+	if err != nil {
+		return fmt.Errorf("set notes: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// importBatch is about how many bytes of records are committed at a time. A crash loses at most that much.
+const importBatch = 4 << 20
+
+// Import collects a checkpoint that is fetched from a peer, while the store stays in use. It is used by one goroutine at a time.
+type Import struct {
+	store    *Store
+	dir      string
+	identity []byte
+	state    *state
+	lastKey  []byte   // of the last record added; nil: none
+	records  uint64   // in the file
+	batch    []change // not committed yet
+	size     int      // bytes of batch
+	done     func()   // from Store.use
+}
+
+// NewImport starts to collect the checkpoint with the given identity, or resumes an earlier attempt; parts of other
+// checkpoints are removed. There can be one Import at a time. The caller must close it.
+func (s *Store) NewImport(identity []byte) (*Import, error) {
+	if s.installed.Load() {
+		return nil, ErrInstalled
+	}
+	i := &Import{store: s, dir: filepath.Join(s.cfg.Dir, nameFetch), identity: bytes.Clone(identity), done: s.use()}
+	err := i.resume()
+	var corrupt *CorruptError
+	if errors.Is(err, errOther) || errors.As(err, &corrupt) {
+		err = i.restart()
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("begin to fetch: %w", err), i.Close())
+	}
+	return i, nil
+}
+
+// errOther means that the existing data belongs to another checkpoint.
+var errOther = errors.New("another checkpoint")
+
+// resume opens existing data. It reads all of it, so that damage by a power loss is found now.
+func (i *Import) resume() error {
+	if err := os.MkdirAll(i.dir, 0o700); err != nil {
+		return err
+	}
+	state, err := openState(filepath.Join(i.dir, nameState), false)
+	if err != nil {
+		return err
+	}
+	i.state = state
+	tx, h, err := state.begin()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	if h.Segment != 0 || !bytes.Equal(h.Meta, i.identity) {
+		return errOther
+	}
+	i.records = h.Records
+	return state.load(tx, h.Records, func(key, _ []byte) error {
+		i.lastKey = append(i.lastKey[:0], key...)
+		return nil
+	})
+}
+
+// restart removes existing data and starts afresh.
+func (i *Import) restart() error {
+	if err := i.remove(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(i.dir, 0o700); err != nil {
+		return err
+	}
+	state, err := createState(filepath.Join(i.dir, nameState))
+	if err != nil {
+		return err
+	}
+	i.state, i.lastKey, i.records = state, nil, 0
+	return i.commit(header{Meta: i.identity})
+}
+
+// Progress returns the key of the last record added, or nil, and the number of records. The next record is the one that
+// View.Records returns after that key.
+func (i *Import) Progress() (last []byte, records uint64) {
+	return bytes.Clone(i.lastKey), i.records + uint64(len(i.batch))
+}
+
+// Add adds a record, which is not retained. Records must come in the order of View.Records, each once. They are
+// committed every few MiB; after an error Add may be called again with the same record.
+func (i *Import) Add(key, value []byte) error {
+	stored := bytes.Clone(storedKey(key))
+	if len(key) == 0 || i.lastKey != nil && bytes.Compare(stored, storedKey(i.lastKey)) <= 0 {
+		return fmt.Errorf("add to a fetched checkpoint: key %q after %q is out of order", brief(key), brief(i.lastKey))
+	}
+	if i.size >= importBatch {
+		if err := i.commit(header{Meta: i.identity}); err != nil {
+			return err
+		}
+	}
+	b := appendStored(make([]byte, 0, storedSize(key, value)), key, value)
+	i.batch = append(i.batch, change{stored, b})
+	i.size += len(stored) + len(b)
+	i.lastKey = append(i.lastKey[:0], key...)
+	return nil
+}
+
+// State calls f with every record added so far, in order. Key and value are valid until f returns.
+func (i *Import) State(f func(key, value []byte) error) error {
+	if err := i.commit(header{Meta: i.identity}); err != nil {
+		return err
+	}
+	return i.state.loadAll(f)
+}
+
+// commit writes the records added since the last commit.
+func (i *Import) commit(h header) error {
+	records, err := i.state.commit(i.batch, h, false)
+	if err != nil {
+		return err
+	}
+	i.records, i.batch, i.size = records, nil, 0
+	return nil
+}
+
+// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given records. The
+// old data is replaced atomically: after a crash Open finds all of the old or all of the new. After success nothing can be added to
+// the Store, and its other goroutines get ErrInstalled; close the Import, then the Store, and open it again. After an error nothing
+// has changed, and Install may be called again.
+func (i *Import) Install(base, meta, proof []byte, records [][]byte) error {
+	if err := i.install(base, meta, proof, records); err != nil {
+		return fmt.Errorf("install a fetched checkpoint: %w", err)
+	}
+	return nil
+}
+
+// firstSegment is the number of a log's first segment.
+const firstSegment = 1
+
+func (i *Import) install(base, meta, proof []byte, records [][]byte) error {
+	s := i.store
+	if s.installed.Load() {
+		return ErrInstalled
+	}
+	if err := i.newLog(base, records); err != nil {
+		return err
+	}
+	s.stepped("log written")
+	if err := i.commit(header{Segment: firstSegment, Meta: meta}); err != nil {
+		return err
+	}
+	if err := syncDirs(i.dir, s.cfg.Dir); err != nil {
+		return err
+	}
+	s.stepped("state written")
+	if err := s.proofs.add(meta, proof); err != nil {
+		return err
+	}
+	s.stepped("proof written")
+	if err := writeMarker(s.cfg.Dir); err != nil {
+		return err
+	}
+	s.installed.Store(true)
+	s.stepped("marker written")
+	return nil
+}
+
+// newLog writes the log that replaces the old one.
+func (i *Import) newLog(base []byte, records [][]byte) error {
+	dir := filepath.Join(i.dir, nameLog)
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	log, _, err := openLog(i.store.logConfig(dir), firstSegment)
+	if err != nil {
+		return err
+	}
+	err = log.WriteBase(firstSegment, base)
+	if err == nil && len(records) > 0 {
+		err = log.Append(Records(records...))
+	}
+	return errors.Join(err, log.Close())
+}
+
+// Discard removes the collected records and ends the Import.
+func (i *Import) Discard() error {
+	defer i.done()
+	return i.remove()
+}
+
+func (i *Import) remove() error {
+	err := i.closeState()
+	i.state = nil
+	return errors.Join(err, os.RemoveAll(i.dir))
+}
+
+// Close ends the Import. Committed records are kept for the next one, or installed by the next Open.
+func (i *Import) Close() error {
+	defer i.done()
+	return i.closeState()
+}
+
+func (i *Import) closeState() error {
+	if i.state == nil {
+		return nil
+	}
+	return i.state.close()
+}
+
+// writeMarker marks the checkpoint in fetch as complete. From then on every Open continues the install.
+func writeMarker(dir string) error {
+	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
+}
+
+// finishInstall installs the fetched checkpoint if there is a marker. It can be interrupted at any point and repeated.
+func finishInstall(dir string, stepped func(string)) error {
+	marker := filepath.Join(dir, nameInstall)
+	if !exists(marker) {
+		return nil
+	}
+	if err := syncDirs(dir); err != nil { // the marker must be durable before anything is removed
+		return err
+	}
+	fetch := filepath.Join(dir, nameFetch)
+	for _, name := range []string{nameLog, nameState} {
+		if from, to := filepath.Join(fetch, name), filepath.Join(dir, name); exists(from) {
+			if err := replace(from, to, stepped); err != nil {
+				return err
+			}
+			stepped(name + " replaced")
+		}
+	}
+	if err := syncDirs(dir); err != nil {
+		return err
+	}
+	if err := os.Remove(marker); err != nil {
+		return err
+	}
+	stepped("marker removed")
+	return errors.Join(os.RemoveAll(fetch), syncDirs(dir))
+}
+
+// replace is a rename that also replaces directories.
+func replace(from, to string, stepped func(string)) error {
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	stepped(filepath.Base(to) + " removed")
+	return os.Rename(from, to)
+}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// A new directory is marked as unused until the first urgent record is appended, which is the node's own first event. A
+// directory without the mark, such as one of an earlier release, counts as used.
+
+func (s *Store) unusedPath() string { return filepath.Join(s.cfg.Dir, nameUnused) }
+
+func (s *Store) markUnused() error { return os.WriteFile(s.unusedPath(), nil, 0o600) }
+
+// markUsed is called before urgent records are appended, and does nothing after its first success.
+func (s *Store) markUsed() error {
+	if s.used {
+		return nil
+	}
+	switch err := os.Remove(s.unusedPath()); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	default:
+		if err := syncDirs(s.cfg.Dir); err != nil {
+			return err
+		}
+	}
+	if s.cfg.Used != nil {
+		s.cfg.Used()
+	}
+	s.used = true
+	return nil
+}
+
+// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the ID of the boot during which they
+// were appended: after another boot they may be lost.
+const nameUnsynced = "UNSYNCED"
+
+// unsure reports whether a power loss may have destroyed urgent records appended with Flush.
+func (s *Store) unsure() (bool, error) {
+	boot, err := readFile(s.cfg.FS, s.unsyncedPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", nameUnsynced, err)
+	}
+	return s.cfg.Boot == "" || !bytes.Equal(boot, []byte(s.cfg.Boot)), nil
+}
+
+func (s *Store) unsyncedPath() string { return filepath.Join(s.cfg.Dir, nameUnsynced) }
+
+// markUnsynced is called before urgent records are appended, and does nothing after its first success. Until then, the
+// file still describes an earlier run.
+func (s *Store) markUnsynced() (err error) {
+	if s.marked {
+		return nil
+	}
+	if s.cfg.Durability == Flush {
+		err = writeFile(s.cfg.FS, s.unsyncedPath(), []byte(s.cfg.Boot))
+	} else {
+		err = s.removeUnsynced()
+	}
+	s.marked = err == nil
+	return err
+}
+
+// unmarkUnsynced is called when the log has been synced and closed.
+func (s *Store) unmarkUnsynced() error {
+	if !s.marked {
+		return nil
+	}
+	return s.removeUnsynced()
+}
+
+func (s *Store) removeUnsynced() error {
+	if err := removeIfThere(s.cfg.FS, s.unsyncedPath()); err != nil {
+		return err
+	}
+	return s.cfg.FS.SyncDir(s.cfg.Dir)
+}
+
+// nameInode is a file that contains its own inode number and creation time. In a copy of the directory the content does not match, so
+// a node restored from a backup knows that it may have appended more since. The file is rewritten after every start, so that a backup
+// copied over the original files does not match either.
+const nameInode = "PLACE"
+
+func (s *Store) inodePath() string { return filepath.Join(s.cfg.Dir, nameInode) }
+
+// copied reports whether the directory is a copy of the one in which the node last appended urgent records, as far as the system can
+// tell.
+func (s *Store) copied() bool {
+	f, err := os.Open(s.inodePath())
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	id := inodeID(f)
+	stored, err := os.ReadFile(s.inodePath())
+	return err == nil && id != "" && id != string(stored)
+}
+
+// markInode is called before urgent records are appended, and does nothing after its first success.
+func (s *Store) markInode() error {
+	if s.inodeMarked {
+		return nil
+	}
+	err := s.writeInode()
+	s.inodeMarked = err == nil
+	return err
+}
+
+func (s *Store) writeInode() error {
+	f, err := os.Create(s.inodePath() + ".new")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(inodeID(f))
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), s.inodePath())
+	}
+	return err
+}

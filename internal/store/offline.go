@@ -1,0 +1,93 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// ErrNoData is wrapped by errors about paths that are not data directories.
+var ErrNoData = errors.New("no data directory")
+
+// lockData locks an existing data directory for a tool until unlock is called.
+func lockData(dir string) (unlock func(), err error) {
+	if _, err := readVersion(dir); errors.Is(err, errNoVersion) {
+		return nil, fmt.Errorf("%w: %s", ErrNoData, whyNoData(dir))
+	} else if err != nil {
+		return nil, err
+	}
+	lock, err := os.Open(filepath.Join(dir, nameLock))
+	if errors.Is(err, fs.ErrNotExist) { // a copy may lack it
+		return func() {}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	unlock = func() { _ = lock.Close() }
+	if err := lockFile(lock); err != nil {
+		unlock()
+		return nil, err
+	}
+	return unlock, nil
+}
+
+// whyNoData says why a path is not a data directory.
+func whyNoData(dir string) string {
+	entries, err := os.ReadDir(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "it does not exist"
+	case err != nil:
+		return err.Error()
+	case len(entries) == 0:
+		return "the directory is empty"
+	}
+	var within []string
+	for _, pattern := range []string{"*/" + nameVersion, "*/*/" + nameVersion} {
+		found, _ := fs.Glob(os.DirFS(dir), pattern) // the only errors are about the pattern
+		for _, path := range found {
+			within = append(within, filepath.Join(dir, filepath.Dir(path)))
+		}
+	}
+	if len(within) == 0 {
+		return "it holds other files"
+	}
+	return "those in it are " + strings.Join(within, ", ")
+}
+
+// Repair cuts the log of a data directory at the damage, so that it can be opened. The rest is copied aside within the
+// directory. It returns the damage, or nil, and how many bytes were cut. No process may have the directory open.
+func Repair(dir string) (damage *CorruptError, bytes int64, err error) {
+	damage, bytes, err = repair(dir)
+	if err != nil {
+		return nil, 0, fmt.Errorf("repair %s: %w", dir, err)
+	}
+	return damage, bytes, nil
+}
+
+func repair(dir string) (damage *CorruptError, bytes int64, err error) {
+	unlock, err := lockData(dir)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer unlock()
+	state, err := openState(filepath.Join(dir, nameState), true)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { err = errors.Join(err, state.close()) }()
+	h, err := state.readHeader()
+	if err != nil {
+		return nil, 0, err
+	}
+	cfg := LogConfig{FS: OS(), Dir: filepath.Join(dir, nameLog), Replicated: true}
+	log, found, err := OpenLog(cfg, h.Segment)
+	if err != nil {
+		return nil, 0, err
+	}
+	damage, _ = errors.AsType[*CorruptError](found.Corrupt)
+	return damage, found.Aside, log.Close()
+}

@@ -1,6 +1,0 @@
-//go:build !windows
-
-package vfs
-
-// directoriesSync reports whether this system can sync directories, and so needs to.
-const directoriesSync = true

@@ -1,0 +1,130 @@
+package files
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+)
+
+// SizeLimit is the largest size of a kind of file. Files are limited because parsing takes several times their size in memory, and
+// because a device or a pipe may never end.
+type Limit struct {
+	bytes  int64
+	remedy string
+}
+
+var (
+	// SettingsLimit applies to settings, address books, keys, certificates, tokens, bridges and secrets.
+	Settings = Limit{16 << 20, "check that it is the right file"}
+	// UsersLimit applies to files with users or their permissions. It has room for about 900,000 users.
+	Users = Limit{128 << 20, "check that it is the right file, or keep users in a database"}
+)
+
+// Check returns an error if a file of that size is too large.
+func (l Limit) Check(path string, size int64) error {
+	if size > l.bytes {
+		return fmt.Errorf("%s: the file is larger than %d MiB; %s", path, l.bytes>>20, l.remedy)
+	}
+	return nil
+}
+
+// ReadBytes returns a file's content without checking its encoding.
+func (l Limit) ReadBytes(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err == nil {
+		err = l.Check(path, info.Size())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l.ReadAll(path, f) // devices and pipes report no size
+}
+
+// ReadAll reads a stream to its end. The name is for errors.
+func (l Limit) ReadAll(name string, r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, l.bytes+1))
+	if err == nil {
+		err = l.Check(name, int64(len(data)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return data, nil
+}
+
+// byteOrderMark starts some UTF-8 files.
+var byteOrderMark = []byte("\uFEFF")
+
+var errUTF16 = errors.New("the file is in UTF-16; save it as UTF-8")
+
+var errBinary = errors.New("the file is not text; keys and certificates must be in PEM form")
+
+// ReadText reads a UTF-8 text file within SettingsLimit.
+func ReadText(path string) ([]byte, error) { return Settings.Read(path) }
+
+// Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that names the file.
+func (l Limit) Read(path string) ([]byte, error) {
+	text, err := l.read(path)
+	if err != nil {
+		return nil, err
+	}
+	for rest := text; len(rest) > 0; {
+		r, size := utf8.DecodeRune(rest)
+		if r == utf8.RuneError && size == 1 {
+			line := 1 + bytes.Count(text[:len(text)-len(rest)], []byte{'\n'})
+			return nil, fmt.Errorf("%s:%d: byte %#x is not UTF-8; save the file as UTF-8", path, line, rest[0])
+		}
+		rest = rest[size:]
+	}
+	return text, nil
+}
+
+// read returns a file without its byte-order mark, and refuses UTF-16 and binary data.
+func (l Limit) read(path string) ([]byte, error) {
+	data, err := l.ReadBytes(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case isUTF16(data):
+		return nil, fmt.Errorf("%s: %w", path, errUTF16)
+	case bytes.IndexByte(data, 0) >= 0:
+		return nil, fmt.Errorf("%s: %w", path, errBinary)
+	}
+	return bytes.TrimPrefix(data, byteOrderMark), nil
+}
+
+// isUTF16 detects UTF-16 by its byte-order mark, or by the zero byte of a first ASCII character.
+func isUTF16(data []byte) bool {
+	return bytes.HasPrefix(data, []byte{0xFF, 0xFE}) || bytes.HasPrefix(data, []byte{0xFE, 0xFF}) ||
+		len(data) > 1 && (data[0] == 0) != (data[1] == 0)
+}
+
+// ReadPEM reads a file of keys and certificates, whose comments may be in any encoding. An encrypted key is an error.
+func ReadPEM(path string) ([]byte, error) {
+	data, err := Settings.read(path)
+	if err != nil {
+		return nil, err
+	}
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
+			return nil, fmt.Errorf("%s: the key is encrypted; `openssl pkey -in %[1]s -out FILE` writes it without a passphrase", path)
+		}
+	}
+	return data, nil
+}
+
+// ReadSecret reads a password or token from a text file, without the trailing newlines that editors add.
+func ReadSecret(path string) (string, error) {
+	text, err := ReadText(path)
+	return strings.TrimRight(string(text), "\r\n"), err
+}

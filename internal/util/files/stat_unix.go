@@ -1,0 +1,34 @@
+//go:build unix
+
+package files
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// inheritOwner gives a file that root writes the owner of the file that it replaces, or else of the directory. A node that runs as
+// another user must be able to read what an administrator adds to its configuration. If that fails, root stays the owner.
+func inheritOwner(f *os.File, path string) {
+	if os.Geteuid() != 0 {
+		return
+	}
+	like, err := os.Stat(path)
+	if err != nil {
+		like, err = os.Stat(filepath.Dir(path))
+	}
+	if err != nil {
+		return
+	}
+	if owner, ok := like.Sys().(*syscall.Stat_t); ok {
+		_ = f.Chown(int(owner.Uid), int(owner.Gid))
+	}
+}
+
+// unlinked reports whether the file has been removed from its directory, so that it is visible only through a mount.
+func unlinked(info fs.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Nlink == 0
+}

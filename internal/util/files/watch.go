@@ -1,0 +1,81 @@
+package files
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// PollInterval is how often a Watcher polls.
+const PollInterval = time.Second
+
+// Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
+type Watched struct {
+	Log *zap.Logger // warns of a mounted file that was replaced; nil: silent
+
+	path   string
+	seen   fs.FileInfo // result of the last Poll; nil: no poll yet, or no file
+	warned bool        // the replacement of a mounted file has been logged
+}
+
+// Watch returns a Watched for a path. It does not poll yet.
+func Watch(path string) *Watched { return &Watched{path: path} }
+
+// Path returns the file's path.
+func (f *Watched) Path() string { return f.path }
+
+// Poll reports whether the file's identity, size or modification time has changed since the last Poll. The first Poll of an existing
+// file reports a change. An error, such as fs.ErrNotExist, means that the file cannot be read. That counts as a change if the last
+// Poll found the file.
+func (f *Watched) Look() (changed bool, err error) {
+	before := f.seen
+	now, err := os.Stat(f.path)
+	if err != nil {
+		f.seen = nil
+		return before != nil, err
+	}
+	f.seen = now
+	f.warnIfReplaced()
+	return before == nil || !os.SameFile(before, now) ||
+		!before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size(), nil
+}
+
+// warnIfReplaced logs once that a mounted file was replaced on the host. The container then sees the old file for ever.
+func (f *Watched) warnIfReplaced() {
+	lost := unlinked(f.seen)
+	if lost && !f.warned && f.Log != nil {
+		f.Log.Warn("mounted file was replaced on the host; restart the container, or mount its directory",
+			zap.String("file", f.path))
+	}
+	f.warned = lost && f.Log != nil
+}
+
+// Watcher calls a function that polls files: periodically, and on request.
+type Watcher struct{ reload pace.Signal }
+
+// NewWatcher returns a Watcher.
+func NewWatcher() *Watcher { return &Watcher{pace.NewSignal()} }
+
+// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set.
+func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
+	ticker := time.NewTicker(PollInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			poll(false)
+		case <-w.reload:
+			poll(true)
+		}
+	}
+}
+
+// Reload makes Run poll now, with force set.
+func (w *Watcher) Reload() { w.reload.Raise() }

@@ -1,0 +1,83 @@
+// Package pace decides how long to wait: between attempts (Backoff), to keep to a rate (Meter), or until something happens (Signal,
+// Sleep). For a plain rate with a burst, use a Limiter of golang.org/x/time/rate.
+//
+// A Signal is safe for concurrent use; a Backoff and a Meter are not.
+package pace
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+)
+
+// Backoff computes the pauses between attempts. The pause begins at Min, which must be above 0, and doubles up to Max.
+type Backoff struct {
+	Min, Max time.Duration
+	// Jitter is the largest fraction, from 0 to 1, by which a pause is shortened at random. It spreads out the retries of callers
+	// that failed at the same moment.
+	Jitter float64
+
+	step time.Duration // the next pause before jitter; 0 means Min
+}
+
+// Next returns the next pause.
+func (b *Backoff) Next() time.Duration {
+	step := min(max(b.step, b.Min), b.Max)
+	b.step = min(2*step, b.Max)
+	return step - rand.N(time.Duration(float64(step)*b.Jitter)+1)
+}
+
+// Reset returns to the shortest pause.
+func (b *Backoff) Reset() { b.step = 0 }
+
+// SkipToMax makes the next pause the longest.
+func (b *Backoff) SkipToMax() { b.step = b.Max }
+
+// AtMax reports whether the next pause is the longest.
+func (b *Backoff) AtMax() bool { return max(b.step, b.Min) >= b.Max }
+
+// Meter measures how far a caller is ahead of a rate, by the generic cell rate algorithm (ITU-T I.371, annex A). Unlike a
+// rate.Limiter it takes 8 bytes, has a usable zero value, and accepts costs that are only known afterwards or exceed any burst.
+//
+// Times are nanoseconds on one clock, and must not be negative.
+type Meter struct {
+	due int64 // the time at which the debt reaches 0
+}
+
+// Spend adds the time that an action takes at the allowed rate, and returns the new Debt.
+func (m *Meter) Spend(now int64, cost time.Duration) time.Duration {
+	m.due = max(m.due, now) + int64(cost)
+	return m.Debt(now)
+}
+
+// Debt returns how long the caller must wait to be back within the rate. To allow a burst, subtract its duration from the result.
+func (m *Meter) Debt(now int64) time.Duration { return time.Duration(max(0, m.due-now)) }
+
+// Signal wakes one goroutine. Raising it several times before it is received has the same effect as raising it once.
+type Signal chan struct{}
+
+// NewSignal returns a Signal that has not been raised.
+func NewSignal() Signal { return make(Signal, 1) }
+
+// Raise wakes the waiting goroutine, or else the next one that waits. It never blocks.
+func (s Signal) Raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// Wait waits for the signal, for at most d. It returns false if ctx has ended.
+func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-s:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }

@@ -1,0 +1,57 @@
+// Package socket has low-level helpers for sockets: cheap reads and writes, and the tuning of quic-go's UDP sockets.
+//
+// On Linux, Read, Write and Poll make their system calls without telling Go's scheduler. An ordinary system call in an idle process
+// wakes the runtime's monitor thread, which then polls every 20 µs in case the call blocks. Under light load that costs more than the
+// calls themselves. Large writes still use ordinary calls, since the monitor also preempts goroutines that run for long. Descriptors
+// must be non-blocking, as those of package net are, and errors are of type syscall.Errno.
+//
+// All functions are safe for concurrent use.
+package socket
+
+import (
+	"errors"
+	"net"
+	"os"
+	"runtime"
+	"sync"
+
+	"go.uber.org/zap"
+)
+
+// CloseWrite closes the sending side of a connection. It returns errors.ErrUnsupported if the connection cannot do that.
+func CloseWrite(conn net.Conn) error {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// wanted is the size in bytes that quic-go requests from the kernel for each buffer.
+const wanted = 7 << 20
+
+// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error. Only an environment variable can
+// turn that off. Call it before quic-go opens its first socket.
+var SilenceBufferWarning = sync.OnceFunc(func() { _ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true") })
+
+// once limits the warning to the first socket.
+var once sync.Once
+
+// CheckBuffers logs a warning, once per process, if the kernel gave a socket smaller buffers than quic-go requested.
+func CheckBuffers(conn net.PacketConn, log *zap.Logger) {
+	socket, ok := conn.(*net.UDPConn)
+	if !ok {
+		return
+	}
+	if receive, send, ok := buffers(socket); ok && min(receive, send) < wanted {
+		once.Do(func() { warn(receive, send, log) })
+	}
+}
+
+func warn(receive, send int, log *zap.Logger) {
+	hint := "raise kern.ipc.maxsockbuf"
+	if runtime.GOOS == "linux" {
+		hint = "sysctl -w net.core.rmem_max=7340032 net.core.wmem_max=7340032"
+	}
+	log.Warn("small UDP buffers; packets may be lost under load", zap.Int("receive_bytes", receive),
+		zap.Int("send_bytes", send), zap.String("hint", hint))
+}
