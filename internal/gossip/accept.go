@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// explain logs why an incoming connection ended if the other side refused this node's key. Such a connection never
+// logKeyRefused logs why an incoming connection ended if the other side refused this node's key. Such a connection never
 // reaches accept.
-func (t *Transport) explain(cause error, remote net.Addr) {
+func (t *Transport) logKeyRefused(cause error, remote net.Addr) {
 	var transport *quic.TransportError
 	if errors.As(cause, &transport) && transport.Remote && transport.ErrorCode.IsCryptoError() {
 		t.refused.warn(t.log, "dialling peer refuses this node's key", zap.Error(cause),
@@ -28,41 +28,41 @@ func (t *Transport) accept(ctx context.Context, listener *quic.Listener) error {
 		if err != nil {
 			return err
 		}
-		t.wg.Go(func() { t.welcome(ctx, conn) })
+		t.wg.Go(func() { t.handleIncoming(ctx, conn) })
 	}
 }
 
-// welcome exchanges hellos on a connection that a peer opened, and offers the link to that peer.
-func (t *Transport) welcome(ctx context.Context, conn *quic.Conn) {
+// handleIncoming exchanges hellos on a connection that a peer opened, and offers the link to that peer.
+func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	p, err := t.identify(conn.ConnectionState().TLS)
 	if err != nil { // the roster has changed since the handshake
 		_ = conn.CloseWithError(codeRefused, "unknown key")
 		return
 	}
-	l, err := p.answer(ctx, conn)
+	l, err := p.answerHello(ctx, conn)
 	if err == nil {
 		p.offer(l)
 		return
 	}
 	p.log().Debug("incoming connection not used", zap.Stringer("remote_addr", conn.RemoteAddr()), zap.Error(err))
-	if stray, ok := errors.AsType[*strayError](err); ok {
-		err = p.compare(conn, stray)
+	if stray, ok := errors.AsType[*otherBookError](err); ok {
+		err = p.compareBooks(conn, stray)
 	} else if errors.Is(err, errRefused) {
 		// The peer needs the answer to see what does not match. Closing at once could overtake it, so the peer closes.
 		t.linger(conn)
 	}
-	_ = conn.CloseWithError(p.hangUp(err))
+	_ = conn.CloseWithError(p.closeReason(err))
 }
 
-// answer reads the peer's hello and sends this node's, on a connection that the peer opened.
-func (p *peer) answer(ctx context.Context, conn *quic.Conn) (*link, error) {
+// answerHello reads the peer's hello and sends this node's, on a connection that the peer opened.
+func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
 	defer cancel()
 	stream, err := conn.AcceptStream(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("accept stream: %w", err)
 	}
-	p.t.limit(stream)
+	p.t.setHelloDeadline(stream)
 	theirs, err := readHello(stream)
 	if err != nil {
 		return nil, fmt.Errorf("read hello: %w", err)
@@ -75,7 +75,7 @@ func (p *peer) answer(ctx context.Context, conn *quic.Conn) (*link, error) {
 	}
 	_ = stream.SetDeadline(time.Time{})
 	return &link{
-		conn: conn, stream: stream, since: time.Now(), protocol: spoken(conn),
+		conn: conn, stream: stream, since: time.Now(), protocol: protocolOf(conn),
 		instance: theirs.instance, generation: theirs.generation, dialler: p.rank,
 	}, nil
 }
@@ -90,7 +90,7 @@ func (t *Transport) linger(conn *quic.Conn) {
 	}
 }
 
-// limit sets the deadline for the hellos on a stream.
-func (t *Transport) limit(stream *quic.Stream) {
+// setHelloDeadline sets the deadline for the hellos on a stream.
+func (t *Transport) setHelloDeadline(stream *quic.Stream) {
 	_ = stream.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 }

@@ -2,16 +2,16 @@ package gossip
 
 import "time"
 
-// allowance is a token bucket: it allows a burst, and a rate in the long run. The zero value is full. Unlike a rate.Limiter it needs
+// tokenBucket is a token bucket: it allows a burst, and a rate in the long run. The zero value is full. Unlike a rate.Limiter it needs
 // no setup, and a token can be given back.
-type allowance struct {
+type tokenBucket struct {
 	spent float64
 	last  time.Time // when spent was last updated
 }
 
 // take reports whether the action is allowed now, and counts it if so.
-func (a *allowance) take(now time.Time, burst, perSecond float64) bool {
-	if a.reckon(now, perSecond)+1 > burst {
+func (a *tokenBucket) take(now time.Time, burst, perSecond float64) bool {
+	if a.used(now, perSecond)+1 > burst {
 		return false
 	}
 	a.spent++
@@ -19,10 +19,10 @@ func (a *allowance) take(now time.Time, burst, perSecond float64) bool {
 }
 
 // giveBack undoes a take.
-func (a *allowance) giveBack() { a.spent = max(0, a.spent-1) }
+func (a *tokenBucket) giveBack() { a.spent = max(0, a.spent-1) }
 
-// reckon returns how much of the burst is used up now.
-func (a *allowance) reckon(now time.Time, perSecond float64) float64 {
+// used returns how much of the burst is used up now.
+func (a *tokenBucket) used(now time.Time, perSecond float64) float64 {
 	if elapsed := now.Sub(a.last).Seconds(); elapsed > 0 {
 		a.spent = max(0, a.spent-elapsed*perSecond)
 		a.last = now

@@ -16,7 +16,7 @@ func frameOf(body []byte) []byte {
 }
 
 func TestFrameIsReadBack(t *testing.T) {
-	for _, size := range []int{1, 2, trusted, trusted + 1, 5 * trusted} {
+	for _, size := range []int{1, 2, maxPrealloc, maxPrealloc + 1, 5 * maxPrealloc} {
 		body := bytes.Repeat([]byte{7}, size)
 		got, err := readFrame(bytes.NewReader(frameOf(body)), size)
 		if err != nil || !bytes.Equal(got, body) {
@@ -71,7 +71,7 @@ func TestClaimedLengthTakesLittleMemory(t *testing.T) {
 	if _, err := readFrame(r, event.MaxMessage); err == nil {
 		t.Error("read what was not there")
 	}
-	if r.largest > trusted {
+	if r.largest > maxPrealloc {
 		t.Errorf("a mere claim took %d bytes", r.largest)
 	}
 }

@@ -25,9 +25,9 @@ func (p *peer) dial(ctx context.Context) {
 	}
 	for p.await(ctx, pause, &b) {
 		if err := p.connect(ctx); err != nil && ctx.Err() == nil {
-			p.miss(err, &b)
+			p.dialFailed(err, &b)
 		}
-		pause = max(b.next(), p.shunnedFor())
+		pause = max(b.next(), p.blockedFor())
 	}
 }
 
@@ -42,10 +42,10 @@ func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool 
 			return false
 		case how := <-p.lost:
 			b.adjust(how)
-			timer.Reset(max(b.next(), p.shunnedFor()))
+			timer.Reset(max(b.next(), p.blockedFor()))
 		case <-p.moved:
 			b.reset()
-			timer.Reset(p.shunnedFor())
+			timer.Reset(p.blockedFor())
 		case <-timer.C:
 			if !p.connected() && p.addr() != "" {
 				return true
@@ -70,13 +70,13 @@ func (p *peer) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
 	defer cancel()
 	p.mu.Lock()
-	p.giveUp = cancel
+	p.cancelDial = cancel
 	p.mu.Unlock()
 	all, err := resolve(ctx, p.addr(), p.t.quic.Conn.LocalAddr())
 	if err != nil {
 		return fmt.Errorf("resolve: %w", err)
 	}
-	p.expect(all)
+	p.setResolved(all)
 	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // at random, so that all are tried over time
 	conn, err := p.t.quic.Dial(ctx, addr, p.clientTLS(addr), p.t.quicConfig(peerRequests))
 	if err != nil {
@@ -85,7 +85,7 @@ func (p *peer) connect(ctx context.Context) error {
 	if p.connected() { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
-	l, err := p.greet(conn)
+	l, err := p.sendHello(conn)
 	if err != nil {
 		return err
 	}
@@ -93,14 +93,14 @@ func (p *peer) connect(ctx context.Context) error {
 	return nil
 }
 
-// greet exchanges hellos on a connection that this node opened.
-func (p *peer) greet(conn *quic.Conn) (*link, error) {
+// sendHello exchanges hellos on a connection that this node opened.
+func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 	stream, err := conn.OpenStream()
 	if err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "no stream")
 		return nil, fmt.Errorf("open stream: %w", err)
 	}
-	p.t.limit(stream)
+	p.t.setHelloDeadline(stream)
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "hello not taken")
@@ -110,16 +110,16 @@ func (p *peer) greet(conn *quic.Conn) (*link, error) {
 	if err == nil {
 		err = p.check(theirs, conn)
 	}
-	if stray, ok := errors.AsType[*strayError](err); ok {
-		err = p.compare(conn, stray)
+	if stray, ok := errors.AsType[*otherBookError](err); ok {
+		err = p.compareBooks(conn, stray)
 	}
 	if err != nil {
-		_ = conn.CloseWithError(p.hangUp(err))
+		_ = conn.CloseWithError(p.closeReason(err))
 		return nil, fmt.Errorf("read hello: %w", err)
 	}
 	_ = stream.SetDeadline(time.Time{})
 	return &link{
-		conn: conn, stream: stream, since: time.Now(), protocol: spoken(conn),
+		conn: conn, stream: stream, since: time.Now(), protocol: protocolOf(conn),
 		instance: theirs.instance, generation: mine.generation,
 	}, nil
 }
@@ -128,16 +128,16 @@ func (p *peer) greet(conn *quic.Conn) (*link, error) {
 // (RFC 7301 §3.2) as QUIC reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
-// miss logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached their
+// dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached their
 // maximum.
-func (p *peer) miss(err error, b *backoff) {
+func (p *peer) dialFailed(err error, b *backoff) {
 	var transport *quic.TransportError
 	switch {
 	case errors.Is(err, errRefused):
 	case errors.Is(err, context.Canceled): // the peer's address has changed
 	case blamed(err):
 		b.exhaust()
-		p.notices.shunsUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
+		p.notices.blocksUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
 	case errors.As(err, &transport) && transport.Remote && transport.ErrorCode == noCommonProtocol:
 		b.exhaust()
 		p.notices.differs.warn(p.log(), "peer speaks another version", zap.Strings("versions", p.t.offered()),

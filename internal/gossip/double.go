@@ -44,31 +44,31 @@ const replacedFrom = "replaced by another process at "
 type doubles struct {
 	notice notice
 
-	mu    sync.Mutex
-	count uint64            // guarded by mu
-	addr  string            // address of the last double, or "" if unknown; guarded by mu
-	seen  time.Time         // guarded by mu
-	told  map[int]time.Time // by member number: when that member last reported a double; guarded by mu
+	mu       sync.Mutex
+	count    uint64            // guarded by mu
+	addr     string            // address of the last double, or "" if unknown; guarded by mu
+	seen     time.Time         // guarded by mu
+	reported map[int]time.Time // by member number: when that member last reported a double; guarded by mu
 }
 
-// note records another process with this node's key.
-func (d *doubles) note(addr string) {
+// record records another process with this node's key.
+func (d *doubles) record(addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.count++
 	d.addr, d.seen = addr, time.Now()
 }
 
-// tell records that a peer has reported a double, and returns how many peers have done so recently.
-func (d *doubles) tell(member int) (told int) {
+// recordReport records that a peer has reported a double, and returns how many peers have done so recently.
+func (d *doubles) recordReport(member int) (told int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	if d.told == nil {
-		d.told = map[int]time.Time{}
+	if d.reported == nil {
+		d.reported = map[int]time.Time{}
 	}
-	d.told[member] = now
-	for _, when := range d.told {
+	d.reported[member] = now
+	for _, when := range d.reported {
 		if now.Sub(when) < 2*doubleCheck {
 			told++
 		}
@@ -81,9 +81,9 @@ func (t *Transport) isSelf(who tlsutil.Peer) bool {
 	return bytes.Equal(who.Certificate, t.cert.Certificate[0])
 }
 
-// meetDouble logs and records another process that has proved this node's key.
-func (t *Transport) meetDouble(who tlsutil.Peer, remote net.Addr) {
-	t.doubles.note(remote.String())
+// reportDouble logs and records another process that has proved this node's key.
+func (t *Transport) reportDouble(who tlsutil.Peer, remote net.Addr) {
+	t.doubles.record(remote.String())
 	t.doubles.notice.error(t.log, doubleFound, append(t.describe(who, remote), zap.Int("member", t.home.Load().Number))...)
 }
 
@@ -137,32 +137,32 @@ func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	case t.isSelf(who):
 		return true
 	case t.cfg.Key.PublicKey.Equal(who.Key):
-		t.meetDouble(who, addr)
+		t.reportDouble(who, addr)
 	default:
 		t.strangeHome.warn(t.log, "this node's address answers with another key", t.describe(who, addr)...)
 	}
 	return false
 }
 
-// suspect checks whether a link ended because a double of this node connected to the peer. A peer may lie, so f+1 peers must report
+// checkOwnDouble checks whether a link ended because a double of this node connected to the peer. A peer may lie, so f+1 peers must report
 // that.
-func (p *peer) suspect(l *link, reason error) {
+func (p *peer) checkOwnDouble(l *link, reason error) {
 	closed, ok := errors.AsType[*quic.ApplicationError](reason)
 	if !ok || !closedWith(reason, codeReplaced) || !p.isReplaced(l) {
 		return
 	}
 	t := p.t
-	if !p.seat.Load().member() || t.doubles.tell(p.number()) < t.credible() {
+	if !p.role.Load().member() || t.doubles.recordReport(p.number()) < t.credible() {
 		return
 	}
-	addr := toldAddr(closed.ErrorMessage)
-	t.doubles.note(addr)
+	addr := doubleAddr(closed.ErrorMessage)
+	t.doubles.record(addr)
 	t.doubles.notice.error(p.log(), doubleFound, zap.String("remote_addr", addr),
 		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.home.Load().Number))
 }
 
-// toldAddr returns the double's address from the reason for closing a connection, or "": earlier releases send none.
-func toldAddr(reason string) string {
+// doubleAddr returns the double's address from the reason for closing a connection, or "": earlier releases send none.
+func doubleAddr(reason string) string {
 	if addr, err := netip.ParseAddrPort(strings.TrimPrefix(reason, replacedFrom)); err == nil {
 		return addr.String()
 	}
@@ -176,9 +176,9 @@ func (p *peer) isReplaced(l *link) bool {
 	return p.link == l && !p.replaced.take(time.Now(), chanceBurst, chancePerSecond)
 }
 
-// distinguish checks whether a new link comes from another process than the link that it replaced. If two processes keep
+// checkPeerDouble checks whether a new link comes from another process than the link that it replaced. If two processes keep
 // alternating, both use the peer's key.
-func (p *peer) distinguish(l, old *link) {
+func (p *peer) checkPeerDouble(l, old *link) {
 	if l.instance == old.instance {
 		return
 	}

@@ -29,23 +29,23 @@ const (
 const (
 	reservedBurst     = 10
 	reservedPerSecond = 1
-	reservedPlaces    = 3
+	reservedOpen      = 3
 )
 
 // entrance limits incoming connections. Before the handshake only their address is known. When half of the limit is used, new
 // connections must prove their address (RFC 9000 §8.1.2), so that forged addresses cannot use up the rest. A connection from a
 // member's proven address can also use that member's reserve.
 type entrance struct {
-	mu      sync.Mutex
-	most    int                        // limit on open connections in the general capacity; guarded by mu
-	general capacity                   // guarded by mu
-	own     [event.MaxMembers]capacity // the members' reserves, by slot; guarded by mu
+	mu       sync.Mutex
+	most     int                        // limit on open connections in the general capacity; guarded by mu
+	general  capacity                   // guarded by mu
+	reserves [event.MaxMembers]capacity // the members' reserves, by slot; guarded by mu
 }
 
 // capacity counts a group of incoming connections, and limits their rate.
 type capacity struct {
 	taken int // open connections
-	spent allowance
+	spent tokenBucket
 }
 
 // enter counts a new connection, and reports false if the limits do not allow it.
@@ -57,9 +57,9 @@ func (r *capacity) enter(now time.Time, most int, burst, perSecond float64) bool
 	return true
 }
 
-// open sizes the general capacity: two connections for each member, since one may be replacing the other, and more for strangers'
+// resize sizes the general capacity: two connections for each member, since one may be replacing the other, and more for strangers'
 // handshakes.
-func (e *entrance) open(members int) {
+func (e *entrance) resize(members int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.most = 64 + 2*members
@@ -69,7 +69,7 @@ func (e *entrance) open(members int) {
 func (e *entrance) crowded(now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.general.taken > e.most/2 || e.general.spent.reckon(now, admissionPerSecond) > admissionBurst/2
+	return e.general.taken > e.most/2 || e.general.spent.used(now, admissionPerSecond) > admissionBurst/2
 }
 
 // enter counts a new connection in the general capacity and returns that capacity, or nil if it is used up.
@@ -82,11 +82,11 @@ func (e *entrance) enter(now time.Time) *capacity {
 	return &e.general
 }
 
-// enterOwn counts a new connection in a member's reserve and returns that reserve, or nil if it is used up.
-func (e *entrance) enterOwn(now time.Time, member int) *capacity {
+// enterReserve counts a new connection in a member's reserve and returns that reserve, or nil if it is used up.
+func (e *entrance) enterReserve(now time.Time, member int) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if r := &e.own[member]; r.enter(now, reservedPlaces, reservedBurst, reservedPerSecond) {
+	if r := &e.reserves[member]; r.enter(now, reservedOpen, reservedBurst, reservedPerSecond) {
 		return r
 	}
 	return nil
@@ -104,8 +104,8 @@ func (e *entrance) inbound() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	all := e.general.taken
-	for i := range e.own {
-		all += e.own[i].taken
+	for i := range e.reserves {
+		all += e.reserves[i].taken
 	}
 	return all
 }
@@ -116,7 +116,7 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	place := t.entrance.enter(now)
 	if place == nil && info.AddrVerified {
 		if member := t.whoseAddress(addrPort(info.RemoteAddr)); member >= 0 {
-			place = t.entrance.enterOwn(now, member)
+			place = t.entrance.enterReserve(now, member)
 			t.reserved.Add(1)
 		}
 	}
@@ -128,7 +128,7 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	context.AfterFunc(ctx, func() {
 		defer t.wg.Done()
 		t.entrance.leave(place)
-		t.explain(context.Cause(ctx), info.RemoteAddr)
+		t.logKeyRefused(context.Cause(ctx), info.RemoteAddr)
 	})
 	return ctx, nil
 }
@@ -146,14 +146,14 @@ func (t *Transport) whoseAddress(from netip.AddrPort) int {
 func (p *peer) comesFrom(from netip.AddrPort) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return from == p.seen || slices.Contains(p.places, from)
+	return from == p.seen || slices.Contains(p.resolved, from)
 }
 
-// expect records the addresses that the peer's host name has resolved to.
-func (p *peer) expect(places []netip.AddrPort) {
+// setResolved records the addresses that the peer's host name has resolved to.
+func (p *peer) setResolved(places []netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.places = places
+	p.resolved = places
 }
 
 // addrPort returns an address in comparable form, or the zero value if it is not a UDP address.

@@ -45,40 +45,42 @@ const (
 	questionPerSecond = 2
 )
 
-// strayError refuses a peer that seems to belong to another cluster, but can be asked about it.
-type strayError struct{ book [sha256.Size]byte }
+// otherBookError refuses a peer that seems to belong to another cluster, but can be asked about it.
+type otherBookError struct{ book [sha256.Size]byte }
 
-func (e *strayError) Error() string { return fmt.Sprintf("%v: address book %x", errRefused, e.book) }
+func (e *otherBookError) Error() string {
+	return fmt.Sprintf("%v: address book %x", errRefused, e.book)
+}
 
-func (e *strayError) Unwrap() error { return errRefused }
+func (e *otherBookError) Unwrap() error { return errRefused }
 
-// holds reports whether this node has events by now.
-func (t *Transport) holds() bool {
+// hasEvents reports whether this node has events by now.
+func (t *Transport) hasEvents() bool {
 	if t.cfg.Holds == nil {
 		return !t.cfg.Empty
 	}
 	return t.cfg.Holds()
 }
 
-// seeks reports whether this node asks its peers for the founding book.
-func (t *Transport) seeks() bool { return t.cfg.Empty && !t.holds() }
+// seeksFoundingBook reports whether this node asks its peers for the founding book.
+func (t *Transport) seeksFoundingBook() bool { return t.cfg.Empty && !t.hasEvents() }
 
-// compare lets whichever side has no events ask the other one for the founding book. It returns the error with which to
+// compareBooks lets whichever side has no events ask the other one for the founding book. It returns the error with which to
 // end the connection.
-func (p *peer) compare(conn *quic.Conn, stray *strayError) error {
-	p.t.wg.Go(func() { p.tell(conn) })
-	if !p.t.seeks() || !p.mayBeAsked() {
+func (p *peer) compareBooks(conn *quic.Conn, stray *otherBookError) error {
+	p.t.wg.Go(func() { p.serveFoundingBook(conn) })
+	if !p.t.seeksFoundingBook() || !p.mayBeAsked() {
 		p.t.linger(conn)
 		return stray
 	}
-	book, holds, err := p.question(conn, stray.book)
+	book, holds, err := p.askFoundingBook(conn, stray.book)
 	switch {
 	case errors.Is(err, errAnswer):
 		return err
 	case err != nil:
 		p.log().Debug("peer did not tell the founding address book", zap.Error(err))
 	default:
-		p.learn(book, holds)
+		p.recordFoundingBook(book, holds)
 	}
 	return stray
 }
@@ -88,21 +90,21 @@ func (p *peer) mayBeAsked() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	return !now.Before(p.shunned) && p.questions.take(now, questionBurst, questionPerSecond)
+	return !now.Before(p.blockedUntil) && p.questions.take(now, questionBurst, questionPerSecond)
 }
 
-// tell answers the peer's question, if it asks one.
-func (p *peer) tell(conn *quic.Conn) {
+// serveFoundingBook answers the peer's question, if it asks one.
+func (p *peer) serveFoundingBook(conn *quic.Conn) {
 	stream, err := conn.AcceptStream(conn.Context())
 	if err != nil || !p.mayAsk(conn) {
 		return
 	}
-	p.attendTo(conn, stream, func(request []byte, r *reply) error {
+	p.serveStream(conn, stream, func(request []byte, r *reply) error {
 		if string(request) != foundingRequest {
 			return errElsewhere
 		}
 		holds := byte(0)
-		if p.t.holds() {
+		if p.t.hasEvents() {
 			holds = 1
 		}
 		_, err := r.buffer.Write(append([]byte{holds}, p.t.cfg.Cluster.Encode()...))
@@ -110,9 +112,9 @@ func (p *peer) tell(conn *quic.Conn) {
 	})
 }
 
-// question asks the peer for its founding book, which must have the hash of its hello, and whether it has events. The
+// askFoundingBook asks the peer for its founding book, which must have the hash of its hello, and whether it has events. The
 // error wraps errAnswer if the answer is malformed.
-func (p *peer) question(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
+func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	ctx, cancel := context.WithTimeout(conn.Context(), p.t.cfg.HandshakeTimeout)
 	defer cancel()
 	stream, err := conn.OpenStreamSync(ctx)
@@ -141,19 +143,19 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 	return book, b[0] == 1, nil
 }
 
-// learn records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node belongs to.
-func (p *peer) learn(book *addressbook.Book, holds bool) {
+// recordFoundingBook records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node belongs to.
+func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	t := p.t
 	if _, err := book.Relocate(t.cfg.Cluster); err != nil {
 		p.notices.founding.warn(p.log(), "peer's cluster has other members than this node's address book", zap.Error(err))
 		return
 	}
 	hash, needed := book.Hash(), t.credible()
-	holders := t.founding.hear(p.number(), word{hash, holds})
+	holders := t.bookAnswers.add(p.number(), bookAnswer{hash, holds})
 	p.notices.founding.info(p.log(), "received the founding address book from peer",
 		zap.String("peer_address_book", hex.EncodeToString(hash[:])), zap.Bool("holds_events", holds),
 		zap.Int("told", holders), zap.Int("needed", needed))
-	if (holders >= needed || t.yields(hash)) && t.seeks() {
+	if (holders >= needed || t.adoptsBook(hash)) && t.seeksFoundingBook() {
 		t.fail(&FoundedError{book})
 	}
 }
@@ -161,13 +163,13 @@ func (p *peer) learn(book *addressbook.Book, holds bool) {
 // credible returns f+1: among that many peers, at least one is correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// yields reports whether this node should adopt that founding book although fewer than f+1 members with events have named it. Every
+// adoptsBook reports whether this node should adopt that founding book although fewer than f+1 members with events have named it. Every
 // member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members have events,
 // as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its book; in a
 // tie, the book with the lower hash wins.
-func (t *Transport) yields(book [sha256.Size]byte) bool {
-	apart := t.apart()
-	same, holders, others, complete := t.founding.count(apart, book)
+func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
+	apart := t.unconfirmed()
+	same, holders, others, complete := t.bookAnswers.count(apart, book)
 	switch left := len(t.members()) - len(apart); {
 	case !complete || others > 0:
 		return false
@@ -178,8 +180,8 @@ func (t *Transport) yields(book [sha256.Size]byte) bool {
 	}
 }
 
-// apart returns the members that have not yet connected under this node's founding book and reported that they have no events.
-func (t *Transport) apart() (members []int) {
+// unconfirmed returns the members that have not yet connected under this node's founding book and reported that they have no events.
+func (t *Transport) unconfirmed() (members []int) {
 	if t.cfg.Absent != nil {
 		return t.cfg.Absent()
 	}
@@ -191,27 +193,27 @@ func (t *Transport) apart() (members []int) {
 	return members
 }
 
-// founding collects the peers' answers about the founding book.
-type founding struct {
-	mu   sync.Mutex
-	said map[int]word // by member; guarded by mu
+// bookAnswers collects the peers' answers about the founding book.
+type bookAnswers struct {
+	mu      sync.Mutex
+	answers map[int]bookAnswer // by member; guarded by mu
 }
 
-type word struct {
-	book  [sha256.Size]byte
-	holds bool // the member has events
+type bookAnswer struct {
+	book      [sha256.Size]byte
+	hasEvents bool // the member has events
 }
 
-// hear records a member's answer, and returns how many members with events have named the same book.
-func (f *founding) hear(member int, w word) (holders int) {
+// add records a member's answer, and returns how many members with events have named the same book.
+func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.said == nil {
-		f.said = map[int]word{}
+	if f.answers == nil {
+		f.answers = map[int]bookAnswer{}
 	}
-	f.said[member] = w
-	for _, other := range f.said {
-		if other.holds && other.book == w.book {
+	f.answers[member] = w
+	for _, other := range f.answers {
+		if other.hasEvents && other.book == w.book {
 			holders++
 		}
 	}
@@ -220,20 +222,20 @@ func (f *founding) hear(member int, w word) (holders int) {
 
 // count returns how many of the members have named the book, how many of those have events, and how many have events under another
 // book. complete is true if members is not empty and all of them have answered.
-func (f *founding) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
+func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	complete = len(members) > 0
 	for _, m := range members {
-		w, ok := f.said[m]
+		w, ok := f.answers[m]
 		complete = complete && ok
 		switch {
-		case w.book == book && w.holds:
+		case w.book == book && w.hasEvents:
 			same++
 			holders++
 		case w.book == book:
 			same++
-		case w.holds:
+		case w.hasEvents:
 			others++
 		}
 	}
@@ -241,8 +243,8 @@ func (f *founding) count(members []int, book [sha256.Size]byte) (same, holders, 
 }
 
 // forget drops a member's answer, since it belongs to this node's cluster now.
-func (f *founding) forget(member int) {
+func (f *bookAnswers) forget(member int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.said, member)
+	delete(f.answers, member)
 }

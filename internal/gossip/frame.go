@@ -12,9 +12,9 @@ const frameHeader = 4
 // maxHello limits the hello of any version, in bytes.
 const maxHello = 1024
 
-// trusted is the most memory that is allocated on the strength of a frame's header alone. Beyond it, the buffer grows as data
+// maxPrealloc is the most memory that is allocated on the strength of a frame's header alone. Beyond it, the buffer grows as data
 // arrives. It fits a full event with its header.
-const trusted = 1<<20 + 64<<10
+const maxPrealloc = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.
 type frameError struct{ length, limit int }
@@ -33,7 +33,7 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 	if length == 0 || length > limit {
 		return nil, &frameError{length, limit}
 	}
-	body := make([]byte, min(length, trusted))
+	body := make([]byte, min(length, maxPrealloc))
 	for have := 0; ; {
 		n, err := io.ReadFull(r, body[have:])
 		if err != nil {

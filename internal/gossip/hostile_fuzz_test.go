@@ -90,10 +90,10 @@ const hearings = 10
 func (n *node) forgive() {
 	p := n.peers()[1]
 	p.mu.Lock()
-	p.arrivals, p.asks, p.shunned = allowance{}, allowance{}, time.Time{}
+	p.arrivals, p.asks, p.blockedUntil = tokenBucket{}, tokenBucket{}, time.Time{}
 	p.mu.Unlock()
 	n.entrance.mu.Lock()
-	n.entrance.general.spent = allowance{}
+	n.entrance.general.spent = tokenBucket{}
 	n.entrance.mu.Unlock()
 }
 

@@ -56,7 +56,7 @@ func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
 			return fmt.Errorf("%w: the other side is this process", errRefused)
 		case own:
 			t.strangers.Add(1)
-			t.meetDouble(who, remote)
+			t.reportDouble(who, remote)
 			return fmt.Errorf("%w: key is this node's own", errRefused)
 		}
 		return nil
@@ -118,8 +118,8 @@ func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 		zap.Stringer("remote_addr", conn.RemoteAddr()), zap.String("address_book", p.t.bookHex),
 		zap.String("peer_address_book", hex.EncodeToString(book[:])),
 	}
-	old := spoken(conn) < 3
-	if old && p.t.seeks() {
+	old := protocolOf(conn) < 3
+	if old && p.t.seeksFoundingBook() {
 		fields = append(fields, zap.String("hint",
 			"use the address book that the cluster was founded with until all nodes run this release"))
 	}
@@ -127,18 +127,18 @@ func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	if old {
 		return fmt.Errorf("%w: address book %x", errRefused, book)
 	}
-	return &strayError{book}
+	return &otherBookError{book}
 }
 
-// hangUp returns the code and reason for closing a connection after an error in the hellos. A malformed hello is
+// closeReason returns the code and reason for closing a connection after an error in the hellos. A malformed hello is
 // treated like a malformed message.
-func (p *peer) hangUp(err error) (quic.ApplicationErrorCode, string) {
+func (p *peer) closeReason(err error) (quic.ApplicationErrorCode, string) {
 	switch {
 	case errors.Is(err, errHello):
-		p.convict(err)
+		p.punishMalformed(err)
 		return codeMalformed, "malformed hello"
 	case errors.Is(err, errAnswer):
-		p.convict(err)
+		p.punishMalformed(err)
 		return codeMalformed, "malformed answer"
 	case errors.Is(err, errRefused):
 		return codeRefused, "version or address book differs"

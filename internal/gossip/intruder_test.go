@@ -191,7 +191,7 @@ func TestPeerThatComesAgainAndAgainIsKeptAway(t *testing.T) {
 		}
 		stream := say(t, conn, greeting(n, func(h *hello) { h.instance = uint64(i) }))
 		_, err = readHello(stream)
-		if n.peers()[1].shunnedFor() > 0 {
+		if n.peers()[1].blockedFor() > 0 {
 			if err = endOf(t, conn); !closedWith(err, codePenalty) {
 				t.Errorf("ended with %v", err)
 			}

@@ -63,8 +63,8 @@ func (l *link) close(code quic.ApplicationErrorCode, reason string) {
 	_ = l.conn.CloseWithError(code, reason)
 }
 
-// convicted reports whether this side closed the connection because of what the peer sent.
-func convicted(err error) bool {
+// closedAsMalformed reports whether this side closed the connection because of what the peer sent.
+func closedAsMalformed(err error) bool {
 	var closed *quic.ApplicationError
 	return errors.As(err, &closed) && !closed.Remote && closed.ErrorCode == codeMalformed
 }

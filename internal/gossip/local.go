@@ -15,7 +15,7 @@ func (v *View) Local(peer int) bool {
 	if p == nil {
 		return false
 	}
-	l := p.present()
+	l := p.currentLink()
 	if l == nil {
 		return false
 	}

@@ -23,8 +23,8 @@ func (p *peer) log() *zap.Logger { return p.location.Load().log }
 // Move updates the members' addresses from the book. Existing connections stay; a member that is not connected is dialled at once.
 // Members are matched by key, so their order does not matter, and one that is not in the book keeps its address.
 func (t *Transport) Move(book *addressbook.Book) {
-	t.seating.Lock()
-	defer t.seating.Unlock()
+	t.rosterMu.Lock()
+	defer t.rosterMu.Unlock()
 	if at, ok := book.Find(&t.cfg.Key.PublicKey); ok {
 		t.home.Store(&membership.Member{Number: t.home.Load().Number, Addr: book.Members[at].Addr})
 	}
@@ -50,8 +50,8 @@ func (p *peer) move(to membership.Member) {
 		return
 	}
 	p.locate(to)
-	p.places = nil
-	p.giveUp()
+	p.resolved = nil
+	p.cancelDial()
 	select {
 	case p.moved <- struct{}{}:
 	default:

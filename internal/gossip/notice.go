@@ -17,8 +17,8 @@ const (
 // notice limits how often one kind of log line about one peer, or about strangers, is written.
 type notice struct {
 	mu         sync.Mutex
-	spent      allowance // guarded by mu
-	suppressed int       // lines dropped since the last one written, guarded by mu
+	spent      tokenBucket // guarded by mu
+	suppressed int         // lines dropped since the last one written, guarded by mu
 }
 
 // warn, error and info log at these levels.

@@ -20,10 +20,10 @@ type peer struct {
 	rank int // see Transport.rank
 	key  *ecdsa.PublicKey
 
-	seat    atomic.Pointer[seat]
-	cancel  context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.seating
-	telling sync.Mutex         // held while the handler's Connected or Disconnected is called
-	told    *seat              // the role whose handler was told Connected; guarded by handlerMu
+	role      atomic.Pointer[role]
+	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.seating
+	handlerMu sync.Mutex         // held while the handler's Connected or Disconnected is called
+	announced *role              // the role whose handler was told Connected; guarded by handlerMu
 
 	location atomic.Pointer[location]
 	moved    chan struct{} // raised for dial when the location has changed
@@ -32,24 +32,24 @@ type peer struct {
 	lost    chan ending   // how the last link ended, for dial
 	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
 
-	mu         sync.Mutex
-	link       *link     // in use, or about to be; guarded by mu
-	queue      *queue    // of the link in use, or nil; guarded by mu
-	generation uint64    // the highest generation of any link; guarded by mu
-	arrivals   allowance // limits new links; guarded by mu
-	asks       allowance // limits requests; guarded by mu
-	questions  allowance // limits how often the peer is asked for the founding book; guarded by mu
-	shunned    time.Time // the peer is blocked until then; guarded by mu
-	offences   int       // count of recent offences; guarded by mu
-	replaced   allowance // tolerates a few links that the peer replaced; guarded by mu
-	returns    allowance // tolerates a few returns of the peer's previous process; guarded by mu
-	former     uint64    // instance of the peer's previous process, guarded by mu
-	stopped    bool      // no more links are accepted; guarded by mu
-	changed    time.Time // when the peer last connected or disconnected; guarded by mu
-	giveUp     func()    // aborts the current attempt to reach the peer, or does nothing; guarded by mu
+	mu           sync.Mutex
+	link         *link       // in use, or about to be; guarded by mu
+	queue        *queue      // of the link in use, or nil; guarded by mu
+	generation   uint64      // the highest generation of any link; guarded by mu
+	arrivals     tokenBucket // limits new links; guarded by mu
+	asks         tokenBucket // limits requests; guarded by mu
+	questions    tokenBucket // limits how often the peer is asked for the founding book; guarded by mu
+	blockedUntil time.Time   // the peer is blocked until then; guarded by mu
+	offences     int         // count of recent offences; guarded by mu
+	replaced     tokenBucket // tolerates a few links that the peer replaced; guarded by mu
+	returns      tokenBucket // tolerates a few returns of the peer's previous process; guarded by mu
+	former       uint64      // instance of the peer's previous process, guarded by mu
+	stopped      bool        // no more links are accepted; guarded by mu
+	changed      time.Time   // when the peer last connected or disconnected; guarded by mu
+	cancelDial   func()      // aborts the current attempt to reach the peer, or does nothing; guarded by mu
 
-	places []netip.AddrPort // addresses that its name last resolved to; guarded by mu
-	seen   netip.AddrPort   // address of its last link, or zero; guarded by mu
+	resolved []netip.AddrPort // addresses that its name last resolved to; guarded by mu
+	seen     netip.AddrPort   // address of its last link, or zero; guarded by mu
 
 	counters
 	notices notices
@@ -57,7 +57,7 @@ type peer struct {
 
 // notices are the kinds of log lines about one peer.
 type notices struct {
-	comes, goes, unreachable, wrongKey, refusesUs, differs, malformed, breach, crowds, shunsUs, oversized,
+	connected, disconnected, unreachable, wrongKey, refusesUs, differs, malformed, breach, crowds, blocksUs, oversized,
 	founding, double notice
 }
 
@@ -72,7 +72,7 @@ const maxDoublings = 30
 
 func newPeer(t *Transport, m membership.Member) *peer {
 	p := &peer{
-		t: t, rank: t.rank(m.Key), key: m.Key, giveUp: func() {}, changed: time.Now(),
+		t: t, rank: t.rank(m.Key), key: m.Key, cancelDial: func() {}, changed: time.Now(),
 		moved:   make(chan struct{}, 1),
 		wake:    make(chan struct{}, 1),
 		lost:    make(chan ending, 1),
@@ -95,7 +95,7 @@ func (p *peer) offer(l *link) {
 	}
 	if old != nil {
 		old.close(codeReplaced, l.replaces(old))
-		p.distinguish(l, old)
+		p.checkPeerDouble(l, old)
 	}
 	select {
 	case p.wake <- struct{}{}:
@@ -120,14 +120,14 @@ func (p *peer) adopt(l *link) (old *link, no *refusal) {
 	switch {
 	case p.stopped:
 		return nil, &refusal{codeStopping, "stopping"}
-	case now.Before(p.shunned):
+	case now.Before(p.blockedUntil):
 		return nil, &refusal{codePenalty, "kept away for a while"}
-	case p.t.leavesBehind(l):
+	case p.t.isTooOld(l):
 		return nil, outdated
 	case p.link != nil && !l.beats(p.link):
 		return nil, &refusal{codeReplaced, "another connection is in use"}
 	case !p.arrivals.take(now, arrivalBurst, arrivalPerSecond):
-		p.shunned = now.Add(p.t.cfg.Penalty)
+		p.blockedUntil = now.Add(p.t.cfg.Penalty)
 		return nil, crowding
 	}
 	old, p.link = p.link, l
@@ -143,8 +143,8 @@ func (p *peer) connected() bool {
 	return p.link != nil
 }
 
-// present returns the link in use, or the one about to replace it. It returns nil if no link is in use.
-func (p *peer) present() *link {
+// currentLink returns the link in use, or the one about to replace it. It returns nil if no link is in use.
+func (p *peer) currentLink() *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.queue == nil {
@@ -167,16 +167,16 @@ func (p *peer) nextGeneration() uint64 {
 	return p.generation + 1
 }
 
-// shun blocks the peer and returns for how long. A blocked peer gets no further penalty, since several streams of one
+// block blocks the peer and returns for how long. A blocked peer gets no further penalty, since several streams of one
 // connection may fail at once.
-func (p *peer) shun() time.Duration {
+func (p *peer) block() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now, most := time.Now(), p.t.cfg.MaxPenalty
-	if left := p.shunned.Sub(now); left > 0 {
+	if left := p.blockedUntil.Sub(now); left > 0 {
 		return left
 	}
-	if now.Sub(p.shunned) > most {
+	if now.Sub(p.blockedUntil) > most {
 		p.offences = 0
 	}
 	penalty := p.t.cfg.Penalty
@@ -184,15 +184,15 @@ func (p *peer) shun() time.Duration {
 		penalty = min(2*penalty, most)
 	}
 	p.offences = min(p.offences+1, maxDoublings)
-	p.shunned = now.Add(penalty)
+	p.blockedUntil = now.Add(penalty)
 	return penalty
 }
 
-// shunnedFor returns how long the peer is still blocked.
-func (p *peer) shunnedFor() time.Duration {
+// blockedFor returns how long the peer is still blocked.
+func (p *peer) blockedFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Until(p.shunned)
+	return time.Until(p.blockedUntil)
 }
 
 // stop closes the link and admits no other. The caller holds Transport.seating.
@@ -216,7 +216,7 @@ func (p *peer) serve(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-p.wake:
-			p.session()
+			p.useLink()
 		}
 	}
 }

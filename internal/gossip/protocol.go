@@ -35,7 +35,7 @@ func (t *Transport) Raise() {
 	t.raised.Store(true)
 	for _, p := range t.peers() {
 		if p != nil {
-			p.leaveBehind()
+			p.closeIfTooOld()
 		}
 	}
 }
@@ -43,22 +43,22 @@ func (t *Transport) Raise() {
 // outdated refuses a program that cannot follow the cluster.
 var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
 
-// leaveBehind ends the peer's connection if its program cannot follow the cluster.
-func (p *peer) leaveBehind() {
+// closeIfTooOld ends the peer's connection if its program cannot follow the cluster.
+func (p *peer) closeIfTooOld() {
 	p.mu.Lock()
 	l := p.link
 	p.mu.Unlock()
-	if l != nil && p.t.leavesBehind(l) {
+	if l != nil && p.t.isTooOld(l) {
 		p.notices.differs.warn(p.log(), tooOld, zap.Stringer("remote_addr", l.conn.RemoteAddr()))
 		l.close(outdated.code, outdated.reason)
 	}
 }
 
-// leavesBehind reports whether the other end's program cannot follow the cluster.
-func (t *Transport) leavesBehind(l *link) bool { return t.raised.Load() && l.protocol < 3 }
+// isTooOld reports whether the other end's program cannot follow the cluster.
+func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }
 
-// spoken returns the number of a connection's protocol.
-func spoken(conn *quic.Conn) int {
+// protocolOf returns the number of a connection's protocol.
+func protocolOf(conn *quic.Conn) int {
 	if conn.ConnectionState().TLS.NegotiatedProtocol == protocol3 {
 		return 3
 	}

@@ -63,7 +63,7 @@ func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCl
 	if p == nil {
 		return nil, ErrNotConnected
 	}
-	l := p.present()
+	l := p.currentLink()
 	if l == nil {
 		return nil, ErrNotConnected
 	}
@@ -76,7 +76,7 @@ func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCl
 		a.detach()
 		a.cancel()
 		if errors.Is(err, errAnswer) {
-			p.convict(err)
+			p.punishMalformed(err)
 			l.close(codeMalformed, "malformed answer")
 		}
 		return nil, err

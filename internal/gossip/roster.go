@@ -34,19 +34,19 @@ type View struct {
 	peers  []*peer // nil for this node
 }
 
-// seat is a peer's roster and its index in it.
-type seat struct {
+// role is a peer's roster and its index in it.
+type role struct {
 	*Roster
 	index int
 }
 
-func (s *seat) member() bool { return s.index < s.Members }
+func (s *role) member() bool { return s.index < s.Members }
 
 // SetRoster replaces the roster, before Run or while it runs. Connections to peers that are in both rosters stay. If the handler
 // changes, the new one is told of those connections, and the old one must no longer block.
 func (t *Transport) Seat(r Roster) *View {
-	t.seating.Lock()
-	defer t.seating.Unlock()
+	t.rosterMu.Lock()
+	defer t.rosterMu.Unlock()
 	old, v := t.view.Load(), &View{roster: r, t: t, peers: make([]*peer, len(r.Peers))}
 	for i, m := range r.Peers {
 		if t.cfg.Key.PublicKey.Equal(m.Key) {
@@ -59,10 +59,10 @@ func (t *Transport) Seat(r Roster) *View {
 		}
 		v.peers[i] = p
 		p.move(m)
-		p.seat.Store(&seat{&v.roster, i})
+		p.role.Store(&role{&v.roster, i})
 	}
 	t.view.Store(v)
-	t.entrance.open(r.Members)
+	t.entrance.resize(r.Members)
 	for _, p := range old.peers {
 		if p != nil && !slices.Contains(v.peers, p) {
 			p.stop()
@@ -70,7 +70,7 @@ func (t *Transport) Seat(r Roster) *View {
 	}
 	for _, p := range v.peers {
 		if p != nil && r.Handler != old.roster.Handler {
-			p.introduce()
+			p.announce()
 		}
 	}
 	t.startPeers()
@@ -110,26 +110,26 @@ func (v *View) peer(index int) *peer {
 	return v.peers[index]
 }
 
-// introduce returns the peer's role. If the peer is a connected member, it first makes sure that the role's handler has been told
+// announce returns the peer's role. If the peer is a connected member, it first makes sure that the role's handler has been told
 // Connected.
-func (p *peer) introduce() *seat {
-	p.telling.Lock()
-	defer p.telling.Unlock()
-	s := p.seat.Load()
-	if s.member() && (p.told == nil || p.told.Handler != s.Handler) && p.present() != nil {
-		p.told = s
+func (p *peer) announce() *role {
+	p.handlerMu.Lock()
+	defer p.handlerMu.Unlock()
+	s := p.role.Load()
+	if s.member() && (p.announced == nil || p.announced.Handler != s.Handler) && p.currentLink() != nil {
+		p.announced = s
 		s.Handler.Connected(s.index)
 	}
 	return s
 }
 
-// dismiss calls Disconnected on the handler that was told Connected, if any.
-func (p *peer) dismiss() {
-	p.telling.Lock()
-	defer p.telling.Unlock()
-	if p.told != nil {
-		p.told.Handler.Disconnected(p.told.index)
-		p.told = nil
+// announceEnd calls Disconnected on the handler that was told Connected, if any.
+func (p *peer) announceEnd() {
+	p.handlerMu.Lock()
+	defer p.handlerMu.Unlock()
+	if p.announced != nil {
+		p.announced.Handler.Disconnected(p.announced.index)
+		p.announced = nil
 	}
 }
 

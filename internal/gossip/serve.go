@@ -38,8 +38,8 @@ var (
 	errElsewhere = errors.New("the address book differs")
 )
 
-// attend answers the requests on a link until it ends.
-func (p *peer) attend(l *link) {
+// serveRequests answers the requests on a link until it ends.
+func (p *peer) serveRequests(l *link) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	// QUIC may admit a new stream before the handler of the last one has returned; slots enforces the limit.
@@ -57,7 +57,7 @@ func (p *peer) attend(l *link) {
 		requests.Go(func() {
 			defer func() { <-slots }()
 			if p.mayAsk(l.conn) {
-				p.attendTo(l.conn, stream, p.serveRequest)
+				p.serveStream(l.conn, stream, p.serveRequest)
 			}
 		})
 	}
@@ -87,14 +87,14 @@ func (p *peer) mayAsk(conn *quic.Conn) bool {
 	}
 }
 
-// attendTo reads and answers a request, and closes both directions of the stream.
-func (p *peer) attendTo(conn *quic.Conn, stream *quic.Stream, serve func([]byte, *reply) error) {
+// serveStream reads and answers a request, and closes both directions of the stream.
+func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, serve func([]byte, *reply) error) {
 	_ = stream.SetReadDeadline(time.Now().Add(p.t.cfg.HandshakeTimeout))
 	request, err := readRequest(stream)
 	stream.CancelRead(streamUnwanted)
 	switch {
 	case errors.Is(err, errRequest):
-		p.convict(err)
+		p.punishMalformed(err)
 		_ = conn.CloseWithError(codeMalformed, "malformed request")
 		return
 	case err != nil:
@@ -137,7 +137,7 @@ func readRequest(r io.Reader) ([]byte, error) {
 
 // serveRequest passes the request to the server, if there is one and it is not too busy.
 func (p *peer) serveRequest(request []byte, r *reply) error {
-	s := p.introduce()
+	s := p.announce()
 	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
 		p.mu.Lock()
 		p.asks.giveBack()
@@ -147,7 +147,7 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	if s.Server == nil {
 		return errNoServer
 	}
-	place := p.place()
+	place := p.takeServeToken()
 	if place == nil {
 		return errBusy
 	}
@@ -155,8 +155,8 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	return s.Server.Serve(r.stream.Context(), s.index, request, r.buffer)
 }
 
-// place takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
-func (p *peer) place() chan struct{} {
+// takeServeToken takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
+func (p *peer) takeServeToken() chan struct{} {
 	for _, places := range []chan struct{}{p.serving, p.t.serving} {
 		select {
 		case places <- struct{}{}:

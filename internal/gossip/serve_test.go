@@ -178,7 +178,7 @@ func TestMalformedRequestEndsTheConnection(t *testing.T) {
 			}
 			n.awaitLog(t, "malformed message from peer")
 			n.awaitDisconnected(t, 1)
-			if n.peers()[1].shunnedFor() <= 0 {
+			if n.peers()[1].blockedFor() <= 0 {
 				t.Error("it is not kept away")
 			}
 		})

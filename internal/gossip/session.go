@@ -32,29 +32,29 @@ const (
 // steady is how long a link must last for the dialling backoff to be reset.
 const steady = time.Second
 
-// session exchanges messages on the current link until it ends, and informs the handler.
-func (p *peer) session() {
+// useLink exchanges messages on the current link until it ends, and informs the handler.
+func (p *peer) useLink() {
 	l, q := p.begin()
 	if l == nil {
 		return
 	}
 	p.connects.Add(1)
-	p.t.founding.forget(p.number())
-	p.notices.comes.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),
+	p.t.bookAnswers.forget(p.number())
+	p.notices.connected.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),
 		zap.Bool("dialled", l.dialler == 0))
-	p.introduce()
+	p.announce()
 
 	var others sync.WaitGroup
 	others.Go(func() { p.send(l, q) })
-	others.Go(func() { p.attend(l) })
+	others.Go(func() { p.serveRequests(l) })
 	err := p.receive(l)
-	how := p.judge(l, err)
-	p.suspect(l, err)
+	how := p.closeAfter(l, err)
+	p.checkOwnDouble(l, err)
 	p.end(l)
 	others.Wait()
 
-	p.notices.goes.info(p.log(), "peer disconnected", zap.NamedError("reason", err))
-	p.dismiss()
+	p.notices.disconnected.info(p.log(), "peer disconnected", zap.NamedError("reason", err))
+	p.announceEnd()
 	select {
 	case <-p.lost: // drop an older ending that nobody has read
 	default:
@@ -98,7 +98,7 @@ func (p *peer) receive(l *link) error {
 		if err != nil {
 			return err
 		}
-		s := p.introduce()
+		s := p.announce()
 		if epoch != s.Epoch || !s.member() { // dropped; members learn of each other's epochs from recovery reports
 			continue
 		}
@@ -119,23 +119,23 @@ type breachError struct{ error }
 
 func (e *breachError) Unwrap() error { return e.error }
 
-// judge closes the link according to why receive ended.
-func (p *peer) judge(l *link, err error) ending {
+// closeAfter closes the link according to why receive ended.
+func (p *peer) closeAfter(l *link, err error) ending {
 	var frame *frameError
 	var breach *breachError
 	switch {
 	case errors.As(err, &frame), errors.Is(err, event.ErrMalformed):
-		p.convict(err) // first, so that the peer cannot reconnect once it sees the close
+		p.punishMalformed(err) // first, so that the peer cannot reconnect once it sees the close
 		l.close(codeMalformed, "malformed message")
 		return endedBlamed
 	case errors.As(err, &breach):
-		p.denounce(err)
+		p.punishBreach(err)
 		l.close(codeMisbehaved, "misbehaviour")
 		return endedBlamed
-	case convicted(err):
+	case closedAsMalformed(err):
 		return endedBlamed
 	case blamed(err):
-		p.notices.shunsUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
+		p.notices.blocksUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
 		return endedBlamed
 	case time.Since(l.since) >= steady:
 		return endedLate
@@ -143,16 +143,16 @@ func (p *peer) judge(l *link, err error) ending {
 	return endedEarly
 }
 
-// convict counts and logs a malformed message, and blocks the peer for a while.
-func (p *peer) convict(err error) {
+// punishMalformed counts and logs a malformed message, and blocks the peer for a while.
+func (p *peer) punishMalformed(err error) {
 	p.malformedIn.Add(1)
-	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", p.shun()))
+	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", p.block()))
 }
 
-// denounce counts and logs a well-formed message that no correct peer sends, and blocks the peer for a while.
-func (p *peer) denounce(err error) {
+// punishBreach counts and logs a well-formed message that no correct peer sends, and blocks the peer for a while.
+func (p *peer) punishBreach(err error) {
 	p.breaches.Add(1)
-	p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.shun()))
+	p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
 }
 
 // send writes queued messages until the link ends.

@@ -86,12 +86,12 @@ func (p *peer) status() PeerStatus {
 		MessagesIn: p.messagesIn.Load(), MessagesOut: p.messagesOut.Load(),
 		BytesIn: p.bytesIn.Load(), BytesOut: p.bytesOut.Load(),
 		Dropped: p.dropped.Load(), Overflows: p.overflows.Load(), Malformed: p.malformedIn.Load(),
-		Breaches: p.breaches.Load(), Crowdings: p.crowdings.Load(), KeptAway: max(0, p.shunnedFor()),
+		Breaches: p.breaches.Load(), Crowdings: p.crowdings.Load(), KeptAway: max(0, p.blockedFor()),
 		Doubles:        p.doubles.Load(),
 		RequestsServed: p.requestsServed.Load(), RequestsRefused: p.requestsRefused.Load(),
 		RequestsDelayed: p.requestsDelayed.Load(), BytesServed: p.bytesServed.Load(),
 	}
-	if l := p.present(); l != nil {
+	if l := p.currentLink(); l != nil {
 		s.Connected, s.Protocol = true, l.protocol
 		s.RemoteAddr = l.conn.RemoteAddr().String()
 		s.RTT = l.conn.ConnectionStats().SmoothedRTT

@@ -58,7 +58,7 @@ func throng(t *testing.T, n *node) (stop func()) {
 func (n *node) spend() {
 	n.entrance.mu.Lock()
 	defer n.entrance.mu.Unlock()
-	n.entrance.general.spent = allowance{spent: 1e9, last: time.Now()}
+	n.entrance.general.spent = tokenBucket{spent: 1e9, last: time.Now()}
 }
 
 // again starts a member anew, at the same address.
@@ -84,7 +84,7 @@ func TestAMemberComesBackThroughAThrong(t *testing.T) {
 	nodes[1].spend()
 	exchange(t, nodes[1], nodes[0], &event.Message{})
 	exchange(t, nodes[0], nodes[1], &event.Message{})
-	if s := nodes[0].Stats(); s.Inbound > nodes[0].entrance.most+reservedPlaces*len(nodes) {
+	if s := nodes[0].Stats(); s.Inbound > nodes[0].entrance.most+reservedOpen*len(nodes) {
 		t.Errorf("%+v", s)
 	}
 }
@@ -125,22 +125,22 @@ func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 // TestReservedRoomIsBounded: connections from a member's address use only that member's reserved places.
 func TestReservedRoomIsBounded(t *testing.T) {
 	var e entrance
-	e.open(3)
+	e.resize(3)
 	now := time.Now()
-	for range reservedPlaces {
-		if e.enterOwn(now, 1) == nil {
+	for range reservedOpen {
+		if e.enterReserve(now, 1) == nil {
 			t.Fatal("there is no room")
 		}
 	}
-	if e.enterOwn(now, 1) != nil {
+	if e.enterReserve(now, 1) != nil {
 		t.Error("there is more room than there may be")
 	}
-	if e.enterOwn(now, 2) == nil {
+	if e.enterReserve(now, 2) == nil {
 		t.Error("another member's room is taken")
 	}
 	came := 0
 	for range 2 * reservedBurst {
-		if r := e.enterOwn(now, 0); r != nil {
+		if r := e.enterReserve(now, 0); r != nil {
 			came++
 			e.leave(r)
 		}
@@ -148,7 +148,7 @@ func TestReservedRoomIsBounded(t *testing.T) {
 	if came != reservedBurst {
 		t.Errorf("it came %d times at once", came)
 	}
-	if e.enterOwn(now.Add(time.Second/reservedPerSecond), 0) == nil {
+	if e.enterReserve(now.Add(time.Second/reservedPerSecond), 0) == nil {
 		t.Error("it may never come again")
 	}
 }

@@ -55,17 +55,17 @@ type Transport struct {
 	refused  notice // logs peers that refuse this node's key
 	tooOld   notice // logs programs that are too old for the cluster
 
-	view    atomic.Pointer[View] // the view of the current roster
-	seating sync.Mutex
-	running context.Context // Run's context; nil before and after Run; guarded by rosterMu
+	view     atomic.Pointer[View] // the view of the current roster
+	rosterMu sync.Mutex
+	running  context.Context // Run's context; nil before and after Run; guarded by rosterMu
 
 	home        atomic.Pointer[membership.Member] // this node in the roster
 	strangeHome notice                            // logs another key at this node's address
 	doubles     doubles
 
-	raised   atomic.Bool // see Raise
-	founding founding
-	failed   chan error // the error that ends Run
+	raised      atomic.Bool // see Raise
+	bookAnswers bookAnswers
+	failed      chan error // the error that ends Run
 
 	wg       sync.WaitGroup // all goroutines of Run
 	entrance entrance
@@ -159,8 +159,8 @@ func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 		}
 	})
 	t.wg.Go(func() { t.checkHome(ctx) })
-	t.seating.Lock()
-	defer t.seating.Unlock()
+	t.rosterMu.Lock()
+	defer t.rosterMu.Unlock()
 	t.running = ctx
 	t.startPeers()
 }
@@ -175,14 +175,14 @@ func (t *Transport) fail(err error) {
 
 // stop closes all connections and waits for every goroutine.
 func (t *Transport) stop(listener *quic.Listener) {
-	t.seating.Lock()
+	t.rosterMu.Lock()
 	t.running = nil
 	for _, p := range t.peers() {
 		if p != nil {
 			p.stop()
 		}
 	}
-	t.seating.Unlock()
+	t.rosterMu.Unlock()
 	_ = listener.Close()
 	_ = t.quic.Close()
 	t.wg.Wait()

@@ -302,7 +302,7 @@ func TestPenaltyGrowsAndIsForgotten(t *testing.T) {
 			time.Sleep(step.behaves)
 			nodes[1].babble(t, 0, frameOf([]byte{0xff}))
 			nodes[0].awaitDisconnected(t, 1)
-			if away := nodes[0].peers()[1].shunnedFor(); away > step.penalty || away < step.penalty-time.Second {
+			if away := nodes[0].peers()[1].blockedFor(); away > step.penalty || away < step.penalty-time.Second {
 				t.Errorf("after good conduct of %v kept away for %v, want %v", step.behaves, away, step.penalty)
 			}
 		}

@@ -4,20 +4,20 @@ package node
 // regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
 type absences struct {
 	timeout int64   // in ns; 0 turns the checks off
-	looked  int64   // time of the last check
+	checked int64   // time of the last check
 	since   []int64 // by slot: when the member's absence began; 0: it is not absent
 }
 
 // Absences are checked checksPerTimeout times per timeout. They restart from zero if two checks are more than timeout/longestGap
 // apart.
 const (
-	looksPerTimeout = 8
-	longestGap      = 2
+	checksPerTimeout = 8
+	longestGap       = 2
 )
 
-// look records which members are absent now. away returns false for members that need not be watched.
-func (a *absences) look(now int64, quorum bool, away func(member int) bool) {
-	steady := now-a.looked <= a.timeout/longestGap
+// check records which members are absent now. away returns false for members that need not be watched.
+func (a *absences) check(now int64, quorum bool, away func(member int) bool) {
+	steady := now-a.checked <= a.timeout/longestGap
 	for member := range a.since {
 		switch {
 		case !quorum || !away(member):
@@ -26,11 +26,11 @@ func (a *absences) look(now int64, quorum bool, away func(member int) bool) {
 			a.since[member] = now
 		}
 	}
-	a.looked = now
+	a.checked = now
 }
 
-// over reports whether the member has been absent for the whole timeout.
-func (a *absences) over(member int, now int64) bool {
+// timedOut reports whether the member has been absent for the whole timeout.
+func (a *absences) timedOut(member int, now int64) bool {
 	return a.since[member] != 0 && now-a.since[member] >= a.timeout
 }
 
@@ -38,7 +38,7 @@ func (a *absences) over(member int, now int64) bool {
 func (a *absences) next() int64 {
 	for _, since := range a.since {
 		if since != 0 {
-			return a.looked + a.timeout/looksPerTimeout
+			return a.checked + a.timeout/checksPerTimeout
 		}
 	}
 	return 0

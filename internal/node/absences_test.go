@@ -23,9 +23,9 @@ func TestAbsences(t *testing.T) {
 		a := absences{timeout: timeout, since: make([]int64, 4)}
 		for _, l := range looks {
 			now := start + l.at
-			a.look(now, l.quorum, func(member int) bool { return l.away && member == 2 })
-			if a.over(2, now) != l.over || a.over(1, now) {
-				t.Errorf("%s: at %d over is %v, want %v", name, l.at, a.over(2, now), l.over)
+			a.check(now, l.quorum, func(member int) bool { return l.away && member == 2 })
+			if a.timedOut(2, now) != l.over || a.timedOut(1, now) {
+				t.Errorf("%s: at %d over is %v, want %v", name, l.at, a.timedOut(2, now), l.over)
 			}
 			if next := a.next(); (next != 0) != (l.away && l.quorum) || next != 0 && (next <= now || next-now > timeout/longestGap) {
 				t.Errorf("%s: at %d the next look is at %d", name, l.at, next-start)

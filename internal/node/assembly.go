@@ -10,43 +10,43 @@ import (
 	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
-// assembled adapts a Node to the interface recovery.Node.
-type assembled struct{ *Node }
+// recoveryNode adapts a Node to the interface recovery.Node.
+type recoveryNode struct{ *Node }
 
-func (n *Node) newAssembly() *recovery.Assembly {
+func (n *Node) newRecovery() *recovery.Coordinator {
 	return recovery.New(recovery.Config{
-		Node: assembled{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
-		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.found.Empty, Bare: n.bare(), Past: n.past(), Seeded: n.seeded(),
+		Node: recoveryNode{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
+		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.recovered.Empty, LacksState: n.lacksState(), Past: n.lostDataPath(), NewClusterRound: n.newClusterRound(),
 		Now: n.cfg.Now, Logger: n.cfg.Logger,
 	})
 }
 
-// maxBeginning bounds the encoded size of a consensus snapshot without events, in bytes.
-const maxBeginning = 4 << 10
+// maxEmptySnapshot bounds the encoded size of a consensus snapshot without events, in bytes.
+const maxEmptySnapshot = 4 << 10
 
-// seeded returns the round of the last checkpoint if foxmq restore --new-cluster wrote it, and 0 otherwise. In the first epoch, only
+// newClusterRound returns the round of the last checkpoint if foxmq restore --new-cluster wrote it, and 0 otherwise. In the first epoch, only
 // such a checkpoint has no events.
-func (n *Node) seeded() uint64 {
-	if n.epoch > 0 || len(n.found.Base) > maxBeginning {
+func (n *Node) newClusterRound() uint64 {
+	if n.epoch > 0 || len(n.recovered.Base) > maxEmptySnapshot {
 		return 0
 	}
-	base, err := driver.DecodeSnapshot(n.found.Base, n.domain)
+	base, err := driver.DecodeSnapshot(n.recovered.Base, n.domain)
 	if err != nil || len(base.Events) > 0 {
 		return 0
 	}
 	return base.Round
 }
 
-func (n assembled) Picture() *driver.Status            { return n.picture.Load() }
-func (n assembled) Note(notes *epoch.Notes) error      { return n.write(notes) }
-func (n assembled) Learn(peer int, links []epoch.Link) { n.hearLinks(peer, links) }
-func (n assembled) Wake()                              { n.wake() }
-func (n assembled) Fail(err error)                     { n.fail(err) }
+func (n recoveryNode) DriverStatus() *driver.Status              { return n.driverStatus.Load() }
+func (n recoveryNode) WriteNotes(notes *epoch.Notes) error       { return n.writeNotes(notes) }
+func (n recoveryNode) ReceiveLinks(peer int, links []epoch.Link) { n.receiveLinks(peer, links) }
+func (n recoveryNode) Wake()                                     { n.wake() }
+func (n recoveryNode) Fail(err error)                            { n.fail(err) }
 
-func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
-	n.calls.Do(ctx, n.over, func(a *applier.Applier) {
+func (n recoveryNode) NextEpochStart(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
+	n.calls.Do(ctx, n.done, func(a *applier.Applier) {
 		if ok = n.backlog.Bytes() == 0; ok { // with a backlog, the applier may be in the middle of a round
-			p, _ := n.beginning(a)
+			p, _ := n.nextEpochStart(a)
 			round, _ = a.Round()
 			state = p.Digest()
 		}
@@ -54,7 +54,7 @@ func (n assembled) Beginning(ctx context.Context) (round uint64, state [sha256.S
 	return round, state, ok
 }
 
-func (n assembled) AskStand(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error) {
-	answer, err = n.talk(ctx, peer, append([]byte{askStand}, report...), limit)
-	return answer, unknown(err), err
+func (n recoveryNode) ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error) {
+	answer, err = n.requestShort(ctx, peer, append([]byte{askReport}, report...), limit)
+	return answer, unsupported(err), err
 }

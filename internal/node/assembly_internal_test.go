@@ -37,7 +37,7 @@ func (d *notebook) Append(_ []store.Record, urgent bool) error {
 // stand returns how the node stands, as it tells a member of a later epoch.
 func stand(t *testing.T, n *Node) event.Stand {
 	t.Helper()
-	b, err := n.assembly.Answer(t.Context(), 0, []byte{9})
+	b, err := n.recovery.Answer(t.Context(), 0, []byte{9})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,9 +54,9 @@ func TestForgottenEventsAreNotedFirst(t *testing.T) {
 	disk := &notebook{}
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
 	l := newLoop(n, &said{})
-	l.open(1, mail{connected: true}, 1)
-	l.open(1, mail{message: &event.Message{Events: []*event.Event{sealed(t, n, 1)}}}, 1)
-	l.act()
+	l.handleMail(1, mail{connected: true}, 1)
+	l.handleMail(1, mail{message: &event.Message{Events: []*event.Event{sealed(t, n, 1)}}}, 1)
+	l.handleReady()
 	if disk.written == nil || !disk.written.Forgotten {
 		t.Fatalf("when the event is written the notes are %+v", disk.written)
 	}
@@ -71,16 +71,16 @@ func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	disk := &notebook{notes: epoch.Notes{Forgotten: true}}
 	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk = disk })
 	l := newLoop(n, &said{})
-	l.act()
+	l.handleReady()
 	if disk.written != nil {
 		t.Fatal("something is written before there is anything")
 	}
 	go func() { _ = n.newApplier(nil, nil).Run(t.Context()) }()
-	n.picture.Store(&driver.Status{Memory: driver.Forgotten, Pending: 1})
-	for !n.assembly.Settled() {
+	n.driverStatus.Store(&driver.Status{Memory: driver.Forgotten, Pending: 1})
+	for !n.recovery.Sealing() {
 		stand(t, n) // has it look again
 	}
-	if l.act(); !disk.urgent {
+	if l.handleReady(); !disk.urgent {
 		t.Error("what was written before may still wait in memory")
 	}
 	if err := l.write([]*event.Event{sealed(t, n, 1)}); err != nil || !disk.urgent {

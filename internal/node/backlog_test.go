@@ -68,12 +68,12 @@ func TestLagHoldsBackPeers(t *testing.T) {
 	box := l.node.peers[1]
 	l.node.Connected(1)
 	l.node.backlog.Put(round)
-	if l.hear(); len(box.mail) != 1 {
+	if l.readInputs(); len(box.mail) != 1 {
 		t.Error("a peer's message was taken while the applier lags far behind")
 	}
 	awake(l)
 	l.node.backlog.Done(1)
-	if l.hear(); len(box.mail) != 0 || !awake(l) {
+	if l.readInputs(); len(box.mail) != 0 || !awake(l) {
 		t.Error("a peer's message waits, and the applier no longer lags far behind")
 	}
 }

@@ -24,7 +24,7 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 		return errNothing
 	}
 	begun := time.Now()
-	c, err := n.awaitAll(ctx)
+	c, err := n.awaitFullCheckpoint(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,16 +42,16 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	return nil
 }
 
-// awaitAll returns a certified checkpoint with everything that was acknowledged before the call.
-func (n *Node) awaitAll(ctx context.Context) (*certified, error) {
-	index, err := n.orderSomething(ctx)
+// awaitFullCheckpoint returns a certified checkpoint with everything that was acknowledged before the call.
+func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
+	index, err := n.awaitBarrier(ctx)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkpointWithin)
 	defer cancel()
 	for round := uint64(0); ; {
-		c, err := n.await(ctx, round)
+		c, err := n.awaitCertified(ctx, round)
 		switch {
 		case errors.Is(err, errNothing) && ctx.Err() == nil:
 			continue // awaitCertified has a shorter timeout
@@ -66,8 +66,8 @@ func (n *Node) awaitAll(ctx context.Context) (*certified, error) {
 	}
 }
 
-// orderSomething submits a transaction and returns its index. Everything that was acknowledged before has a lower one.
-func (n *Node) orderSomething(ctx context.Context) (index uint64, err error) {
+// awaitBarrier submits a transaction and returns its index. Everything that was acknowledged before has a lower one.
+func (n *Node) awaitBarrier(ctx context.Context) (index uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, orderedWithin)
 	defer cancel()
 	if index, err = n.barrier(ctx); err != nil {

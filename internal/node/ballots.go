@@ -164,12 +164,12 @@ func (n *Node) vote(round uint64, digest [sha256.Size]byte) {
 		return
 	}
 	n.ballots.add(v)
-	n.tellAll([]event.Vote{v})
-	n.compare(round)
+	n.broadcastVotes([]event.Vote{v})
+	n.compareVotes(round)
 }
 
-// tellAll sends votes of this node to all peers. The loop resends them if they are dropped.
-func (n *Node) tellAll(votes []event.Vote) {
+// broadcastVotes sends votes of this node to all peers. The loop resends them if they are dropped.
+func (n *Node) broadcastVotes(votes []event.Vote) {
 	m := &event.Message{Votes: votes}
 	for peer := range n.peers {
 		if peer != n.cfg.Self && !n.transport.Send(peer, m) {
@@ -179,38 +179,38 @@ func (n *Node) tellAll(votes []event.Vote) {
 	}
 }
 
-// tellVotes sends this node's latest votes to a peer that has connected or may have missed some.
-func (n *Node) tellVotes(peer int) {
+// sendVotes sends this node's latest votes to a peer that has connected or may have missed some.
+func (n *Node) sendVotes(peer int) {
 	if votes := n.ballots.signed(); len(votes) > 0 {
 		n.transport.Send(peer, &event.Message{Votes: votes})
 	}
 }
 
-// hearVotes verifies and stores the votes that a peer has cast. It runs on the peer's goroutine.
-func (n *Node) hearVotes(from int, votes []event.Vote) error {
+// receiveVotes verifies and stores the votes that a peer has cast. It runs on the peer's goroutine.
+func (n *Node) receiveVotes(from int, votes []event.Vote) error {
 	for i := range votes {
 		v := &votes[i]
 		if v.Creator == from && n.ballots.has(v) { // peers repeat their votes when they connect
 			continue
 		}
-		n.slow(from, verifyCost)
+		n.throttlePeer(from, verifyCost)
 		if v.Creator != from || v.Round%snapshotEvery != 0 || !v.Verify(n.cfg.Keys[from], n.domain) {
 			n.verifier.Refused.Add(1)
 			n.peers[from].bad.Add(1)
 			return errForgedVote
 		}
 		n.ballots.add(*v)
-		n.compare(v.Round)
+		n.compareVotes(v.Round)
 		if n.ended() {
-			n.change.news.raise()
+			n.switcher.news.raise()
 		}
 	}
 	return nil
 }
 
-// compare checks whether the members agree on a round. A node that is outvoted stops: at least one of the more than f members
+// compareVotes checks whether the members agree on a round. A node that is outvoted stops: at least one of the more than f members
 // that voted for the other state is correct.
-func (n *Node) compare(round uint64) {
+func (n *Node) compareVotes(round uint64) {
 	switch n.ballots.judge(round) {
 	case agreed:
 	case disputed:
@@ -220,7 +220,7 @@ func (n *Node) compare(round uint64) {
 				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case outvoted:
-		if round == 0 || round != n.seeded() { // a restored backup is not wrong just because others were restored from a different one
+		if round == 0 || round != n.newClusterRound() { // a restored backup is not wrong just because others were restored from a different one
 			n.fail(n.divergence(round))
 		}
 	}

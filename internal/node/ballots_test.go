@@ -90,12 +90,12 @@ func TestLostVoteIsSaidAgain(t *testing.T) {
 	transport := &full{on: true}
 	n.transport = transport
 	l := newLoop(n, transport)
-	l.open(1, mail{connected: true}, 1)
+	l.handleMail(1, mail{connected: true}, 1)
 	l.driver.Ready()
 	l.driver.Advance()
 	n.vote(32, [sha256.Size]byte{1})
 	transport.on = false
-	l.hear()
+	l.readInputs()
 	if len(transport.sent) != 1 || len(transport.sent[0].Votes) != 1 {
 		t.Errorf("the peer is sent %v", transport.sent)
 	}
@@ -104,7 +104,7 @@ func TestLostVoteIsSaidAgain(t *testing.T) {
 	}
 	l.driver.Advance()
 	transport.sent = nil
-	if l.hear(); len(transport.sent) > 0 {
+	if l.readInputs(); len(transport.sent) > 0 {
 		t.Error("it is said once more")
 	}
 }
@@ -145,9 +145,9 @@ func TestVoteIsReplaced(t *testing.T) {
 // TestOutvotedNodeSaysWhere: a node that is outvoted ends, and says how far it had applied the stream, if it had.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
-		n := &Node{boot: &boot{applied: applier.NewProgress()}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
+		n := &Node{shared: &shared{applied: applier.NewProgress()}, ballots: ballotsOf("ABBB"), fatal: make(chan error, 1)}
 		n.applied.Index.Store(index)
-		n.compare(32)
+		n.compareVotes(32)
 		if err := <-n.fatal; !errors.Is(err, ErrDiverged) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("at index %d it ends with: %v", index, err)
 		}

@@ -9,9 +9,9 @@ import (
 )
 
 // barrier receives the result of a command when that has been applied on this node.
-type barrier chan passage
+type barrier chan commandResult
 
-type passage struct {
+type commandResult struct {
 	index   uint64
 	outcome replica.Outcome
 }
@@ -24,7 +24,7 @@ func (n *Node) barrier(ctx context.Context) (index uint64, err error) {
 }
 
 // order submits a command and returns when it has been applied here.
-func (n *Node) order(ctx context.Context, cmd replica.Command) (p passage, err error) {
+func (n *Node) order(ctx context.Context, cmd replica.Command) (p commandResult, err error) {
 	passed := make(barrier, 1)
 	n.barriers.Add(1)
 	if err := n.pool.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: passed}); err != nil {
@@ -36,14 +36,14 @@ func (n *Node) order(ctx context.Context, cmd replica.Command) (p passage, err e
 		return p, nil
 	case <-ctx.Done():
 		return p, ctx.Err()
-	case <-n.over:
+	case <-n.done:
 		return p, ErrStopped
 	}
 }
 
-// pass passes the result of an applied command to the goroutine that waits for it.
-func (n *Node) pass(b barrier, r *replica.Result) {
-	b <- passage{r.Index, r.Outcome}
+// completeBarrier passes the result of an applied command to the goroutine that waits for it.
+func (n *Node) completeBarrier(b barrier, r *replica.Result) {
+	b <- commandResult{r.Index, r.Outcome}
 	r.Token = replica.Token{}
 	n.barriers.Add(-1)
 }

@@ -16,88 +16,88 @@ import (
 // retryCheckpoint is how long after a failure the checkpointer tries again.
 const retryCheckpoint = time.Second
 
-// job is a checkpoint that the applier has made and the checkpointer writes.
-type job struct {
+// checkpointJob is a checkpoint that the applier has made and the checkpointer writes.
+type checkpointJob struct {
 	segment uint64
 	level   uint64 // the state machine's level
 	base    *driver.Snapshot
 	meta    []byte
 	changes map[string][]byte
 	full    bool               // changes holds all records, not only the changed ones
-	kept    checkpoint.OwnVote // this node's vote on the checkpoint
+	vote    checkpoint.OwnVote // this node's vote on the checkpoint
 }
 
 // checkpointer is the goroutine that writes checkpoints. There is at most one job at a time.
 type checkpointer struct {
-	node *Node
-	jobs chan job
-	left map[string][]byte // changes of a job that was interrupted
+	node      *Node
+	jobs      chan checkpointJob
+	unwritten map[string][]byte // changes of a job that was interrupted
 }
 
 // run writes checkpoints until ctx is done.
 func (c *checkpointer) run(ctx context.Context) {
-	if c.node.heritage != nil {
+	if c.node.handover != nil {
 		c.node.cfg.Disk.Trim()
 	}
 	purger := &purger{node: c.node}
-	look := time.NewTimer(lookEvery)
+	look := time.NewTimer(checkEvery)
 	defer look.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-look.C:
-			look.Reset(min(c.look(), purger.step(ctx)))
+			look.Reset(min(c.forceIfNeeded(), purger.step(ctx)))
 		case j := <-c.jobs:
 			if c.write(ctx, &j) {
-				c.node.unkept.Store(nil)
-				c.node.kept.Store(&j.kept)
+				c.node.checkpointErr.Store(nil)
+				c.node.lastCheckpoint.Store(&j.vote)
 				c.node.checkpointing.Store(false)
 				purger.committed(j.base)
 			} else {
-				c.left = j.changes
+				c.unwritten = j.changes
 				return // the node stops, and nothing may be purged after a commit that may have failed
 			}
 		}
 	}
 }
 
-// giveBack merges the changes that were not written into later, whose newer values win. Call it after run has returned.
-func (c *checkpointer) giveBack(later map[string][]byte) {
+// returnUnwritten merges the changes that were not written into later, whose newer values win. Call it after run has returned.
+func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	if len(c.jobs) > 0 {
-		c.left = (<-c.jobs).changes
+		c.unwritten = (<-c.jobs).changes
 	}
-	for key, value := range c.left {
+	for key, value := range c.unwritten {
 		if _, changed := later[key]; !changed {
 			later[key] = value
 		}
 	}
 }
 
-// lookEvery is how often the checkpointer calls forceIfNeeded and checks for erasures.
-const lookEvery = time.Second
+// checkEvery is how often the checkpointer calls forceIfNeeded and checks for erasures.
+const checkEvery = time.Second
 
-// look makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle cluster
+// forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle cluster
 // writes no checkpoints. It returns the time until the next check.
-func (c *checkpointer) look() time.Duration {
-	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.node.unwritten.Load() {
-		return lookEvery
+func (c *checkpointer) forceIfNeeded() time.Duration {
+	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.node.manyChanges.Load() {
+		return checkEvery
 	}
-	c.node.nudge()
-	return nudgeEvery
+	c.node.submitTick()
+	return tickEvery
 }
 
 // write commits a checkpoint, and retries until that succeeds. It reports false if it was interrupted. Meanwhile the log keeps
-// growing, up to unkeptBytes.
-func (c *checkpointer) write(ctx context.Context, j *job) bool {
+// growing, up to maxLogWithoutCheckpoint.
+func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 	next := store.Checkpoint{
 		Segment: j.segment, Base: j.base.Append(nil), Meta: j.meta, Changes: j.changes, Full: j.full,
-		Proof: c.node.certify(ctx, j.kept),
+		Proof: c.node.awaitCertificate(ctx, j.vote),
 	}
 	c.node.cfg.History.Sync(ctx)
 	for {
 		began := c.node.cfg.Now()
-		err := c.node.levels.secure(j.level)
+		err := c.node.levels.require(j.level)
 		if err == nil {
 			err = c.node.cfg.Disk.Commit(next)
 		}
@@ -122,7 +122,7 @@ func (c *checkpointer) failed(err error) {
 		n.fail(fmt.Errorf("write a checkpoint: %w", err))
 		return
 	}
-	if n.unkept.Swap(&err) == nil {
+	if n.checkpointErr.Swap(&err) == nil {
 		n.cfg.Logger.Error("checkpoint cannot be written; retrying", zap.Error(err))
 	}
 }
@@ -130,15 +130,15 @@ func (c *checkpointer) failed(err error) {
 // certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
 const certifiedWithin = time.Second
 
-// certify waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
+// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
 // needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
 // same round.
-func (n *Node) certify(ctx context.Context, of checkpoint.OwnVote) []byte {
+func (n *Node) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
 	for end := time.Now().Add(certifiedWithin); ; {
 		if votes := n.ballots.certificate(of.Round, of.Digest); votes != nil {
 			return checkpoint.EncodeVotes(votes)
 		}
-		if !n.member() || time.Now().After(end) || !rest(ctx, nudgeEvery) {
+		if !n.member() || time.Now().After(end) || !rest(ctx, tickEvery) {
 			return nil
 		}
 	}

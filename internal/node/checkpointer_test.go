@@ -123,7 +123,7 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 			n := newTestNode(t, 1, func(c *Config) { c.Disk = &flaky{takes: x.takes} })
 			l := newLoop(n, nil)
 			c := &checkpointer{node: n}
-			if !c.write(t.Context(), &job{segment: 1, base: &driver.Snapshot{}}) {
+			if !c.write(t.Context(), &checkpointJob{segment: 1, base: &driver.Snapshot{}}) {
 				t.Fatal("the disk is well")
 			}
 			l.checkpointed = n.cfg.Now()
@@ -144,20 +144,20 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 		disk := &flaky{committing: full}
 		n := newTestNode(t, 1, func(c *Config) { c.Disk = disk })
 		l := newLoop(n, nil)
-		c := &checkpointer{node: n, jobs: make(chan job, 1)}
+		c := &checkpointer{node: n, jobs: make(chan checkpointJob, 1)}
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		all.Go(func() { c.run(ctx) })
 		n.checkpointing.Store(true)
-		c.jobs <- job{segment: 1, base: &driver.Snapshot{}, changes: map[string][]byte{"key": []byte("value")}}
+		c.jobs <- checkpointJob{segment: 1, base: &driver.Snapshot{}, changes: map[string][]byte{"key": []byte("value")}}
 		time.Sleep(10*retryCheckpoint + retryCheckpoint/2)
 		if tried, _ := disk.look(full); tried < 10 || tried > 12 || !n.checkpointing.Load() {
 			t.Errorf("tried %d times", tried)
 		}
-		if l.logged = unkeptBytes - 1; l.persist(readyWith(t, n, 32)) != nil {
+		if l.logged = maxLogWithoutCheckpoint - 1; l.persist(readyWith(t, n, 32)) != nil {
 			t.Error("the log may grow for a while")
 		}
-		if l.logged = unkeptBytes; l.persist(readyWith(t, n, 64)) == nil {
+		if l.logged = maxLogWithoutCheckpoint; l.persist(readyWith(t, n, 64)) == nil {
 			t.Error("the log grows without end")
 		}
 		disk.look(nil)

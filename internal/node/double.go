@@ -9,17 +9,17 @@ import (
 // keyInUse is the reason that Ready gives when another process has made events with this node's key.
 const keyInUse = "another process signs with this node's key"
 
-// askDouble tells the driver that another process uses this node's key. It does so only if the transport has seen such a process,
+// checkKeyInUse tells the driver that another process uses this node's key. It does so only if the transport has seen such a process,
 // and the driver has received an event with this node's signature that it did not make.
-func (l *loop) askDouble() {
-	p := l.node.picture.Load()
+func (l *loop) checkKeyInUse() {
+	p := l.node.driverStatus.Load()
 	if p != nil && p.Foreign && p.State != driver.Doubled && l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {
 		l.driver.KeyInUse()
 	}
 }
 
-// showDouble logs once that another process makes events with this node's key.
-func (l *loop) showDouble(d driver.Double) {
+// logKeyInUse logs once that another process makes events with this node's key.
+func (l *loop) logKeyInUse(d driver.Double) {
 	if d.Seq == 0 || l.doubled {
 		return
 	}

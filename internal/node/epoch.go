@@ -32,14 +32,14 @@ func (n *Node) openEpoch() (err error) {
 	if n.cfg.Disk == nil {
 		return nil
 	}
-	n.found = n.cfg.Disk.Recovered()
-	r := &n.found
+	n.recovered = n.cfg.Disk.Recovered()
+	r := &n.recovered
 	if n.notes, err = epoch.DecodeNotes(r.Notes); err != nil {
 		return err
 	}
 	if r.Copied { // the store reports this only once
 		n.notes.Forgotten = true
-		if err := n.write(&n.notes); err != nil {
+		if err := n.writeNotes(&n.notes); err != nil {
 			return err
 		}
 	}
@@ -50,7 +50,7 @@ func (n *Node) openEpoch() (err error) {
 	} else if m, err := checkpoint.DecodeMeta(r.Meta); err == nil { // otherwise restore returns the error
 		n.epoch = min(m.Epoch, n.notes.Number())
 	}
-	if n.behind = n.notes.Behind && n.outdated(); n.behind {
+	if n.staleData = n.notes.Behind && n.outdated(); n.staleData {
 		n.epoch = n.notes.Number()
 	}
 	return nil
@@ -59,14 +59,14 @@ func (n *Node) openEpoch() (err error) {
 // Epoch returns the number of the current epoch and the domain of its events.
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
-// bare reports whether the node lacks the state with which the current epoch began. It must then fetch a checkpoint first.
-func (n *Node) bare() bool {
-	return n.behind || n.found.Empty && (n.epoch > 0 || n.cfg.Expected != nil && n.cfg.Expected.Number > 1)
+// lacksState reports whether the node lacks the state with which the current epoch began. It must then fetch a checkpoint first.
+func (n *Node) lacksState() bool {
+	return n.staleData || n.recovered.Empty && (n.epoch > 0 || n.cfg.Expected != nil && n.cfg.Expected.Number > 1)
 }
 
-// past returns the location of the data that this node has lost, or "" if the node is new or has data.
-func (n *Node) past() string {
-	if !n.found.Empty {
+// lostDataPath returns the location of the data that this node has lost, or "" if the node is new or has data.
+func (n *Node) lostDataPath() string {
+	if !n.recovered.Empty {
 		return ""
 	}
 	return n.cfg.Past
@@ -75,22 +75,22 @@ func (n *Node) past() string {
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
 func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
-// cross begins the next epoch with the state restored from disk, if that is the state which the members have sealed. It returns
+// enterNextEpoch begins the next epoch with the state restored from disk, if that is the state which the members have sealed. It returns
 // ErrEpoch once the first checkpoint of the new epoch is written.
-func (n *Node) cross(a *applier.Applier) error {
-	p, base := n.beginning(a)
+func (n *Node) enterNextEpoch(a *applier.Applier) error {
+	p, base := n.nextEpochStart(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
 		return ErrPast
 	}
-	if err := n.begin(a, p, base); err != nil {
+	if err := n.writeEpochStart(a, p, base); err != nil {
 		return err
 	}
 	n.cfg.Logger.Info("epoch begun", zap.Uint64("epoch", p.Epoch), zap.Uint64("round", p.Round), zap.Uint64("index", p.Chain.Index))
 	return ErrEpoch
 }
 
-// begin writes the checkpoint with which the next epoch begins.
-func (n *Node) begin(a *applier.Applier, p *checkpoint.Position, base *driver.Snapshot) error {
+// writeEpochStart writes the checkpoint with which the next epoch begins.
+func (n *Node) writeEpochStart(a *applier.Applier, p *checkpoint.Position, base *driver.Snapshot) error {
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {
 		return fmt.Errorf("begin a log: %w", err)
@@ -107,9 +107,9 @@ func (n *Node) begin(a *applier.Applier, p *checkpoint.Position, base *driver.Sn
 	return nil
 }
 
-// write stores the epoch notes on disk. SetEpoch locks out programs that do not support epochs: they would make events in an epoch
+// writeNotes stores the epoch notes on disk. SetEpoch locks out programs that do not support epochs: they would make events in an epoch
 // that has ended.
-func (n *Node) write(notes *epoch.Notes) error {
+func (n *Node) writeNotes(notes *epoch.Notes) error {
 	if err := n.cfg.Disk.SetEpoch(notes.Sealed || notes.Number() > 0); err != nil {
 		return err
 	}

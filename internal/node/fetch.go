@@ -25,9 +25,9 @@ func (n *Node) fetch(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.strays:
+		case <-n.wanted:
 		}
-		if n.cfg.Disk == nil || n.assembly.Resettled() { // only the operator may replace a restored backup with other data
+		if n.cfg.Disk == nil || n.recovery.JustRestored() { // only the operator may replace a restored backup with other data
 			continue
 		}
 		if err := n.fetchFromAny(ctx); err != nil {
@@ -39,12 +39,12 @@ func (n *Node) fetch(ctx context.Context) error {
 // fetchFromAny asks one peer after the other for the missing log, and if the node is still lost then, for a checkpoint. After a
 // peer has exceeded the time limit, the next one may take twice as long, since the state may be large.
 func (n *Node) fetchFromAny(ctx context.Context) error {
-	defer n.fetched.Store(nil)
-	defer func() { n.turn++ }()
-	n.follow(ctx)
-	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.follow(ctx) {
-		alone := n.outside() != "" && n.connected.Load() == 0 // normal for a newcomer until a member admits it
-		for _, peer := range n.toAsk() {
+	defer n.progress.Store(nil)
+	defer func() { n.firstPeer++ }()
+	n.readLogs(ctx)
+	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.readLogs(ctx) {
+		alone := n.whyOutside() != "" && n.connected.Load() == 0 // normal for a newcomer until a member admits it
+		for _, peer := range n.peersToAsk() {
 			if !n.lost() {
 				break
 			}
@@ -56,11 +56,11 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 				limit *= 2
 			}
 			if !alone {
-				n.cfg.Logger.Info("checkpoint cannot be fetched", n.named(peer), zap.Error(err))
+				n.cfg.Logger.Info("checkpoint cannot be fetched", n.memberField(peer), zap.Error(err))
 			}
 		}
 		if alone {
-			rest(ctx, lookChange)
+			rest(ctx, changeCheckEvery)
 		} else {
 			rest(ctx, fetchPause)
 		}
@@ -68,11 +68,11 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 	return nil
 }
 
-// toAsk returns the peers to ask, in an order that changes each time. A malicious peer that always came first could keep this node
+// peersToAsk returns the peers to ask, in an order that changes each time. A malicious peer that always came first could keep this node
 // busy with old certified checkpoints, or with logs that help only a little.
-func (n *Node) toAsk() (peers []int) {
+func (n *Node) peersToAsk() (peers []int) {
 	all := len(n.peers)
-	if n.bare() && n.epoch > 0 { // members that have just left may be the only ones with the state
+	if n.lacksState() && n.epoch > 0 { // members that have just left may be the only ones with the state
 		all += len(n.lists[n.epoch-1].Without(n.list))
 	}
 	for i := range all {
@@ -80,7 +80,7 @@ func (n *Node) toAsk() (peers []int) {
 			peers = append(peers, peer)
 		}
 	}
-	first := n.turn % max(1, len(peers))
+	first := n.firstPeer % max(1, len(peers))
 	return slices.Concat(peers[first:], peers[:first])
 }
 
@@ -96,35 +96,35 @@ func within(ctx context.Context, limit time.Duration, f func(ctx context.Context
 }
 
 func (n *Node) lost() bool {
-	p := n.picture.Load()
-	return p != nil && n.lostIn(p.State, p.Pending)
+	p := n.driverStatus.Load()
+	return p != nil && n.lostInState(p.State, p.Pending)
 }
 
-// lostIn reports whether the node needs a peer's log or checkpoint, given its driver's state and the round being decided.
-func (n *Node) lostIn(s driver.State, pending uint64) bool {
+// lostInState reports whether the node needs a peer's log or checkpoint, given its driver's state and the round being decided.
+func (n *Node) lostInState(s driver.State, pending uint64) bool {
 	switch {
-	case n.left || n.ended() || n.early():
+	case n.left || n.ended() || n.listIsOld():
 		return false
 	case n.learner():
-		return n.bare() || n.adrift.Load() == pending
+		return n.lacksState() || n.lostAtRound.Load() == pending
 	}
-	return s == driver.Lost || n.bare() || n.assembly.Barred()
+	return s == driver.Lost || n.lacksState() || n.recovery.NeedsCheckpoint()
 }
 
 // active reports whether the node makes events, or is caught up and only held back from making them.
 func (n *Node) active() bool {
-	p := n.picture.Load()
+	p := n.driverStatus.Load()
 	return p != nil && (p.State == driver.Active || p.State == driver.Waiting)
 }
 
 // fetchFrom fetches a checkpoint from a peer and installs it. It resumes an earlier transfer of the same checkpoint.
 func (n *Node) fetchFrom(ctx context.Context, peer int) error {
-	round := n.picture.Load().Pending
+	round := n.driverStatus.Load().Pending
 	o, err := n.requestOffer(ctx, peer, round)
 	if err != nil {
 		return fmt.Errorf("ask for an offer: %w", err)
 	}
-	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.begun, Least: n.vouching(), Events: n.verifier}
+	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.epochDigest, Least: n.fallbackVotes(), Events: n.verifier}
 	p, base, err := voters.Check(o)
 	if err != nil {
 		return fmt.Errorf("check the offer: %w", err)
@@ -133,7 +133,7 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 	if p.Round < round {
 		return fmt.Errorf("check the offer: %w", errBackwards)
 	}
-	n.cfg.Logger.Info("fetching a checkpoint", n.named(peer), zap.Uint64("round", p.Round),
+	n.cfg.Logger.Info("fetching a checkpoint", n.memberField(peer), zap.Uint64("round", p.Round),
 		zap.Uint64("index", p.Chain.Index), zap.Uint64("records", o.Records))
 	digest := p.Digest()
 	i, err := n.cfg.Disk.NewImport(digest[:])
@@ -150,11 +150,11 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 	if err := n.fetchRecords(ctx, peer, i, o.Records, p); err != nil {
 		return fmt.Errorf("fetch the records: %w", err)
 	}
-	return n.handOver(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
+	return n.installOnLoop(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
 }
 
 func (n *Node) requestOffer(ctx context.Context, peer int, round uint64) (*checkpoint.Offer, error) {
-	answer, err := n.ask(ctx, peer, &fetchRequest{round: round})
+	answer, err := n.requestLong(ctx, peer, &fetchRequest{round: round})
 	if err != nil {
 		return nil, err
 	}
@@ -168,8 +168,8 @@ func (n *Node) fetchRecords(ctx context.Context, peer int, i *store.Import, reco
 	after, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
 	progress.Done.Store(have)
-	n.fetched.Store(progress)
-	answer, err := n.ask(ctx, peer, &fetchRequest{digest: p.Digest(), after: after})
+	n.progress.Store(progress)
+	answer, err := n.requestLong(ctx, peer, &fetchRequest{digest: p.Digest(), after: after})
 	if err != nil {
 		return err
 	}

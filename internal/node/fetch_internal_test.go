@@ -111,7 +111,7 @@ func TestPeerThatStalls(t *testing.T) {
 		}
 		n := newTestNode(t, 4, nil)
 		n.transport = peers
-		n.picture.Store(&driver.Status{State: driver.Lost, Pending: 1})
+		n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for peer := 1; peer < 4; peer++ {
@@ -145,7 +145,7 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 			n.transport = &peersOf{answer: func(ctx context.Context, _ int) (io.ReadCloser, error) {
 				return &drip{ctx, c.every, c.bytes}, nil
 			}}
-			answer, err := n.ask(t.Context(), 1, &fetchRequest{})
+			answer, err := n.requestLong(t.Context(), 1, &fetchRequest{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,7 +162,7 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 func TestPeerWithoutEndIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, 3, nil)
-		n.picture.Store(&driver.Status{State: driver.Lost, Pending: 1})
+		n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		peers := &peersOf{}
 		peers.answer = func(ctx context.Context, peer int) (io.ReadCloser, error) {

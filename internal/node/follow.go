@@ -30,8 +30,8 @@ const (
 	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than it needs,
 	// because gossip has meanwhile moved it further. And it asks for a log again if the last one advanced it this much.
 	farBehind = 64
-	// caughtPatience is how long a node without Config.Prove must be active before it stops reading a log, in ns.
-	caughtPatience = int64(time.Second)
+	// activePatience is how long a node without Config.Prove must be active before it stops reading a log, in ns.
+	activePatience = int64(time.Second)
 )
 
 // Reasons to stop reading a peer's log.
@@ -42,36 +42,36 @@ var (
 	errPassed = errors.New("this node is already past the peer's log")
 )
 
-// follow reads the logs of peers, one after the other, if this node is lost or has installed a checkpoint. The peers need not
+// readLogs reads the logs of peers, one after the other, if this node is lost or has installed a checkpoint. The peers need not
 // be trusted: the driver treats the events as if they came by gossip.
-func (n *Node) follow(ctx context.Context) {
-	for _, peer := range n.toAsk() {
+func (n *Node) readLogs(ctx context.Context) {
+	for _, peer := range n.peersToAsk() {
 		if !n.needsLog() || ctx.Err() != nil {
 			return
 		}
-		if err := n.followOn(ctx, peer); err != nil {
-			n.cfg.Logger.Debug("log of a peer cannot be read", n.named(peer), zap.Error(err))
+		if err := n.readLogUntilCurrent(ctx, peer); err != nil {
+			n.cfg.Logger.Debug("log of a peer cannot be read", n.memberField(peer), zap.Error(err))
 		}
 	}
 }
 
 // needsLog reports whether this node lacks events that peers may no longer have in memory: it is lost, or it has installed a
 // checkpoint. After an installation it may look active until a peer's message shows how far behind it is.
-func (n *Node) needsLog() bool { return !n.bare() && (n.lost() || n.installed.Load()) }
+func (n *Node) needsLog() bool { return !n.lacksState() && (n.lost() || n.installed.Load()) }
 
-// followOn reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so much
+// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so much
 // during one long read that gossip alone could not close the gap.
-func (n *Node) followOn(ctx context.Context, peer int) error {
+func (n *Node) readLogUntilCurrent(ctx context.Context, peer int) error {
 	for {
-		before := n.picture.Load().Pending
-		err := within(ctx, fetchLimit, func(ctx context.Context) error { return n.followPeer(ctx, peer) })
+		before := n.driverStatus.Load().Pending
+		err := within(ctx, fetchLimit, func(ctx context.Context) error { return n.readLog(ctx, peer) })
 		if err != nil && !errors.Is(err, errPassed) {
 			return err
 		}
 		if err == nil {
 			rest(ctx, fetchPause) // lets the driver process the last events
 		}
-		after := n.picture.Load().Pending
+		after := n.driverStatus.Load().Pending
 		if after == before && !n.active() {
 			return errIdle
 		}
@@ -82,10 +82,10 @@ func (n *Node) followOn(ctx context.Context, peer int) error {
 	}
 }
 
-// followPeer reads the log of a peer to its end, or until this node takes part again.
-func (n *Node) followPeer(ctx context.Context, peer int) error {
-	before := n.picture.Load()
-	answer, err := n.ask(ctx, peer, &logRequest{birth: before.Ancient})
+// readLog reads the log of a peer to its end, or until this node takes part again.
+func (n *Node) readLog(ctx context.Context, peer int) error {
+	before := n.driverStatus.Load()
+	answer, err := n.requestLong(ctx, peer, &logRequest{birth: before.Ancient})
 	if err != nil {
 		return err
 	}
@@ -95,41 +95,41 @@ func (n *Node) followPeer(ctx context.Context, peer int) error {
 	if err != nil {
 		return err
 	}
-	n.cfg.Logger.Info("reading the log of a peer", n.named(peer), zap.Uint64("round", before.Pending),
+	n.cfg.Logger.Info("reading the log of a peer", n.memberField(peer), zap.Uint64("round", before.Pending),
 		zap.Uint64("to_round", target))
-	f := &follower{
+	f := &logReader{
 		node: n, peer: peer, birth: before.Ancient, target: target, begin: before.Pending, pending: before.Pending,
 	}
 	f.progress.Total = max(target, before.Pending+1) - before.Pending
-	n.fetched.Store(&f.progress)
-	n.following.Store(true)
+	n.progress.Store(&f.progress)
+	n.readingLog.Store(true)
 	defer n.unmute()
 	err = f.read(ctx, in)
-	n.cfg.Logger.Info("read the log of a peer", n.named(peer), zap.Uint64("round", f.pending), zap.Error(err))
+	n.cfg.Logger.Info("read the log of a peer", n.memberField(peer), zap.Uint64("round", f.pending), zap.Error(err))
 	return err
 }
 
-// follower reads the log of a peer.
-type follower struct {
-	node     *Node
-	peer     int
-	birth    uint64 // the lowest birth round that was asked for
-	target   uint64 // the round that the peer claims to be deciding
-	begin    uint64 // the round that this node was deciding at the start
-	pending  uint64 // the round that this node is deciding now
-	idle     int    // bytes read since pending last changed
-	caught   int64  // since when this node has been active, in ns; 0: it is not
-	progress checkpoint.Progress
+// logReader reads the log of a peer.
+type logReader struct {
+	node        *Node
+	peer        int
+	birth       uint64 // the lowest birth round that was asked for
+	target      uint64 // the round that the peer claims to be deciding
+	begin       uint64 // the round that this node was deciding at the start
+	pending     uint64 // the round that this node is deciding now
+	idle        int    // bytes read since pending last changed
+	activeSince int64  // since when this node has been active, in ns; 0: it is not
+	progress    checkpoint.Progress
 }
 
-func (f *follower) read(ctx context.Context, in *bufio.Reader) error {
+func (f *logReader) read(ctx context.Context, in *bufio.Reader) error {
 	for more := true; more && ctx.Err() == nil; {
 		var events []*event.Event
 		var err error
 		if events, more, err = readPiece(in, f.node.domain); err != nil {
 			return err
 		}
-		if err := f.take(ctx, events); err != nil {
+		if err := f.deliver(ctx, events); err != nil {
 			return err
 		}
 		if f.caughtUp() {
@@ -141,27 +141,27 @@ func (f *follower) read(ctx context.Context, in *bufio.Reader) error {
 
 // caughtUp reports whether this node takes part again. Being active is not enough: a node that is far behind looks active until a
 // peer's message arrives, which can take long under load. The proof is that its transactions are ordered.
-func (f *follower) caughtUp() bool {
+func (f *logReader) caughtUp() bool {
 	n := f.node
 	if !n.active() {
-		f.caught = 0
+		f.activeSince = 0
 		return false
 	}
 	now := n.cfg.Now()
-	if f.caught == 0 {
-		f.caught = now
+	if f.activeSince == 0 {
+		f.activeSince = now
 	}
 	switch {
 	case f.pending >= f.target:
 		return true
-	case n.cfg.Prove && n.picture.Load().State == driver.Active:
+	case n.cfg.Prove && n.driverStatus.Load().State == driver.Active:
 		return n.proof.holds()
 	}
-	return now >= f.caught+caughtPatience
+	return now >= f.activeSince+activePatience
 }
 
-// take gives events to the driver, and waits until it accepts them.
-func (f *follower) take(ctx context.Context, events []*event.Event) error {
+// deliver gives events to the driver, and waits until it accepts them.
+func (f *logReader) deliver(ctx context.Context, events []*event.Event) error {
 	for _, e := range events {
 		if e.BirthRound < f.birth {
 			return errOld
@@ -173,7 +173,7 @@ func (f *follower) take(ctx context.Context, events []*event.Event) error {
 		return errForged
 	}
 	f.node.deliver(f.peer, mail{message: m}, ctx.Done())
-	p := f.node.picture.Load()
+	p := f.node.driverStatus.Load()
 	if p.Pending > f.pending {
 		f.pending, f.idle = p.Pending, 0
 		f.progress.Done.Store(p.Pending - f.begin)

@@ -57,7 +57,7 @@ func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (
 		return io.NopCloser(r), err
 	}}
 	n.transport = peers
-	n.picture.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
+	n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
 	var events []*event.Event
 	var readers sync.WaitGroup
 	for _, box := range n.peers[1:] {
@@ -95,7 +95,7 @@ func TestLogsOfLiars(t *testing.T) {
 	}
 	for i, lie := range lies {
 		n, _, heard := lostNode(t, func(n *Node, _ int) (io.Reader, error) { return lie.answer(n), nil })
-		if err := n.followPeer(t.Context(), 1); !errors.Is(err, lie.why) {
+		if err := n.readLog(t.Context(), 1); !errors.Is(err, lie.why) {
 			t.Errorf("lie %d: %v", i, err)
 		}
 		for _, e := range heard() {
@@ -111,10 +111,10 @@ func TestLogThatLeadsNowhere(t *testing.T) {
 	n, _, heard := lostNode(t, nil)
 	defer heard()
 	in := bufio.NewReader(&again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))})
-	f := &follower{node: n, peer: 1, birth: 5, begin: 6, pending: 6, idle: idleLog - 100*idleEach}
+	f := &logReader{node: n, peer: 1, birth: 5, begin: 6, pending: 6, idle: idleLog - 100*idleEach}
 	events, _, err := readPiece(in, n.cfg.Domain)
 	if err == nil {
-		err = f.take(t.Context(), events) // a round was decided since the 6th
+		err = f.deliver(t.Context(), events) // a round was decided since the 6th
 	}
 	if err != nil || f.idle > 0 || f.progress.Done.Load() != 1 {
 		t.Fatalf("%v, %+v", err, f)
@@ -123,7 +123,7 @@ func TestLogThatLeadsNowhere(t *testing.T) {
 	if err := f.read(t.Context(), in); !errors.Is(err, errIdle) {
 		t.Error(err)
 	}
-	n.picture.Store(&driver.Status{State: driver.Behind, Pending: 200, Ancient: 7 + farBehind})
+	n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: 200, Ancient: 7 + farBehind})
 	if err := f.read(t.Context(), in); !errors.Is(err, errPassed) {
 		t.Errorf("what it reads is long ancient: %v", err)
 	}
@@ -140,14 +140,14 @@ func followAsksTheNext(t *testing.T) {
 		case 2:
 			return bytes.NewReader(logOf(9, []byte("garbage"))), nil
 		}
-		n.picture.Store(&driver.Status{State: driver.Active, Pending: 8, Ancient: 5})
+		n.driverStatus.Store(&driver.Status{State: driver.Active, Pending: 8, Ancient: 5})
 		return bytes.NewReader(logOf(12, wireEvent(t, n, 6), wireEvent(t, n, 7))), nil
 	})
-	n.follow(t.Context())
+	n.readLogs(t.Context())
 	if !slices.Equal(peers.asked, []int{1, 2, 3}) {
 		t.Errorf("%v were asked", peers.asked)
 	}
-	if got := n.fetched.Load().Percent(); got != 20 {
+	if got := n.progress.Load().Percent(); got != 20 {
 		t.Errorf("%d %% are done", got)
 	}
 	if events := heard(); len(events) != 2 || events[0].BirthRound != 6 || events[1].BirthRound != 7 {
@@ -162,14 +162,14 @@ func TestFollowEndsWithTheNode(t *testing.T) {
 	n.transport = &peersOf{log: func(context.Context, int) (io.ReadCloser, error) {
 		return io.NopCloser(io.MultiReader(bytes.NewReader([]byte{9}), &again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))})), nil
 	}}
-	n.picture.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
+	n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
 	go func() {
 		for len(n.peers[1].mail) < mailboxSize {
 			<-n.wakes
 		}
 		cancel()
 	}()
-	if err := n.followPeer(ctx, 1); !errors.Is(err, context.Canceled) {
+	if err := n.readLog(ctx, 1); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }
@@ -179,12 +179,12 @@ func TestFollowGoesOn(t *testing.T) { synctest.Test(t, followGoesOn) }
 
 func followGoesOn(t *testing.T) {
 	n, peers, heard := lostNode(t, func(n *Node, peer int) (io.Reader, error) {
-		round := min(n.picture.Load().Pending+farBehind, 7+2*farBehind+1)
-		n.picture.Store(&driver.Status{State: driver.Behind, Pending: round, Ancient: 5})
+		round := min(n.driverStatus.Load().Pending+farBehind, 7+2*farBehind+1)
+		n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: round, Ancient: 5})
 		return bytes.NewReader(logOf(12, wireEvent(t, n, round))), nil
 	})
 	defer heard()
-	n.follow(t.Context())
+	n.readLogs(t.Context())
 	if !slices.Equal(peers.asked, []int{1, 1, 1}) {
 		t.Errorf("%v were asked", peers.asked)
 	}
@@ -196,25 +196,25 @@ func TestFollowAfterAnInstall(t *testing.T) { synctest.Test(t, followAfterAnInst
 
 func followAfterAnInstall(t *testing.T) {
 	n, peers, heard := lostNode(t, func(n *Node, peer int) (io.Reader, error) {
-		n.picture.Store(&driver.Status{State: driver.Active, Pending: 8, Ancient: 5})
+		n.driverStatus.Store(&driver.Status{State: driver.Active, Pending: 8, Ancient: 5})
 		log := logOf(12)[:1]
 		for range 4 * pieceEvents {
 			log = codec.AppendBlock(log, wireEvent(t, n, 8))
 		}
 		return bytes.NewReader(append(log, 0)), nil
 	})
-	n.picture.Store(&driver.Status{State: driver.Active, Pending: 7, Ancient: 5})
-	n.follow(t.Context())
+	n.driverStatus.Store(&driver.Status{State: driver.Active, Pending: 7, Ancient: 5})
+	n.readLogs(t.Context())
 	if len(peers.asked) > 0 {
 		t.Error("a log is asked for where none was installed")
 	}
 	n.installed.Store(true)
-	n.follow(t.Context())
+	n.readLogs(t.Context())
 	if len(peers.asked) == 0 {
 		t.Error("no log is asked for by a node that seems to take part")
 	}
-	n.picture.Store(&driver.Status{State: driver.Behind, Pending: 9, Ancient: 5})
-	n.follow(t.Context())
+	n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: 9, Ancient: 5})
+	n.readLogs(t.Context())
 	if got := len(heard()); !slices.Equal(peers.asked, []int{1}) || got != 4*pieceEvents {
 		t.Errorf("%v were asked, %d events were taken in", peers.asked, got)
 	}
@@ -224,10 +224,10 @@ func followAfterAnInstall(t *testing.T) {
 func TestFollowUntilItIsProved(t *testing.T) {
 	now := int64(1)
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })
-	f := &follower{node: n, pending: 8, target: 100}
+	f := &logReader{node: n, pending: 8, target: 100}
 	caughtUp := func(s driver.State) bool {
-		n.picture.Store(&driver.Status{State: s, Pending: 8})
-		now += 2 * caughtPatience
+		n.driverStatus.Store(&driver.Status{State: s, Pending: 8})
+		now += 2 * activePatience
 		return f.caughtUp()
 	}
 	for range 2 {
@@ -250,14 +250,14 @@ func TestFollowAfterALiar(t *testing.T) { synctest.Test(t, followAfterALiar) }
 func followAfterALiar(t *testing.T) {
 	n, peers, heard := lostNode(t, func(n *Node, peer int) (io.Reader, error) {
 		if peer == 2 {
-			n.picture.Store(&driver.Status{State: driver.Active, Pending: 12, Ancient: 5})
+			n.driverStatus.Store(&driver.Status{State: driver.Active, Pending: 12, Ancient: 5})
 		}
 		return bytes.NewReader(logOf(12)), nil
 	})
 	defer heard()
-	n.picture.Store(&driver.Status{State: driver.Observing, Pending: 7, Ancient: 5})
+	n.driverStatus.Store(&driver.Status{State: driver.Observing, Pending: 7, Ancient: 5})
 	n.installed.Store(true)
-	n.follow(t.Context())
+	n.readLogs(t.Context())
 	if !slices.Equal(peers.asked, []int{1, 2}) || n.installed.Load() {
 		t.Errorf("%v were asked", peers.asked)
 	}
@@ -268,8 +268,8 @@ func followAfterALiar(t *testing.T) {
 func TestAnotherPeerIsAskedFirstNextTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, peers, heard := lostNode(t, func(n *Node, _ int) (io.Reader, error) {
-			round := n.picture.Load().Pending
-			n.picture.Store(&driver.Status{State: driver.Behind, Pending: round + 1, Ancient: 5})
+			round := n.driverStatus.Load().Pending
+			n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: round + 1, Ancient: 5})
 			return bytes.NewReader(logOf(1<<20, wireEvent(t, n, round))), nil
 		})
 		defer heard()
@@ -277,9 +277,9 @@ func TestAnotherPeerIsAskedFirstNextTime(t *testing.T) {
 			if err := n.fetchFromAny(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			p := *n.picture.Load()
+			p := *n.driverStatus.Load()
 			p.State = driver.Lost
-			n.picture.Store(&p)
+			n.driverStatus.Store(&p)
 		}
 		if !slices.Equal(peers.asked, []int{1, 2, 3, 4}) {
 			t.Errorf("%v were asked", peers.asked)

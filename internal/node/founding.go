@@ -11,14 +11,14 @@ import (
 
 // Absent returns the members for which this node waits before it founds the cluster.
 func (n *Node) Absent() []int {
-	if p := n.picture.Load(); p != nil {
+	if p := n.driverStatus.Load(); p != nil {
 		return p.Absent
 	}
 	return nil
 }
 
 // Found lets the node go on without the members that it waits for, and returns them. See recovery.Coordinator.Found.
-func (n *Node) Found() (without []int, err error) { return n.assembly.Found() }
+func (n *Node) Found() (without []int, err error) { return n.recovery.Found() }
 
 // foundingPatience is how long a node waits before it logs which members are missing. The nodes of a new cluster seldom start
 // together.
@@ -30,8 +30,8 @@ type foundingLog struct {
 	done bool
 }
 
-// show logs the absent members once foundingPatience has passed.
-func (f *foundingLog) show(absent []int, now int64, log *zap.Logger) {
+// logIfDue logs the absent members once foundingPatience has passed.
+func (f *foundingLog) logIfDue(absent []int, now int64, log *zap.Logger) {
 	switch {
 	case len(absent) == 0 || f.done:
 		f.due = 0

@@ -13,7 +13,7 @@ func TestWaitingToFoundIsLoggedOnce(t *testing.T) {
 	var f foundingLog
 	show := func(absent []int, now int64, lines int) {
 		t.Helper()
-		if f.show(absent, now, zap.New(core)); logs.Len() != lines {
+		if f.logIfDue(absent, now, zap.New(core)); logs.Len() != lines {
 			t.Fatalf("%d lines, want %d: %v", logs.Len(), lines, logs.All())
 		}
 	}

@@ -15,16 +15,16 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// boot is the state that lasts from the start of a node to its stop. A Node belongs to one list of members. When the members change,
+// shared is the state that lasts from the start of a node to its stop. A Node belongs to one list of members. When the members change,
 // the next Node takes over this state and the state machine, so clients only notice a pause.
-type boot struct {
+type shared struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
 	pool    *txpool.Pool
 	graph   *graph.Recorder
 	applied *applier.Progress
 	calls   applier.Calls
 	wakes   chan struct{} // wakes the loop
-	over    chan struct{} // closed when the last Node has stopped
+	done    chan struct{} // closed when the last Node has stopped
 
 	proof    proof                    // whether the cluster orders what this node submits
 	level    atomic.Uint64            // the state machine's level
@@ -42,8 +42,8 @@ type boot struct {
 	barriers   atomic.Int32 // barriers submitted and not applied yet; lowered by the applier
 }
 
-func newBoot(cfg *Config) *boot {
-	b := &boot{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: make(chan struct{}, 1), over: make(chan struct{})}
+func newBoot(cfg *Config) *shared {
+	b := &shared{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: make(chan struct{}, 1), done: make(chan struct{})}
 	b.pool = txpool.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)
@@ -55,7 +55,7 @@ func newBoot(cfg *Config) *boot {
 //
 // Concurrency: safe for use by many goroutines.
 type Host struct {
-	*boot
+	*shared
 	present atomic.Pointer[Node]
 }
 
@@ -66,7 +66,7 @@ func NewHost(cfg Config, network Network) (*Host, error) {
 		return nil, err
 	}
 	n.network = network
-	h := &Host{boot: n.boot}
+	h := &Host{shared: n.shared}
 	h.present.Store(n)
 	return h, nil
 }
@@ -127,7 +127,7 @@ func (h *Host) Confirm(ctx context.Context) error {
 func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
 		err := h.Node().Backup(ctx, of, to) // ErrStopped is only returned before anything is written
-		if !errors.Is(err, ErrStopped) || closed(h.over) || !rest(ctx, nudgeEvery) {
+		if !errors.Is(err, ErrStopped) || closed(h.done) || !rest(ctx, tickEvery) {
 			return err
 		}
 	}

@@ -18,9 +18,9 @@ type installation struct {
 	done     chan error // capacity 1: the result
 }
 
-// handOver has the loop install a checkpoint. Once the loop has started, handOver waits for it even if ctx is done, because the
+// installOnLoop has the loop install a checkpoint. Once the loop has started, installOnLoop waits for it even if ctx is done, because the
 // import is in use.
-func (n *Node) handOver(ctx context.Context, i *installation) error {
+func (n *Node) installOnLoop(ctx context.Context, i *installation) error {
 	i.done = make(chan error, 1)
 	select {
 	case n.installs <- i:
@@ -42,11 +42,11 @@ var (
 func (l *loop) install(i *installation) bool {
 	err := l.installable(i)
 	if err == nil {
-		if own := l.node.last.Load(); own != nil {
+		if own := l.node.lastOwn.Load(); own != nil {
 			i.base.AddLast(own)
 		}
 		m := i.position.Meta(nil)
-		if err = l.node.levels.secure(m.Level); err == nil {
+		if err = l.node.levels.require(m.Level); err == nil {
 			err = i.target.Install(i.base.Append(nil), m.Append(nil), i.proof, nil)
 		}
 	}
@@ -57,7 +57,7 @@ func (l *loop) install(i *installation) bool {
 // installable returns nil if the checkpoint is still useful, and otherwise the reason why not.
 func (l *loop) installable(i *installation) error {
 	switch {
-	case !l.node.lostIn(l.driver.State(), l.driver.Engine().Pending()):
+	case !l.node.lostInState(l.driver.State(), l.driver.Engine().Pending()):
 		return errFound
 	case i.position.Round < l.driver.Engine().Pending():
 		return errBackwards

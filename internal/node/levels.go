@@ -22,45 +22,45 @@ const (
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.
 	answerWithin = 5 * time.Second
-	// turnEvery staggers the members, in ns: each waits this much longer than the one in the slot before it until it raises the
+	// raiseStagger staggers the members, in ns: each waits this much longer than the one in the slot before it until it raises the
 	// level.
-	turnEvery = int64(15 * time.Second)
-	// settled is how long after the start the log first names the members that hold the level back, in ns.
-	settled = int64(15 * time.Second)
+	raiseStagger = int64(15 * time.Second)
+	// startupGrace is how long after the start the log first names the members that hold the level back, in ns.
+	startupGrace = int64(15 * time.Second)
 )
 
 // levels raises the cluster to the highest machine level that all members support (package level).
 //
 // Concurrency: safe for use by many goroutines.
 type levels struct {
-	node *Node
-	held bool // this node is configured to keep the level from being raised
-	youth
+	node      *Node
+	holdsBack bool // this node is configured to keep the level from being raised
+	newCluster
 
 	begun int64
 
-	promise promise
+	promise promiseState
 
-	mu     sync.Mutex       // taken after promise.mu
-	roster *level.Roster    // guarded by mu
-	clocks []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
-	told   string           // the last log line about the next level; guarded by mu
-	lacks  []int            // the slots that gave no promise in the last attempt; guarded by mu
+	mu         sync.Mutex       // taken after promise.mu
+	tracker    *level.Roster    // guarded by mu
+	clocks     []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
+	lastLogged string           // the last log line about the next level; guarded by mu
+	unpromised []int            // the slots that gave no promise in the last attempt; guarded by mu
 }
 
 func newLevels(n *Node) *levels {
 	v := &levels{
-		node: n, held: n.cfg.RiseAfter == 0, promise: promise{kept: level.First}, clocks: make([]*time.Duration, len(n.cfg.Keys)),
+		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First}, clocks: make([]*time.Duration, len(n.cfg.Keys)),
 	}
 	speaks := uint64(level.Highest)
-	if v.held {
+	if v.holdsBack {
 		speaks = n.Level()
 	}
 	delay := n.cfg.RiseAfter
-	if v.young = !v.held && n.found.Empty; v.young {
+	if v.startedEmpty = !v.holdsBack && n.recovered.Empty; v.startedEmpty {
 		delay = 0
 	}
-	v.roster = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), speaks, delay)
+	v.tracker = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), speaks, delay)
 	return v
 }
 
@@ -69,7 +69,7 @@ func newLevels(n *Node) *levels {
 func (v *levels) run(ctx context.Context) error {
 	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Index.Load()
 	every := askEvery
-	if !v.held {
+	if !v.holdsBack {
 		every = min(askEvery, max(askSoonest, v.node.cfg.RiseAfter/4))
 	}
 	for timer := time.NewTimer(0); ; timer.Reset(v.pause(every)) {
@@ -79,14 +79,14 @@ func (v *levels) run(ctx context.Context) error {
 			return nil
 		case <-timer.C:
 		}
-		if err := v.meet(ctx); err != nil {
+		if err := v.pollPeers(ctx); err != nil {
 			return err
 		}
-		v.node.clocks.compare(v.others(), v.node.quorum, v.node.cfg.Logger)
-		v.release()
-		v.tell()
+		v.node.clocks.compare(v.clockOffsets(), v.node.quorum, v.node.cfg.Logger)
+		v.releaseExpired()
+		v.logProgress()
 		if next, ok := v.due(); ok {
-			v.carry(ctx, next)
+			v.proposeRise(ctx, next)
 		}
 	}
 }
@@ -118,14 +118,14 @@ func (v *levels) askAll(ctx context.Context) error {
 
 // ask asks a peer, and reports whether it is at a level that this program does not support.
 func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
-	s, err := v.node.askLevel(ctx, peer)
+	s, err := v.node.requestLevel(ctx, peer)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err != nil {
 		v.clocks[peer] = nil
 		return false // the peer's earlier answer expires by itself
 	}
-	v.roster.Hear(peer, s.Speaker, v.node.cfg.Now())
+	v.tracker.Hear(peer, s.Speaker, v.node.cfg.Now())
 	v.clocks[peer] = s.clock
 	return s.level > level.Highest
 }
@@ -135,35 +135,35 @@ func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
 func (v *levels) due() (next uint64, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
-	next, at := v.roster.Next(now)
+	next, at := v.tracker.Next(now)
 	v.mu.Unlock()
-	p := v.node.picture.Load()
+	p := v.node.driverStatus.Load()
 	able := p != nil && p.State == driver.Active && v.node.Quorum()
-	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*turnEvery
+	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*raiseStagger
 }
 
-// carry collects the level promises of all members and submits them. If a promise is missing, run tries again later.
-func (v *levels) carry(ctx context.Context, next uint64) {
+// proposeRise collects the level promises of all members and submits them. If a promise is missing, run tries again later.
+func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	if !v.freshen(ctx) {
+	if !v.advanceTime(ctx) {
 		return
 	}
 	now := v.node.applied.Time.Load()
 	words := make([]*event.Word, len(v.node.peers))
 	var all sync.WaitGroup
 	for member := range words {
-		all.Go(func() { words[member] = v.wordOf(ctx, member, next, now) })
+		all.Go(func() { words[member] = v.promiseOf(ctx, member, next, now) })
 	}
 	all.Wait()
 	var lacks []int
 	if rise := newRise(next, words); rise != nil {
 		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
 	} else {
-		lacks = missing(words)
+		lacks = withoutPromise(words)
 	}
 	v.mu.Lock()
-	v.lacks = lacks
+	v.unpromised = lacks
 	v.mu.Unlock()
 }
 
@@ -181,8 +181,8 @@ func newRise(next uint64, words []*event.Word) *replica.Rise {
 	return rise
 }
 
-// missing returns the members that did not promise.
-func missing(words []*event.Word) (members []int) {
+// withoutPromise returns the members that did not promise.
+func withoutPromise(words []*event.Word) (members []int) {
 	for member, w := range words {
 		if w == nil {
 			members = append(members, member)
@@ -191,31 +191,31 @@ func missing(words []*event.Word) (members []int) {
 	return members
 }
 
-// wordOf returns a member's promise, or nil.
-func (v *levels) wordOf(ctx context.Context, member int, next uint64, now int64) *event.Word {
+// promiseOf returns a member's promise, or nil.
+func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int64) *event.Word {
 	var w *event.Word
 	var err error
 	if member == v.node.cfg.Self {
-		w, err = v.give(ctx, next, now)
+		w, err = v.signPromise(ctx, next, now)
 	} else {
-		w, err = v.node.askWord(ctx, member, next, now)
+		w, err = v.node.requestPromise(ctx, member, next, now)
 	}
 	if err != nil {
-		v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.named(member), zap.Error(err))
+		v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
 		return nil
 	}
 	return w
 }
 
-// freshen has a transaction ordered. Promises contain the consensus time, which stands still in an idle cluster.
-func (v *levels) freshen(ctx context.Context) bool {
+// advanceTime has a transaction ordered. Promises contain the consensus time, which stands still in an idle cluster.
+func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
-		v.node.nudge()
+		v.node.submitTick()
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(nudgeEvery):
+		case <-time.After(tickEvery):
 		}
 	}
 	return true
@@ -225,29 +225,29 @@ func (v *levels) freshen(ctx context.Context) bool {
 func (v *levels) leaveOut(members []int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.roster.LeaveOut(members, v.node.cfg.Now())
+	v.tracker.LeaveOut(members, v.node.cfg.Now())
 }
 
-// tell logs the progress towards the next level whenever it changes.
-func (v *levels) tell() {
+// logProgress logs the progress towards the next level whenever it changes.
+func (v *levels) logProgress() {
 	s := v.status()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	words, waits := "", s.WaitsFor
 	switch {
-	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+settled: // they may not have answered yet
-	case s.Held || s.Level >= level.Highest || v.node.outside() != "":
-	case s.Next > s.Level && len(v.lacks) > 0:
-		words, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.lacks)
+	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // they may not have answered yet
+	case s.Held || s.Level >= level.Highest || v.node.whyOutside() != "":
+	case s.Next > s.Level && len(v.unpromised) > 0:
+		words, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)
 	case s.Next > s.Level:
 		words = fmt.Sprintf("all members speak machine level %d; the cluster will rise to it", s.Next)
 	default:
 		words = "the cluster stays at its machine level until all members speak the next"
 	}
-	if words != "" && words != v.told {
+	if words != "" && words != v.lastLogged {
 		v.node.cfg.Logger.Info(words, zap.Uint64("level", s.Level), zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
 	}
-	v.told = words
+	v.lastLogged = words
 }
 
 // LevelStatus describes the state machine's level and the progress towards the next one.
@@ -262,42 +262,42 @@ type LevelStatus struct {
 }
 
 func (v *levels) status() LevelStatus {
-	s := LevelStatus{Level: v.node.Level(), Speaks: level.Highest, Held: v.held}
+	s := LevelStatus{Level: v.node.Level(), Speaks: level.Highest, Held: v.holdsBack}
 	now := v.node.cfg.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if next, at := v.roster.Next(now); next > s.Level {
+	if next, at := v.tracker.Next(now); next > s.Level {
 		s.Next, s.RisesIn = next, time.Duration(max(0, at-now))
 	} else if s.Level < level.Highest {
-		s.WaitsFor = v.node.list.Numbers(v.roster.Silent(s.Level+1, now))
+		s.WaitsFor = v.node.list.Numbers(v.tracker.Silent(s.Level+1, now))
 	}
-	s.Without = v.node.list.Numbers(v.roster.LeftOut(now))
+	s.Without = v.node.list.Numbers(v.tracker.LeftOut(now))
 	return s
 }
 
-// clock returns how far a member's clock is ahead of this node's, nil if unknown.
-func (v *levels) clock(member int) *time.Duration {
+// clockOffset returns how far a member's clock is ahead of this node's, nil if unknown.
+func (v *levels) clockOffset(member int) *time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.clocks[member]
 }
 
-// speaks returns the highest machine level that a member's program supports, or 0 if that is unknown.
-func (v *levels) speaks(member int) uint64 {
+// supported returns the highest machine level that a member's program supports, or 0 if that is unknown.
+func (v *levels) supported(member int) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.roster.Speaks(member, v.node.cfg.Now())
+	return v.tracker.Speaks(member, v.node.cfg.Now())
 }
 
-// others returns, by slot, how far each member's clock is ahead of this node's.
-func (v *levels) others() []*time.Duration {
+// clockOffsets returns, by slot, how far each member's clock is ahead of this node's.
+func (v *levels) clockOffsets() []*time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Clone(v.clocks)
 }
 
 // Level returns the level of the state machine.
-func (b *boot) Level() uint64 { return b.level.Load() }
+func (b *shared) Level() uint64 { return b.level.Load() }
 
 // LeaveOut records for an hour that the operator agrees to raise the level without these members. It has an effect once the
 // operators of a supermajority of nodes have done the same.

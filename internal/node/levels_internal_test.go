@@ -39,8 +39,8 @@ func (f *versionFile) SetLevel(level uint64) error {
 // promising returns a lone node that may give its word.
 func promising(t *testing.T, disk Disk, log *zap.Logger) *Node {
 	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk, cfg.RiseAfter, cfg.Logger = disk, 1, log })
-	n.picture.Store(&driver.Status{State: driver.Active})
-	n.levels.roster.Next(n.cfg.Now() - 1)
+	n.driverStatus.Store(&driver.Status{State: driver.Active})
+	n.levels.tracker.Next(n.cfg.Now() - 1)
 	return n
 }
 
@@ -50,7 +50,7 @@ func TestSlowDiskHidesNoStatus(t *testing.T) {
 	n := promising(t, &versionFile{hook: func(uint64) error { close(hung); <-release; return nil }}, nil)
 	given := make(chan error)
 	go func() {
-		_, err := n.levels.give(context.Background(), 2, 0)
+		_, err := n.levels.signPromise(context.Background(), 2, 0)
 		given <- err
 	}()
 	<-hung
@@ -74,7 +74,7 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 	disk := &versionFile{hook: func(uint64) error { return errors.New("/data/VERSION: no space") }}
 	n := promising(t, disk, zap.New(core))
 	for range 3 {
-		if w, err := n.levels.give(context.Background(), 2, 0); w != nil || err == nil || strings.Contains(err.Error(), "/data") {
+		if w, err := n.levels.signPromise(context.Background(), 2, 0); w != nil || err == nil || strings.Contains(err.Error(), "/data") {
 			t.Errorf("gives %v, %v", w, err)
 		}
 	}
@@ -82,7 +82,7 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 		t.Errorf("%d lines in the log", logs.Len())
 	}
 	disk.hook = nil
-	if _, err := n.levels.give(context.Background(), 2, 0); err != nil {
+	if _, err := n.levels.signPromise(context.Background(), 2, 0); err != nil {
 		t.Error(err)
 	}
 }
@@ -92,13 +92,13 @@ func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
 	n.applied.Time.Store(1)
-	if _, err := n.levels.give(context.Background(), 2, 0); err != nil {
+	if _, err := n.levels.signPromise(context.Background(), 2, 0); err != nil {
 		t.Fatal(err)
 	}
 	disk.hook = func(uint64) error { n.level.Store(2); return nil }
 	n.applied.Time.Store(2 + level.Lifetime)
-	n.levels.release()
-	if err := n.levels.secure(2); err != nil || !slices.Equal(disk.levels, []uint64{2, 1, 2}) {
+	n.levels.releaseExpired()
+	if err := n.levels.require(2); err != nil || !slices.Equal(disk.levels, []uint64{2, 1, 2}) {
 		t.Errorf("levels written: %v, %v", disk.levels, err)
 	}
 }
@@ -109,8 +109,8 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
 	n.applied.Time.Store(1)
-	n.levels.opened(2)
-	n.levels.release()
+	n.levels.noteRequired(2)
+	n.levels.releaseExpired()
 	lost := 10 * level.Lifetime
 	for _, c := range []struct {
 		reached int64
@@ -118,7 +118,7 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 	}{{lost, false}, {lost + level.Lifetime, false}, {lost + level.Lifetime + 1, true}} {
 		n.applied.Time.Store(c.reached)
 		n.applied.Index.Add(1)
-		if n.levels.release(); len(disk.levels) > 0 != c.opened {
+		if n.levels.releaseExpired(); len(disk.levels) > 0 != c.opened {
 			t.Errorf("at %v after the start levels %v are written", time.Duration(c.reached), disk.levels)
 		}
 	}
@@ -130,11 +130,11 @@ func TestFewWordsAreVerified(t *testing.T) {
 	words := map[int64]*event.Word{}
 	for at := int64(1); at <= level.Lifetime; at += level.Lifetime / 1000 {
 		n.applied.Time.Store(at)
-		w, err := n.levels.give(context.Background(), 2, 0)
+		w, err := n.levels.signPromise(context.Background(), 2, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if words[w.Time] = w; !n.signed(w) {
+		if words[w.Time] = w; !n.verifyPromise(w) {
 			t.Fatal("its own word is not genuine")
 		}
 	}
@@ -145,7 +145,7 @@ func TestFewWordsAreVerified(t *testing.T) {
 	for _, w := range words {
 		forged := *w
 		forged.Time++
-		if !n.signed(w) || n.signed(&forged) {
+		if !n.verifyPromise(w) || n.verifyPromise(&forged) {
 			t.Error("a genuine word is verified again, or a forged one counts")
 		}
 	}
@@ -157,7 +157,7 @@ func TestStartIsNoRise(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		n := promising(t, &versionFile{}, zap.New(core))
 		n.restored.Store(running)
-		n.rose(2)
+		n.setLevel(2)
 		if said := logs.FilterMessage("machine level raised").Len() > 0; said != running || n.Level() != 2 {
 			t.Errorf("running %t: says %t", running, said)
 		}

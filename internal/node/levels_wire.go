@@ -17,24 +17,24 @@ import (
 // Requests about machine levels; docs/wire.md describes them. The first release refuses them, so a peer that does supports only
 // the first level.
 
-// maxTalk bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
-const maxTalk = 4 << 10
+// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
+const maxLevelAnswer = 4 << 10
 
 // longestDelay bounds how long a peer can postpone its promise with one answer.
 const longestDelay = 365 * 24 * time.Hour
 
-// speaker is a peer's answer about its machine levels and its clock.
-type speaker struct {
+// levelAnswer is a peer's answer about its machine levels and its clock.
+type levelAnswer struct {
 	level.Speaker
 	level uint64         // the level of the peer's state machine
 	clock *time.Duration // how far its system clock is ahead of this node's; nil: unknown
 }
 
-// appendSelf appends this node's answer to an askLevel request.
-func (v *levels) appendSelf(dst []byte) []byte {
+// appendAnswer appends this node's answer to an requestLevel request.
+func (v *levels) appendAnswer(dst []byte) []byte {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
-	self := v.roster.Self(now)
+	self := v.tracker.Self(now)
 	v.mu.Unlock()
 	for _, x := range []uint64{
 		v.node.Level(), self.Speaks, self.Next, uint64(self.In), uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
@@ -47,9 +47,9 @@ func (v *levels) appendSelf(dst []byte) []byte {
 	return dst
 }
 
-// decodeSpeaker decodes the answer to an askLevel request, with the peer's clock. It ignores extra bytes, which later programs may
+// decodeLevelAnswer decodes the answer to an requestLevel request, with the peer's clock. It ignores extra bytes, which later programs may
 // append.
-func decodeSpeaker(b []byte, members int) (s speaker, clock int64, err error) {
+func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
 	in := bytes.NewReader(b)
 	next := func() uint64 {
 		x, readErr := binary.ReadUvarint(in)
@@ -63,7 +63,7 @@ func decodeSpeaker(b []byte, members int) (s speaker, clock int64, err error) {
 	for count := next(); count > 0 && err == nil; count-- {
 		member := next()
 		if member >= uint64(members) || len(s.Without) == members {
-			return speaker{}, 0, codec.ErrMalformed
+			return levelAnswer{}, 0, codec.ErrMalformed
 		}
 		s.Without = append(s.Without, int(member))
 	}
@@ -76,44 +76,44 @@ type refusal interface {
 	Refusal() string
 }
 
-// unknown reports whether the error means that the peer's program does not support the request.
-func unknown(err error) bool {
+// unsupported reports whether the error means that the peer's program does not support the request.
+func unsupported(err error) bool {
 	refused, ok := errors.AsType[refusal](err)
 	return ok && refused.Refusal() == codec.ErrMalformed.Error()
 }
 
-// askLevel asks a peer which levels it supports.
-func (n *Node) askLevel(ctx context.Context, peer int) (speaker, error) {
+// requestLevel asks a peer which levels it supports.
+func (n *Node) requestLevel(ctx context.Context, peer int) (levelAnswer, error) {
 	asked := n.cfg.Clock.Wall()
-	b, err := n.talk(ctx, peer, []byte{askLevel}, maxTalk)
-	if unknown(err) {
-		return speaker{Speaker: level.Speaker{Speaks: level.First}, level: level.First}, nil
+	b, err := n.requestShort(ctx, peer, []byte{askLevel}, maxLevelAnswer)
+	if unsupported(err) {
+		return levelAnswer{Speaker: level.Speaker{Speaks: level.First}, level: level.First}, nil
 	}
 	if err != nil {
-		return speaker{}, err
+		return levelAnswer{}, err
 	}
-	s, clock, err := decodeSpeaker(b, len(n.peers))
+	s, clock, err := decodeLevelAnswer(b, len(n.peers))
 	ahead := time.Duration(clock - asked - (n.cfg.Clock.Wall()-asked)/2)
 	s.clock = &ahead
 	return s, err
 }
 
-// askWord asks a peer for its level promise. The peer answers once it has reached the consensus time now.
-func (n *Node) askWord(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
-	request := binary.AppendUvarint(binary.AppendUvarint([]byte{askWord}, next), uint64(now))
-	b, err := n.talk(ctx, peer, request, maxTalk)
+// requestPromise asks a peer for its level promise. The peer answers once it has reached the consensus time now.
+func (n *Node) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
+	request := binary.AppendUvarint(binary.AppendUvarint([]byte{askPromise}, next), uint64(now))
+	b, err := n.requestShort(ctx, peer, request, maxLevelAnswer)
 	if err != nil {
 		return nil, err
 	}
 	w, _, err := event.DecodeWord(b)
-	if err == nil && (w.Creator != peer || w.Level != next || !n.signed(&w)) {
+	if err == nil && (w.Creator != peer || w.Level != next || !n.verifyPromise(&w)) {
 		err = fmt.Errorf("%w: no word of member %d", codec.ErrMalformed, peer)
 	}
 	return &w, err
 }
 
-// talk sends a peer a request and returns the answer, of at most limit bytes.
-func (n *Node) talk(ctx context.Context, peer int, request []byte, limit int64) ([]byte, error) {
+// requestShort sends a peer a request and returns the answer, of at most limit bytes.
+func (n *Node) requestShort(ctx context.Context, peer int, request []byte, limit int64) ([]byte, error) {
 	answer, err := n.transport.Request(ctx, peer, request)
 	if err != nil {
 		return nil, err
@@ -122,8 +122,8 @@ func (n *Node) talk(ctx context.Context, peer int, request []byte, limit int64) 
 	return io.ReadAll(io.LimitReader(answer, limit))
 }
 
-// serveWord answers a peer that asks for this node's level promise.
-func (n *Node) serveWord(ctx context.Context, request []byte, answer io.Writer) error {
+// servePromise answers a peer that asks for this node's level promise.
+func (n *Node) servePromise(ctx context.Context, request []byte, answer io.Writer) error {
 	in := bytes.NewReader(request[1:])
 	next, err1 := binary.ReadUvarint(in)
 	now, err2 := binary.ReadUvarint(in)
@@ -132,7 +132,7 @@ func (n *Node) serveWord(ctx context.Context, request []byte, answer io.Writer) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	w, err := n.levels.give(ctx, next, int64(now))
+	w, err := n.levels.signPromise(ctx, next, int64(now))
 	if err != nil {
 		return err
 	}

@@ -21,65 +21,65 @@ var errNotReady = errors.New("this node is not ready for that machine level")
 // low.
 const renewEvery = level.Lifetime / 4
 
-// give returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
+// signPromise returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
 // programs out of the data directory, until the promise expires.
-func (v *levels) give(ctx context.Context, next uint64, now int64) (*event.Word, error) {
+func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.Word, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(nudgeEvery):
+		case <-time.After(tickEvery):
 		}
 	}
 	p := &v.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	without, ready := v.ready(next)
-	if !n.member() || next <= n.Level() || !ready || v.keep(next) != nil {
+	without, ready := v.mayPromise(next)
+	if !n.member() || next <= n.Level() || !ready || v.requireLocked(next) != nil {
 		return nil, errNotReady
 	}
 	at := n.applied.Time.Load()
-	if w := p.word; w != nil && w.Level == next && at-w.Time < renewEvery && slices.Equal(w.Without, without) {
+	if w := p.latest; w != nil && w.Level == next && at-w.Time < renewEvery && slices.Equal(w.Without, without) {
 		return w, nil
 	}
 	w := &event.Word{Creator: n.cfg.Self, Level: next, Time: at, Without: without}
 	if err := w.Sign(n.cfg.Key, n.domain); err != nil {
 		return nil, err
 	}
-	p.given, p.word = at, w
+	p.given, p.latest = at, w
 	return w, nil
 }
 
-// ready reports whether this node may promise to move to the level, and which members it agrees to leave out.
-func (v *levels) ready(next uint64) (without []int, ok bool) {
+// mayPromise reports whether this node may promise to move to the level, and which members it agrees to leave out.
+func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.roster.Self(now).Without, v.roster.Give(next, now)
+	return v.tracker.Self(now).Without, v.tracker.Give(next, now)
 }
 
-// promise is what this node has promised. It has its own lock, which is held while the disk is written.
-type promise struct {
-	mu     sync.Mutex
-	kept   uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
-	word   *event.Word // the latest promise since the start; guarded by mu
-	given  int64       // consensus time of the latest promise; 0: unknown; guarded by mu
-	failed bool        // it has been logged that the data directory cannot be written; guarded by mu
-	since  uint64      // the applied index at the start; set before anybody reads it
+// promiseState is what this node has promised. It has its own lock, which is held while the disk is written.
+type promiseState struct {
+	mu       sync.Mutex
+	required uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
+	latest   *event.Word // the latest promise since the start; guarded by mu
+	given    int64       // consensus time of the latest promise; 0: unknown; guarded by mu
+	failed   bool        // it has been logged that the data directory cannot be written; guarded by mu
+	since    uint64      // the applied index at the start; set before anybody reads it
 }
 
-// keep locks programs out of the data directory that do not support the level. The caller holds promise.mu.
-func (v *levels) keep(least uint64) error {
-	if v.promise.kept >= least {
+// requireLocked locks programs out of the data directory that do not support the level. The caller holds promise.mu.
+func (v *levels) requireLocked(least uint64) error {
+	if v.promise.required >= least {
 		return nil
 	}
-	return v.write(least)
+	return v.storeRequired(least)
 }
 
-// write stores the level that a program must support to open the data directory. It logs only the first of several failures in a
+// storeRequired stores the level that a program must support to open the data directory. It logs only the first of several failures in a
 // row. The caller holds promise.mu.
-func (v *levels) write(least uint64) error {
+func (v *levels) storeRequired(least uint64) error {
 	p := &v.promise
 	if v.node.cfg.Disk != nil {
 		err := v.node.cfg.Disk.SetLevel(least)
@@ -91,19 +91,19 @@ func (v *levels) write(least uint64) error {
 			return err
 		}
 	}
-	p.kept = least
+	p.required = least
 	return nil
 }
 
-// release lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
+// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
 // a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
 // first new transaction. If consensus time stands still, a tick is submitted to advance it.
-func (v *levels) release() {
+func (v *levels) releaseExpired() {
 	n, p := v.node, &v.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	is := n.Level()
-	if p.kept <= is || !n.Quorum() {
+	if p.required <= is || !n.Quorum() {
 		return
 	}
 	now := n.applied.Time.Load()
@@ -111,39 +111,39 @@ func (v *levels) release() {
 		p.given = now
 	}
 	if p.given == 0 || now <= p.given+level.Lifetime {
-		n.nudge()
+		n.submitTick()
 		return
 	}
-	_ = v.write(is) // a failure is retried
+	_ = v.storeRequired(is) // a failure is retried
 }
 
-// opened records the level that the data directory already requires of programs.
-func (v *levels) opened(least uint64) {
+// noteRequired records the level that the data directory already requires of programs.
+func (v *levels) noteRequired(least uint64) {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
-	v.promise.kept = max(v.promise.kept, least)
+	v.promise.required = max(v.promise.required, least)
 }
 
-// secured returns the level that the data directory requires of programs.
-func (v *levels) secured() uint64 {
+// required returns the level that the data directory requires of programs.
+func (v *levels) required() uint64 {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
-	return v.promise.kept
+	return v.promise.required
 }
 
-// secure locks programs that do not support the level out of the data directory. It must succeed before anything is written that
+// require locks programs that do not support the level out of the data directory. It must succeed before anything is written that
 // only programs of that level can read.
-func (v *levels) secure(least uint64) error {
+func (v *levels) require(least uint64) error {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
-	return v.keep(least)
+	return v.requireLocked(least)
 }
 
-// signed reports whether a level promise is signed by its creator. The state machine calls it.
-func (n *Node) signed(w *event.Word) bool { return n.verifier.Word(w, n.domain) }
+// verifyPromise reports whether a level promise is signed by its creator. The state machine calls it.
+func (n *Node) verifyPromise(w *event.Word) bool { return n.verifier.Word(w, n.domain) }
 
-// rose records the level of the state machine. The applier calls it after a start and after each batch.
-func (n *Node) rose(to uint64) {
+// setLevel records the level of the state machine. The applier calls it after a start and after each batch.
+func (n *Node) setLevel(to uint64) {
 	if n.level.Swap(to) == to {
 		return
 	}
@@ -153,9 +153,9 @@ func (n *Node) rose(to uint64) {
 	if to >= level.Queues {
 		n.pool.Split()
 	}
-	_ = n.levels.secure(to) // on failure, the next checkpoint tries again
+	_ = n.levels.require(to) // on failure, the next checkpoint tries again
 	n.levels.mu.Lock()
-	n.levels.roster.Speak(to)
+	n.levels.tracker.Speak(to)
 	n.levels.mu.Unlock()
 	if n.cfg.Risen != nil {
 		n.cfg.Risen(to)

@@ -13,54 +13,54 @@ import (
 // usual delay.
 
 const (
-	// youthLasts is how long a node of a newly founded cluster waits for the level to be raised, in ns.
-	youthLasts = int64(5 * time.Second)
-	// youthConnects is how much of that time the node waits for members that are not connected yet.
-	youthConnects = int64(2 * time.Second)
-	// youthAsks is how often the node asks its peers for their levels meanwhile.
-	youthAsks = 100 * time.Millisecond
+	// newClusterWait is how long a node of a newly founded cluster waits for the level to be raised, in ns.
+	newClusterWait = int64(5 * time.Second)
+	// newClusterConnectWait is how much of that time the node waits for members that are not connected yet.
+	newClusterConnectWait = int64(2 * time.Second)
+	// newClusterAskEvery is how often the node asks its peers for their levels meanwhile.
+	newClusterAskEvery = 100 * time.Millisecond
 )
 
-// youth tracks whether the cluster may be new.
-type youth struct {
-	young bool         // nothing was stored when the node started
-	met   atomic.Int64 // when the node first asked its peers after the cluster was founded; 0: not yet
-	whole atomic.Bool  // the node has asked its peers while all were connected
+// newCluster tracks whether the cluster may be new.
+type newCluster struct {
+	startedEmpty bool         // nothing was stored when the node started
+	firstAsked   atomic.Int64 // when the node first asked its peers after the cluster was founded; 0: not yet
+	askedAll     atomic.Bool  // the node has asked its peers while all were connected
 }
 
-// meet asks all peers for their levels. For a new cluster it also records whether all were connected when the asking began.
-func (v *levels) meet(ctx context.Context) error {
-	p := v.node.picture.Load()
+// pollPeers asks all peers for their levels. For a new cluster it also records whether all were connected when the asking began.
+func (v *levels) pollPeers(ctx context.Context) error {
+	p := v.node.driverStatus.Load()
 	whole := int(v.node.connected.Load())+1 >= len(v.node.peers)
 	founded := whole || p != nil && !p.Founding && v.node.Quorum()
 	err := v.askAll(ctx)
-	if v.young && founded {
-		v.whole.CompareAndSwap(false, whole)
-		v.met.CompareAndSwap(0, v.node.cfg.Now())
+	if v.startedEmpty && founded {
+		v.askedAll.CompareAndSwap(false, whole)
+		v.firstAsked.CompareAndSwap(0, v.node.cfg.Now())
 	}
 	return err
 }
 
 // rising reports whether the level of a new cluster is about to be raised.
 func (v *levels) rising() bool {
-	if !v.young || v.node.Level() >= level.Highest {
+	if !v.startedEmpty || v.node.Level() >= level.Highest {
 		return false
 	}
-	met, now := v.met.Load(), v.node.cfg.Now()
-	if met == 0 || now >= met+youthLasts {
+	met, now := v.firstAsked.Load(), v.node.cfg.Now()
+	if met == 0 || now >= met+newClusterWait {
 		return met == 0
 	}
-	awaited := !v.whole.Load() && now < met+youthConnects
+	awaited := !v.askedAll.Load() && now < met+newClusterConnectWait
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next, _ := v.roster.Next(now)
+	next, _ := v.tracker.Next(now)
 	return next > v.node.Level() || awaited
 }
 
 // pause returns the time until the peers are asked again: the usual pause, or less in a new cluster.
 func (v *levels) pause(otherwise time.Duration) time.Duration {
 	if v.rising() {
-		return min(otherwise, youthAsks)
+		return min(otherwise, newClusterAskEvery)
 	}
 	return otherwise
 }

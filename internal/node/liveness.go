@@ -12,7 +12,7 @@ import (
 // Applied implements liveness.Node. A node does not count as taking part if its oldest transaction was in an event that went stale:
 // it follows the stream, but its own events do not reach the others in time.
 func (h *Host) Applied() (index uint64, ok bool) {
-	p := h.Node().picture.Load()
+	p := h.Node().driverStatus.Load()
 	oldest, waits := h.pool.Oldest()
 	return h.Index(), p != nil && p.Err == nil && takesPart(p.State) && (!waits || h.staleNumber.Load() != oldest+1)
 }
@@ -23,7 +23,7 @@ func (h *Host) Waits() time.Duration {
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
 		return 0 // a probe does not count, or the members of a slow cluster would answer each other's probes for ever
 	}
-	return time.Duration(h.Node().waits())
+	return time.Duration(h.Node().oldestWait())
 }
 
 // Probe implements liveness.Node.
@@ -37,7 +37,7 @@ func (h *Host) Probe() {
 // Reaches implements liveness.Node.
 func (h *Host) Reaches(member int) bool {
 	n := h.Node()
-	p, place := n.picture.Load(), n.list.Place(member)
+	p, place := n.driverStatus.Load(), n.list.Place(member)
 	return p != nil && place >= 0 && p.Peers[place].Connected
 }
 
@@ -45,7 +45,7 @@ func (h *Host) Reaches(member int) bool {
 func (h *Host) Quorum() bool { return h.Node().Quorum() }
 
 // Judge implements liveness.Node. The loop suspects the unresponsive peers.
-func (b *boot) Judge(v *liveness.Verdict) {
+func (b *shared) Judge(v *liveness.Verdict) {
 	if last := b.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
 		b.wake()
 	}
@@ -55,7 +55,7 @@ func (b *boot) Judge(v *liveness.Verdict) {
 // cannot write its log refuses network clients at once, without waiting for the liveness verdict, so that they try its peers.
 func (h *Host) Admits(embedded bool) bool {
 	n := h.Node()
-	return h.verdict.Load().Serves(embedded) && (embedded || n.disk.Load() == nil || len(n.peers) == 1)
+	return h.verdict.Load().Serves(embedded) && (embedded || n.diskErr.Load() == nil || len(n.peers) == 1)
 }
 
 // unresponsive reports whether the peer in that slot does not keep up.

@@ -17,44 +17,44 @@ import (
 // loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then handles the
 // driver's output: it logs events, sends them, and puts decided rounds into the applier's backlog.
 type loop struct {
-	node      *Node
-	transport Transport
-	driver    *driver.Driver
-	timer     *time.Timer
-	due       int64    // when the timer fires; 0: it is not set
-	newest    uint64   // sequence number of the newest own event
-	ticked    int64    // when the last replica.Tick was submitted
-	absences  absences // how long peers have been unreachable
-	spared    []int64  // by slot: until when the member is not suspected for being unresponsive
-	founding  foundingLog
-	flown     uint64         // the value of newest when the pool last resubmitted its transactions
-	records   []store.Record // reused buffer for the events being written
-	logged    int            // bytes written since the last checkpoint
-	segment   uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
-	settled   bool           // the log was synced after recovery began to seal a state
-	stuck     bool           // the events in the driver's Ready cannot be written
-	silent    bool           // messages were dropped while the node was mute
-	orphans   bool           // the state machine has connections from before this node's restart, or of members that left
-	failed    bool           // it has been logged that ordering has stopped
-	doubled   bool           // it has been logged that another process uses this node's key
-	memory    driver.Memory  // the driver's Memory in the last published status
-	ready     bool           // the driver's Ready in the last published status
+	node          *Node
+	transport     Transport
+	driver        *driver.Driver
+	timer         *time.Timer
+	due           int64    // when the timer fires; 0: it is not set
+	newest        uint64   // sequence number of the newest own event
+	ticked        int64    // when the last replica.Tick was submitted
+	absences      absences // how long peers have been unreachable
+	sparedUntil   []int64  // by slot: until when the member is not suspected for being unresponsive
+	founding      foundingLog
+	resubmittedAt uint64         // the value of newest when the pool last resubmitted its transactions
+	records       []store.Record // reused buffer for the events being written
+	logged        int            // bytes written since the last checkpoint
+	segment       uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
+	syncedForSeal bool           // the log was synced after recovery began to seal a state
+	stuck         bool           // the events in the driver's Ready cannot be written
+	silent        bool           // messages were dropped while the node was mute
+	orphans       bool           // the state machine has connections from before this node's restart, or of members that left
+	failed        bool           // it has been logged that ordering has stopped
+	doubled       bool           // it has been logged that another process uses this node's key
+	memory        driver.Memory  // the driver's Memory in the last published status
+	ready         bool           // the driver's Ready in the last published status
 
-	checkpointed int64  // when the last checkpoint was asked for
-	watched      int64  // when watchCrowding last ran
-	joined       bool   // a peer connected in this iteration
-	doubt        bool   // a peer connected or disconnected since the last proof was submitted
-	few          bool   // in the last iteration, too few peers reported that they take part
-	lost         bool   // the last log line said that the node is lost
-	quorum       bool   // the last log line said that there is a quorum
-	forked       []bool // by slot: a fork of this member was logged
+	checkpointed    int64  // when the last checkpoint was asked for
+	crowdingChecked int64  // when watchCrowding last ran
+	joined          bool   // a peer connected in this iteration
+	peersChanged    bool   // a peer connected or disconnected since the last proof was submitted
+	tooFewActive    bool   // in the last iteration, too few peers reported that they take part
+	lost            bool   // the last log line said that the node is lost
+	quorum          bool   // the last log line said that there is a quorum
+	forked          []bool // by slot: a fork of this member was logged
 }
 
 func newLoop(n *Node, t Transport) *loop {
 	l := &loop{node: n, transport: t, timer: time.NewTimer(time.Hour), forked: make([]bool, len(n.peers))}
 	l.timer.Stop()
 	l.absences = absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, len(n.cfg.Keys))}
-	l.spared = make([]int64, len(n.cfg.Keys))
+	l.sparedUntil = make([]int64, len(n.cfg.Keys))
 	l.driver = driver.New(l.config())
 	return l
 }
@@ -67,9 +67,9 @@ func (l *loop) config() driver.Config {
 		Domain:  n.domain,
 		Epoch:   n.epoch,
 		Source:  source{n},
-		Unsure:  n.found.Unsure,
+		Unsure:  n.recovered.Unsure,
 
-		Forgotten: n.notes.Forgotten || n.past() != "",
+		Forgotten: n.notes.Forgotten || n.lostDataPath() != "",
 		Durable:   n.cfg.Disk != nil,
 		Sign:      n.sign,
 		Coin:      coin,
@@ -98,14 +98,14 @@ func coin() byte {
 
 func (l *loop) run(ctx context.Context) error {
 	defer l.timer.Stop()
-	if err := l.pace(); err != nil {
+	if err := l.calibratePace(); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
 		if !l.stuck {
-			l.hear()
+			l.readInputs()
 		}
-		l.act()
+		l.handleReady()
 		if l.sleep(ctx) {
 			return ErrInstalled
 		}
@@ -113,24 +113,24 @@ func (l *loop) run(ctx context.Context) error {
 	return nil
 }
 
-// hear gives the driver all input since the last iteration.
-func (l *loop) hear() {
+// readInputs gives the driver all input since the last iteration.
+func (l *loop) readInputs() {
 	now := l.node.cfg.Now()
 	l.tick(now)
-	l.announce()
-	l.speak(now)
-	l.makeUp(now)
-	l.askDouble()
+	l.endOrphans()
+	l.resyncAfterMute(now)
+	l.resendDropped(now)
+	l.checkKeyInUse()
 	l.dropPurged()
-	l.hold()
+	l.updateHold()
 	l.watchCrowding(now)
-	if l.node.assembly.Founded() {
+	if l.node.recovery.Founded() {
 		l.driver.Found(now)
 	}
 	if l.node.backlog.Bytes() < applier.HardBacklog {
 		for peer, box := range l.node.peers {
 			for range len(box.mail) {
-				l.open(peer, <-box.mail, now)
+				l.handleMail(peer, <-box.mail, now)
 			}
 		}
 	}
@@ -142,48 +142,48 @@ func (l *loop) hear() {
 	}
 }
 
-// hold keeps the driver from making events until it knows which of its own the disk has lost, and while recovery forbids it.
-func (l *loop) hold() {
+// updateHold keeps the driver from making events until it knows which of its own the disk has lost, and while recovery forbids it.
+func (l *loop) updateHold() {
 	if l.node.cfg.Disk != nil {
-		p := l.node.picture.Load()
-		l.driver.Hold(p == nil || !p.Ready || l.node.assembly.Forbids(p) || !l.node.member() || l.node.early() || l.node.bare())
+		p := l.node.driverStatus.Load()
+		l.driver.Hold(p == nil || !p.Ready || l.node.recovery.Forbids(p) || !l.node.member() || l.node.listIsOld() || l.node.lacksState())
 	}
 }
 
-// announce submits a tick as soon as the node may make events, if the state machine still has connections from before the node's
+// endOrphans submits a tick as soon as the node may make events, if the state machine still has connections from before the node's
 // restart. The first transaction after a restart ends them.
-func (l *loop) announce() {
-	p := l.node.picture.Load()
+func (l *loop) endOrphans() {
+	p := l.node.driverStatus.Load()
 	if !l.orphans || p == nil || p.State != driver.Active {
 		return
 	}
 	l.orphans = l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) != nil
 }
 
-func (l *loop) open(peer int, m mail, now int64) {
+func (l *loop) handleMail(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
-	case m.message != nil && l.node.bare(): // dropped: the events build on a state that this node does not have
+	case m.message != nil && l.node.lacksState(): // dropped: the events build on a state that this node does not have
 	case m.message != nil:
-		if !box.heard && l.node.list.Number > 1 && l.node.member() { // the peer dropped what was sent before it switched lists
-			box.heard = true
-			l.repeat(peer, now)
+		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() { // the peer dropped what was sent before it switched lists
+			box.gotMessage = true
+			l.resync(peer, now)
 			l.node.links.asks[peer].raise()
 		}
 		l.receive(peer, m, now)
 	case m.connected && !box.connected:
-		box.connected, l.joined, l.doubt = true, true, true
+		box.connected, l.joined, l.peersChanged = true, true, true
 		l.node.connected.Add(1)
 		l.node.links.asks[peer].raise()
 		if l.node.member() {
 			l.driver.Connected(peer, now)
 		}
-		l.node.tellVotes(peer)
-		l.node.assembly.Came(peer)
+		l.node.sendVotes(peer)
+		l.node.recovery.Connected(peer)
 	case !m.connected && box.connected:
-		box.connected, l.doubt = false, true
+		box.connected, l.peersChanged = false, true
 		l.node.connected.Add(-1)
 		l.driver.Disconnected(peer)
-		l.node.assembly.Left(peer)
+		l.node.recovery.Disconnected(peer)
 	}
 }
 
@@ -195,22 +195,22 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	l.node.graph.Seen(m.message.Events...)
 	l.driver.Receive(peer, m.message, now)
 	nowHanded, nowAgain := l.driver.Handed(peer)
-	cost := handCost*int64(nowHanded-handed) + (againCost-handCost)*int64(nowAgain-again)
+	cost := sentCost*int64(nowHanded-handed) + (resentCost-sentCost)*int64(nowAgain-again)
 	cost += verifyCost * int64(min(l.driver.Dropped()-dropped, uint64(m.fresh)))
 	if msg := m.message; len(msg.Events) == 0 || len(msg.Want) > 0 || len(msg.Tips) > 0 || msg.Boot || msg.Answer {
-		cost += min(l.node.cfg.Now()-start, mostAsked)
+		cost += min(l.node.cfg.Now()-start, maxAnswerCost)
 	}
 	l.node.peers[peer].throttle.asked.Add(cost)
 }
 
-// act carries out the driver's output. Events must be on the disk first: while writing fails, the node does nothing else.
-func (l *loop) act() {
+// handleReady carries out the driver's output. Events must be on the disk first: while writing fails, the node does nothing else.
+func (l *loop) handleReady() {
 	r := l.driver.Ready()
-	err := l.conclude()
+	err := l.syncAndVoteEnd()
 	if err == nil {
 		err = l.persist(&r)
 	}
-	l.showDisk(err)
+	l.publishDiskError(err)
 	if l.stuck = err != nil; l.stuck {
 		return
 	}
@@ -219,20 +219,20 @@ func (l *loop) act() {
 	l.node.feed.add(r.Persist)
 	l.node.backlog.Put(applier.Stages(&r, l.segment))
 	l.segment = 0
-	l.again(r.Stale)
+	l.resubmitStale(r.Stale)
 	l.driver.Advance()
-	l.starve()
+	l.reportStarved()
 	for _, peer := range lost {
-		l.repeat(peer, l.node.cfg.Now())
+		l.resync(peer, l.node.cfg.Now())
 	}
-	l.show()
+	l.publishStatus()
 	l.node.trimFeed()
 	l.suspect(l.node.cfg.Now())
 }
 
-// starve tells the pool if the applier has nothing to do. The transactions in flight are then with the peers or wait for a slow
+// reportStarved tells the pool if the applier has nothing to do. The transactions in flight are then with the peers or wait for a slow
 // disk, so the pool may put more into events.
-func (l *loop) starve() {
+func (l *loop) reportStarved() {
 	if l.node.backlog.Bytes() == 0 {
 		l.node.pool.Starved()
 	}
@@ -255,32 +255,32 @@ func (l *loop) send(messages []driver.Send) (lost []int) {
 	return lost
 }
 
-// makeUp resynchronizes the peers for which the transport dropped votes.
-func (l *loop) makeUp(now int64) {
+// resendDropped resynchronizes the peers for which the transport dropped votes.
+func (l *loop) resendDropped(now int64) {
 	for peer, box := range l.node.peers {
 		if box.dropped.Swap(false) && box.connected {
-			l.repeat(peer, now)
+			l.resync(peer, now)
 		}
 	}
 }
 
-// repeat has the driver catch up a peer that may have missed messages, and sends it this node's votes again.
-func (l *loop) repeat(peer int, now int64) {
+// resync has the driver catch up a peer that may have missed messages, and sends it this node's votes again.
+func (l *loop) resync(peer int, now int64) {
 	l.driver.Lost(peer, now)
-	l.node.tellVotes(peer)
+	l.node.sendVotes(peer)
 }
 
-// again puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones until
+// resubmitStale puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones until
 // the stale ones are applied. Events from before the last resubmission do not matter, because their transactions are already in
 // newer events.
-func (l *loop) again(stale []*event.Event) {
+func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.stale.Add(uint64(len(stale)))
-	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.flown {
+	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.resubmittedAt {
 		return
 	}
 	oldest, _ := l.node.pool.Oldest()
 	l.node.staleNumber.Store(oldest + 1)
-	l.node.pool.Again()
-	l.flown = l.newest
+	l.node.pool.Resubmit()
+	l.resubmittedAt = l.newest
 	l.node.wake()
 }

@@ -13,12 +13,12 @@ const mailboxSize = 8
 // mailbox holds a peer's verified messages and the changes of its connection, in order. The peer's goroutines fill it, and the
 // loop empties it.
 type mailbox struct {
-	mail      chan mail
-	connected bool        // owned by the loop
-	heard     bool        // a message of this epoch has arrived; owned by the loop
-	dropped   atomic.Bool // messages to the peer were lost, and the driver has not been told
-	throttle  throttle
-	bad       atomic.Uint64 // count of the peer's events and votes that were refused
+	mail       chan mail
+	connected  bool        // owned by the loop
+	gotMessage bool        // a message of this epoch has arrived; owned by the loop
+	dropped    atomic.Bool // messages to the peer were lost, and the driver has not been told
+	throttle   throttle
+	bad        atomic.Uint64 // count of the peer's events and votes that were refused
 }
 
 // mail is a message from a peer or, if message is nil, the news that the peer connected or disconnected.
@@ -41,11 +41,11 @@ var (
 // while the peer is throttled. A message with a forged event or vote is dropped with an error. While a checkpoint is being fetched,
 // only votes are used. The node keeps references to the message.
 func (n *Node) Message(from int, m *event.Message) error {
-	if err := n.hearVotes(from, m.Votes); err != nil {
+	if err := n.receiveVotes(from, m.Votes); err != nil {
 		return err
 	}
-	waste, fresh := n.waste(m.Events)
-	n.slow(from, waste)
+	waste, fresh := n.wastedCost(m.Events)
+	n.throttlePeer(from, waste)
 	if n.fetching.Load() {
 		return nil
 	}

@@ -33,8 +33,8 @@ func (n *Node) number() int {
 	return n.list.Members[n.cfg.Self].Number
 }
 
-// early reports whether the address book says that the cluster has moved on to a later list than this node's.
-func (n *Node) early() bool {
+// listIsOld reports whether the address book says that the cluster has moved on to a later list than this node's.
+func (n *Node) listIsOld() bool {
 	e := n.cfg.Expected
 	return e != nil && (e.Number > n.list.Number+1 || e.Number > n.list.Number && !n.cfg.Proposed)
 }
@@ -47,19 +47,19 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 // clusterTime returns what the consensus time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
 
-// livePoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
+// currentPoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
 // consensus time stands still in an idle cluster.
-func (n *Node) livePoll() *membership.Poll { return n.poll.Load().At(n.clusterTime()) }
+func (n *Node) currentPoll() *membership.Poll { return n.poll.Load().At(n.clusterTime()) }
 
 // watchPoll publishes the state machine's approvals of the next list. Once a list is decided, it submits ticks, so that the graph
 // reaches its last round.
 func (n *Node) watchPoll(m *replica.Machine) {
 	p := m.Poll()
 	if n.poll.Swap(p) != p {
-		n.change.news.raise()
+		n.switcher.news.raise()
 	}
 	if p.Decided != nil && n.member() {
-		n.nudge()
+		n.submitTick()
 	}
 }
 
@@ -69,8 +69,8 @@ var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxm
 // mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for withdrawing the approval.
 func (n *Node) mayApprove(l *membership.List) error {
 	switch {
-	case n.outside() != "" || !n.Restored():
-		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.outside(), "starting"))
+	case n.whyOutside() != "" || !n.Restored():
+		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.whyOutside(), "starting"))
 	case n.Level() < membership.Level:
 		return ErrLevel
 	case l == nil:
@@ -113,20 +113,20 @@ func (n *Node) decided(l *membership.List) bool {
 }
 
 // listStatus describes the current list of members and the proposals for the next one.
-func (n *Node) listStatus() membership.Status { return n.livePoll().Status(n.list, n.notSwitched()) }
+func (n *Node) listStatus() membership.Status { return n.currentPoll().Status(n.list, n.notSwitched()) }
 
-// outside returns why the list of members keeps this node from taking part, whatever its driver's state, or "".
-func (n *Node) outside() string {
+// whyOutside returns why the list of members keeps this node from taking part, whatever its driver's state, or "".
+func (n *Node) whyOutside() string {
 	switch {
 	case n.left:
 		return fmt.Sprintf("removed by list %d; handing the state over to its members", n.list.Number)
-	case n.early():
+	case n.listIsOld():
 		return fmt.Sprintf("at list %d; waiting for a member of list %d of the address book", n.list.Number, n.cfg.Expected.Number)
 	case n.learner() && n.connected.Load() == 0:
 		return "newcomer; no member lets it in yet, see foxmq members"
 	case n.learner():
 		return "newcomer; following the cluster until its list is decided"
-	case n.bare() && n.list.Number > 1:
+	case n.lacksState() && n.list.Number > 1:
 		return fmt.Sprintf("waiting for a member with the state of list %d", n.list.Number)
 	}
 	return ""

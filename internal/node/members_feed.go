@@ -18,8 +18,8 @@ import (
 const (
 	// feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
 	feedBytes, feedEach = 64 << 20, 2 << 10
-	// remainsKept is how long the feed of the previous graph is kept after a change of members, in ns.
-	remainsKept = int64(time.Minute)
+	// previousFeedKept is how long the feed of the previous graph is kept after a change of members, in ns.
+	previousFeedKept = int64(time.Minute)
 )
 
 // feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: learners, and members
@@ -68,7 +68,7 @@ func (f *feed) forget(round uint64) {
 
 // trimFeed limits the feed to what the driver holds anyway, unless there are learners.
 func (n *Node) trimFeed() {
-	if p := n.picture.Load(); len(n.roster.Load().admitted) == 0 {
+	if p := n.driverStatus.Load(); len(n.peerSet.Load().admitted) == 0 {
 		n.feed.mu.Lock()
 		defer n.feed.mu.Unlock()
 		n.feed.trim(p.KeptBytes + p.Kept*feedEach)
@@ -133,8 +133,8 @@ func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) 
 	if _, err := binary.Decode(request[1:], binary.BigEndian, &r); err != nil {
 		return codec.ErrMalformed
 	}
-	f, pending := n.remains.Load(), uint64(0)
-	if p := n.picture.Load(); r.Epoch == n.epoch && p != nil && !n.bare() {
+	f, pending := n.previousFeed.Load(), uint64(0)
+	if p := n.driverStatus.Load(); r.Epoch == n.epoch && p != nil && !n.lacksState() {
 		f, pending = n.feed, p.Pending
 	} else if r.Epoch+1 != n.epoch || f == nil {
 		return errNothing
@@ -165,8 +165,8 @@ func (n *Node) serveFeed(ctx context.Context, request []byte, answer io.Writer) 
 // readFeed gives the driver the events of a peer's feed, until the feed ends or stalls. It reports whether the peer seems too far
 // ahead for its feed to help.
 func (n *Node) readFeed(ctx context.Context, peer int) (tooFar bool) {
-	p := n.picture.Load()
-	answer, err := n.ask(ctx, peer, &feedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
+	p := n.driverStatus.Load()
+	answer, err := n.requestLong(ctx, peer, &feedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
 	if err != nil {
 		refused, ok := errors.AsType[refusal](err)
 		return ok && refused.Refusal() == errGone.Error()
@@ -174,11 +174,11 @@ func (n *Node) readFeed(ctx context.Context, peer int) (tooFar bool) {
 	defer answer.close()
 	in := bufio.NewReaderSize(answer, 64<<10)
 	target, err := binary.ReadUvarint(in)
-	f := &follower{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}
+	f := &logReader{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}
 	for more := true; more && err == nil; {
 		var events []*event.Event
 		if events, more, err = readPiece(in, n.domain); err == nil {
-			err = f.take(ctx, events)
+			err = f.deliver(ctx, events)
 		}
 	}
 	return err != nil && target > p.Pending && f.pending == p.Pending

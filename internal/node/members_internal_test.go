@@ -37,28 +37,28 @@ func founders(t *testing.T) (*Node, func(without, votes int) []epoch.Link) {
 
 func TestOnlyOneWholeLinkIsFollowed(t *testing.T) {
 	n, link := founders(t)
-	if n.hearLinks(1, link(2, 2)); len(n.links.known()) > 0 {
+	if n.receiveLinks(1, link(2, 2)); len(n.links.known()) > 0 {
 		t.Fatal("two votes of four are a link")
 	}
-	n.hearLinks(1, link(3, 3))
-	n.hearLinks(2, link(3, 4))
-	if n.hearLinks(3, link(2, 2)); len(n.links.known()) != 1 || len(n.fatal) > 0 {
+	n.receiveLinks(1, link(3, 3))
+	n.receiveLinks(2, link(3, 4))
+	if n.receiveLinks(3, link(2, 2)); len(n.links.known()) != 1 || len(n.fatal) > 0 {
 		t.Fatal("the same link with other votes, or half of another, stops the node")
 	}
-	if n.hearLinks(3, link(2, 3)); len(n.fatal) == 0 || !errors.Is(<-n.fatal, ErrTwoLinks) {
+	if n.receiveLinks(3, link(2, 3)); len(n.fatal) == 0 || !errors.Is(<-n.fatal, ErrTwoLinks) {
 		t.Error("a second link does not")
 	}
 }
 
 func TestAnotherEndThanTheLinkIsDivergence(t *testing.T) {
 	n, link := founders(t)
-	n.hearLinks(1, link(3, 3))
+	n.receiveLinks(1, link(3, 3))
 	for without, want := range map[int]error{3: errSwitch, 2: ErrDiverged} {
-		n.change.end.Store(&ending{Change: *link(without, 0)[0].Change})
-		if n.change.synced.Store(false); n.switchDue() != nil {
+		n.switcher.graphEnd.Store(&graphEnd{Change: *link(without, 0)[0].Change})
+		if n.switcher.synced.Store(false); n.switchDue() != nil {
 			t.Error("the node does not wait for its log")
 		}
-		if n.change.synced.Store(true); !errors.Is(n.switchDue(), want) {
+		if n.switcher.synced.Store(true); !errors.Is(n.switchDue(), want) {
 			t.Errorf("got %v, want %v", n.switchDue(), want)
 		}
 	}
@@ -69,12 +69,12 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	before := n.list
 	n.notes.Links, n.epoch = link(1, 3), 1
 	n.init()
-	close(n.seated)
-	r, former := n.roster.Load(), 3
+	close(n.transportSet)
+	r, former := n.peerSet.Load(), 3
 	if r.Peers[former].Number != 1 || r.Dials(former) {
 		t.Fatalf("roster %+v", r)
 	}
-	for _, kind := range []byte{askCheckpoint, askLog, askLevel, askWord, askFeed, askReady, '?'} {
+	for _, kind := range []byte{askCheckpoint, askLog, askLevel, askPromise, askFeed, askReady, '?'} {
 		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNotAllowed) {
 			t.Errorf("request %d: %v", kind, err)
 		}
@@ -114,10 +114,10 @@ func TestFeedIsBounded(t *testing.T) {
 
 // The checkpoint with which the next list begins has the changes of one that the switch has interrupted.
 func TestInterruptedCheckpointIsNotLost(t *testing.T) {
-	c := &checkpointer{jobs: make(chan job, 1)}
-	c.jobs <- job{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}
+	c := &checkpointer{jobs: make(chan checkpointJob, 1)}
+	c.jobs <- checkpointJob{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}
 	later := map[string][]byte{"changed": {2}, "deleted": nil}
-	if c.giveBack(later); !reflect.DeepEqual(later, map[string][]byte{"kept": {1}, "changed": {2}, "deleted": nil}) {
+	if c.returnUnwritten(later); !reflect.DeepEqual(later, map[string][]byte{"kept": {1}, "changed": {2}, "deleted": nil}) {
 		t.Error(later)
 	}
 }

@@ -28,14 +28,14 @@ type links struct {
 	found chan struct{} // closed when there are later links
 	asks  []signal      // by peer: raised to ask that peer at once
 
-	mu    sync.Mutex
-	later []epoch.Link // verified, from the current epoch on; guarded by mu
-	ahead map[int]bool // peers that have shown such links; guarded by mu
-	holds map[int]bool // peers that reported a state of this epoch or a later one; guarded by mu
+	mu       sync.Mutex
+	later    []epoch.Link // verified, from the current epoch on; guarded by mu
+	ahead    map[int]bool // peers that have shown such links; guarded by mu
+	hasState map[int]bool // peers that reported a state of this epoch or a later one; guarded by mu
 }
 
 func newLinks(peers int) *links {
-	l := &links{found: make(chan struct{}), ahead: map[int]bool{}, holds: map[int]bool{}}
+	l := &links{found: make(chan struct{}), ahead: map[int]bool{}, hasState: map[int]bool{}}
 	for range peers {
 		l.asks = append(l.asks, make(signal, 1))
 	}
@@ -53,33 +53,33 @@ func (l *links) known() []epoch.Link {
 func (l *links) of(peer int) (ahead, holds bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.ahead[peer], l.holds[peer]
+	return l.ahead[peer], l.hasState[peer]
 }
 
 // notSwitched returns the slots of the members that are not known to have a state of this epoch.
 func (n *Node) notSwitched() (places []int) {
 	for place := range n.peers {
-		if _, holds := n.links.of(place); !holds && (place != n.cfg.Self || n.bare()) {
+		if _, holds := n.links.of(place); !holds && (place != n.cfg.Self || n.lacksState()) {
 			places = append(places, place)
 		}
 	}
 	return places
 }
 
-// hearLinks verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
-func (n *Node) hearLinks(peer int, shown []epoch.Link) {
+// receiveLinks verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
+func (n *Node) receiveLinks(peer int, shown []epoch.Link) {
 	if _, err := n.notes.Follow(shown, n.founders, n.cfg.Domain); err != nil || len(shown) == 0 {
 		return
 	}
 	n.links.mu.Lock()
 	n.links.ahead[peer] = true
 	n.links.mu.Unlock()
-	n.learnLinks(shown)
-	n.change.news.raise()
+	n.addLinks(shown)
+	n.switcher.news.raise()
 }
 
-// learnLinks records verified links, which begin at the current epoch.
-func (n *Node) learnLinks(shown []epoch.Link) {
+// addLinks records verified links, which begin at the current epoch.
+func (n *Node) addLinks(shown []epoch.Link) {
 	l := n.links
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,11 +103,11 @@ func (n *Node) learnLinks(shown []epoch.Link) {
 func (n *Node) watchPeer(ctx context.Context, peer int) {
 	for pause := time.Duration(0); n.links.asks[peer].await(ctx, pause); {
 		later := n.list.Number > 1
-		if later || !n.member() || n.early() || n.Level() >= membership.Level {
+		if later || !n.member() || n.listIsOld() || n.Level() >= membership.Level {
 			n.askLinks(ctx, peer)
 		}
 		pause = askEvery
-		if _, holds := n.links.of(peer); later && !holds || n.learner() && n.bare() || n.early() || n.ended() {
+		if _, holds := n.links.of(peer); later && !holds || n.learner() && n.lacksState() || n.listIsOld() || n.ended() {
 			pause = askSoonest
 		}
 	}
@@ -116,18 +116,18 @@ func (n *Node) watchPeer(ctx context.Context, peer int) {
 func (n *Node) askLinks(ctx context.Context, peer int) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	b, err := n.talk(ctx, peer, binary.AppendUvarint([]byte{askLinks}, n.epoch), maxLinks)
+	b, err := n.requestShort(ctx, peer, binary.AppendUvarint([]byte{askLinks}, n.epoch), maxLinks)
 	if err != nil || len(b) == 0 {
 		return
 	}
 	n.links.mu.Lock()
-	n.links.holds[peer] = b[0] == 1
+	n.links.hasState[peer] = b[0] == 1
 	n.links.mu.Unlock()
 	if shown, err := epoch.DecodeLinks(b[1:]); err == nil {
-		n.hearLinks(peer, shown)
+		n.receiveLinks(peer, shown)
 	}
 	if n.left {
-		n.change.news.raise()
+		n.switcher.news.raise()
 	}
 }
 
@@ -139,7 +139,7 @@ func (n *Node) serveLinks(request []byte, answer io.Writer) error {
 		return codec.ErrMalformed
 	}
 	b := []byte{0}
-	if n.epoch >= at && !n.bare() {
+	if n.epoch >= at && !n.lacksState() {
 		b[0] = 1
 	}
 	all := slices.Concat(n.notes.Links, n.links.known())

@@ -8,14 +8,14 @@ func (l *loop) mute() bool {
 	case driver.Active:
 		return false
 	case driver.Lost:
-		return l.node.fetching.Load() || l.node.following.Load()
+		return l.node.fetching.Load() || l.node.readingLog.Load()
 	}
-	return l.node.following.Load()
+	return l.node.readingLog.Load()
 }
 
-// speak resynchronizes all peers once the node is no longer mute.
-func (l *loop) speak(now int64) {
-	if !l.silent || l.node.fetching.Load() || l.node.following.Load() {
+// resyncAfterMute resynchronizes all peers once the node is no longer mute.
+func (l *loop) resyncAfterMute(now int64) {
+	if !l.silent || l.node.fetching.Load() || l.node.readingLog.Load() {
 		return
 	}
 	l.silent = false
@@ -30,6 +30,6 @@ func (l *loop) speak(now int64) {
 // answer has begun: no peer may ever answer, and gossip may still bring the missing events.
 func (n *Node) unmute() {
 	n.fetching.Store(false)
-	n.following.Store(false)
+	n.readingLog.Store(false)
 	n.wake()
 }

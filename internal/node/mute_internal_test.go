@@ -28,8 +28,8 @@ func TestMute(t *testing.T) {
 	out := &said{}
 	n.transport = out
 	l := newLoop(n, out)
-	l.open(1, mail{connected: true}, 1)
-	l.act()
+	l.handleMail(1, mail{connected: true}, 1)
+	l.handleReady()
 	if sent := out.take(); len(sent) != 1 || !sent[0].Boot {
 		t.Fatalf("at first %d messages are sent", len(sent))
 	}
@@ -39,18 +39,18 @@ func TestMute(t *testing.T) {
 	if err := e.Seal(n.cfg.Domain); err != nil {
 		t.Fatal(err)
 	}
-	n.following.Store(true)
-	l.open(1, mail{message: &event.Message{Events: []*event.Event{e}}}, 2)
+	n.readingLog.Store(true)
+	l.handleMail(1, mail{message: &event.Message{Events: []*event.Event{e}}}, 2)
 	for now := int64(3); now < 10e9; now += 1e9 {
 		l.driver.Tick(now)
-		l.act()
+		l.handleReady()
 	}
 	if sent := out.take(); len(sent) > 0 {
 		t.Errorf("%d messages are sent while a log is read", len(sent))
 	}
 	n.unmute()
-	l.hear()
-	l.act()
+	l.readInputs()
+	l.handleReady()
 	boot := false
 	for _, m := range out.take() {
 		boot = boot || m.Boot

@@ -118,71 +118,71 @@ func (c *Config) validate() error {
 // Node is a member of one list of members, or a non-member that follows that list's graph. Fields are immutable unless they are
 // atomic or their comment says otherwise.
 type Node struct {
-	*boot
-	cfg      Config // Self and Keys are slots of the current list; Self is -1 for a non-member
-	founders []*ecdsa.PublicKey
-	lists    []*membership.List // by epoch, up to the current one
-	list     *membership.List   // the current one
-	left     bool               // this node was a member of an earlier list, and is not in this one
-	found    store.Recovered    // what the disk had at the start; zero after a change of members
-	behind   bool               // the data on disk belongs to an earlier list, and does not lead to this one
-	notes    epoch.Notes        // the epoch notes, as they were on disk at the start
-	epoch    uint64             // the current epoch
-	domain   event.Domain       // the domain under which the epoch's events are signed
-	begun    [sha256.Size]byte  // digest of the epoch's first state, which its link certifies; zero in the first epoch
-	quorum   int                // size of a supermajority
-	backlog  *applier.Backlog
-	peers    []*mailbox    // by slot; this node's own is unused
-	stopped  chan struct{} // closed when Run returns
+	*shared
+	cfg         Config // Self and Keys are slots of the current list; Self is -1 for a non-member
+	founders    []*ecdsa.PublicKey
+	lists       []*membership.List // by epoch, up to the current one
+	list        *membership.List   // the current one
+	left        bool               // this node was a member of an earlier list, and is not in this one
+	recovered   store.Recovered    // what the disk had at the start; zero after a change of members
+	staleData   bool               // the data on disk belongs to an earlier list, and does not lead to this one
+	notes       epoch.Notes        // the epoch notes, as they were on disk at the start
+	epoch       uint64             // the current epoch
+	domain      event.Domain       // the domain under which the epoch's events are signed
+	epochDigest [sha256.Size]byte  // digest of the epoch's first state, which its link certifies; zero in the first epoch
+	quorum      int                // size of a supermajority
+	backlog     *applier.Backlog
+	peers       []*mailbox    // by slot; this node's own is unused
+	stopped     chan struct{} // closed when Run returns
 
-	change   change
-	links    *links
-	feed     *feed
-	remains  atomic.Pointer[feed] // the feed of the previous graph; nil once it is dropped
-	roster   atomic.Pointer[Roster]
-	poll     atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch
-	adrift   atomic.Uint64                   // a round for which no peer's feed had the events
-	seated   chan struct{}                   // closed when transport is set
-	heritage *heritage                       // nil: the node starts from the disk
-	switched int64                           // when this Node took over from its predecessor; 0: it has none
-	wasReady bool                            // the predecessor was ready
-	next     *Node                           // the successor; set by Run
+	switcher     switcher
+	links        *links
+	feed         *feed
+	previousFeed atomic.Pointer[feed] // the feed of the previous graph; nil once it is dropped
+	peerSet      atomic.Pointer[Roster]
+	poll         atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch
+	lostAtRound  atomic.Uint64                   // a round for which no peer's feed had the events
+	transportSet chan struct{}                   // closed when transport is set
+	handover     *handover                       // nil: the node starts from the disk
+	switchedAt   int64                           // when this Node took over from its predecessor; 0: it has none
+	wasReady     bool                            // the predecessor was ready
+	next         *Node                           // the successor; set by Run
 
 	verifier  *verify.Verifier
 	ballots   *ballots
 	clocks    clocks
 	levels    *levels
-	assembly  *recovery.Assembly
+	recovery  *recovery.Coordinator
 	transport Transport          // set by Run before anything uses it
 	fatal     chan error         // capacity 1: the error with which Run ends
-	strays    chan struct{}      // raised when the node lacks events that peers may have on disk
+	wanted    chan struct{}      // raised when the node lacks events that peers may have on disk
 	installs  chan *installation // fetched checkpoints, for the loop
-	served    shelf[*certified]  // checkpoints that peers are fetching
+	offered   shelf[*certified]  // checkpoints that peers are fetching
 	tails     shelf[*tail]       // the logs that follow those checkpoints
 	disputed  sync.Once          // logs the first time that members disagree
-	turn      int                // rotates the order in which peers are asked; only run uses it
+	firstPeer int                // rotates the order in which peers are asked; only run uses it
 
-	connected atomic.Int32                        // how many peers are connected
-	picture   atomic.Pointer[driver.Status]       // as of the loop's last iteration; nil before the first
-	waiting   atomic.Pointer[wait]                // since when the oldest transaction in the pool waits; nil: the pool is empty
-	lagging   atomic.Int64                        // since when the node lags behind its peers, or the applier behind the loop; 0: neither does
-	standings atomic.Pointer[[]standing]          // by slot, as of the applier's last batch; nil before the state is restored
-	last      atomic.Pointer[event.Event]         // the newest own event
-	disk      atomic.Pointer[string]              // why nothing can be written; nil: no problem
-	kept      atomic.Pointer[checkpoint.OwnVote]  // the vote on the last checkpoint on the disk; nil: none, or not read yet
-	unkept    atomic.Pointer[error]               // why the last checkpoint could not be written; nil: no problem
-	replayed  atomic.Uint64                       // last index that was replayed
-	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
-	fetched   atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
+	connected      atomic.Int32                        // how many peers are connected
+	driverStatus   atomic.Pointer[driver.Status]       // as of the loop's last iteration; nil before the first
+	waiting        atomic.Pointer[oldestTransaction]   // since when the oldest transaction in the pool waits; nil: the pool is empty
+	lagging        atomic.Int64                        // since when the node lags behind its peers, or the applier behind the loop; 0: neither does
+	memberStates   atomic.Pointer[[]memberState]       // by slot, as of the applier's last batch; nil before the state is restored
+	lastOwn        atomic.Pointer[event.Event]         // the newest own event
+	diskErr        atomic.Pointer[string]              // why nothing can be written; nil: no problem
+	lastCheckpoint atomic.Pointer[checkpoint.OwnVote]  // the vote on the last checkpoint on the disk; nil: none, or not read yet
+	checkpointErr  atomic.Pointer[error]               // why the last checkpoint could not be written; nil: no problem
+	replayed       atomic.Uint64                       // last index that was replayed
+	installed      atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
+	progress       atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
 
 	// fetching is set while the records of a checkpoint are being fetched. A lost node cannot use what its peers gossip, and asking
 	// them for events that they do not have would only delay the transfer.
-	fetching  atomic.Bool
-	following atomic.Bool // a peer's log is being read
-	shared    atomic.Bool // a connected peer runs on the same computer
+	fetching       atomic.Bool
+	readingLog     atomic.Bool // a peer's log is being read
+	sharesComputer atomic.Bool // a connected peer runs on the same computer
 
 	checkpointing  atomic.Bool  // a checkpoint is being made; set by the loop, reset by the checkpointer
-	unwritten      atomic.Bool  // the changes that wait for a checkpoint have reached unwrittenBytes; set by the applier
+	manyChanges    atomic.Bool  // the changes that wait for a checkpoint have reached maxChangedBytes; set by the applier
 	checkpointTook atomic.Int64 // how long the last checkpoint took to write, in ns
 
 	purged atomic.Uint64 // the round up to which the driver is to drop events; set by the purger, reset by the loop
@@ -194,7 +194,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("make node: %w", err)
 	}
 	cfg.defaults()
-	n := &Node{boot: newBoot(&cfg), cfg: cfg, founders: cfg.Keys}
+	n := &Node{shared: newBoot(&cfg), cfg: cfg, founders: cfg.Keys}
 	if err := n.openEpoch(); err != nil {
 		return nil, fmt.Errorf("make node: %w", err)
 	}
@@ -206,7 +206,7 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) init() {
 	n.lists, n.domain = n.notes.Lists(n.founders)[:n.epoch+1], n.notes.Domains(n.cfg.Domain)[n.epoch]
 	if n.list = n.lists[n.epoch]; n.epoch > 0 {
-		n.begun = n.notes.Links[n.epoch-1].State()
+		n.epochDigest = n.notes.Links[n.epoch-1].State()
 	}
 	key := &n.cfg.Key.PublicKey
 	n.cfg.Keys, n.cfg.Self, n.left = n.list.Keys(), n.list.Find(key), n.wasMember(key)
@@ -214,18 +214,18 @@ func (n *Node) init() {
 	for i := range n.peers {
 		n.peers[i] = newMailbox()
 	}
-	n.stopped, n.seated, n.fatal = make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	n.strays, n.installs, n.change.news = make(chan struct{}, 1), make(chan *installation), make(signal, 1)
-	n.served.keep, n.tails.keep = servedFor, tailKept
+	n.stopped, n.transportSet, n.fatal = make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	n.wanted, n.installs, n.switcher.news = make(chan struct{}, 1), make(chan *installation), make(signal, 1)
+	n.offered.keep, n.tails.keep = servedFor, tailKept
 	n.verifier = verify.NewVerifier(n.cfg.Keys)
 	n.ballots = newBallots(n.cfg.Self, len(n.peers))
 	n.backlog = applier.NewBacklog(n.wake)
 	n.levels = newLevels(n)
-	n.assembly = n.newAssembly()
+	n.recovery = n.newRecovery()
 	n.graph.Seat(n.number(), membership.Numbers(n.list.Members))
 	n.poll.Store(&membership.Poll{})
-	n.roster.Store(n.newRoster(nil))
-	n.feed, n.links = &feed{}, newLinks(len(n.roster.Load().Peers))
+	n.peerSet.Store(n.newPeerSet(nil))
+	n.feed, n.links = &feed{}, newLinks(len(n.peerSet.Load().Peers))
 }
 
 func (c *Config) defaults() {
@@ -249,11 +249,11 @@ func (c *Config) defaults() {
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
 	if n.transport = transport; n.network != nil {
-		n.transport = n.network.Seat(n.roster.Load())
+		n.transport = n.network.Seat(n.peerSet.Load())
 	}
-	close(n.seated)
-	n.turn = rand.IntN(len(n.peers))
-	c := &checkpointer{node: n, jobs: make(chan job, 1)}
+	close(n.transportSet)
+	n.firstPeer = rand.IntN(len(n.peers))
+	c := &checkpointer{node: n, jobs: make(chan checkpointJob, 1)}
 	l := newLoop(n, n.transport)
 	a := n.newApplier(consumer, c.jobs)
 	switch err := n.restore(ctx, l, a); {
@@ -262,7 +262,7 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	case err != nil:
 		return fmt.Errorf("run node: %w", err)
 	}
-	n.rose(a.Machine().Level())
+	n.setLevel(a.Machine().Level())
 	n.watchMembers(a.Machine())
 	n.watchPoll(a.Machine())
 	if !n.Restored() {
@@ -271,10 +271,10 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	}
 	err := n.work(ctx, l, a, c)
 	n.feed.close()
-	n.served.close()
+	n.offered.close()
 	n.tails.close()
 	if errors.Is(err, errSwitch) {
-		c.giveBack(a.Changes())
+		c.returnUnwritten(a.Changes())
 		err = n.switchOver(ctx, a)
 	}
 	if err != nil {
@@ -294,10 +294,10 @@ func (n *Node) work(ctx context.Context, l *loop, a *applier.Applier, c *checkpo
 	group.Go(func() error { return n.cfg.Clock.Run(ctx, n.wake) })
 	if n.member() {
 		group.Go(func() error { return n.levels.run(ctx) })
-		group.Go(func() error { return n.assembly.Run(ctx) })
+		group.Go(func() error { return n.recovery.Run(ctx) })
 	}
 	if n.network != nil {
-		r := n.roster.Load()
+		r := n.peerSet.Load()
 		for peer := range r.Peers {
 			if peer != n.cfg.Self && (peer < r.Members || r.Dials(peer)) {
 				group.Go(func() error { n.watchPeer(ctx, peer); return nil })
@@ -331,12 +331,12 @@ func (n *Node) stop() {
 	close(n.stopped)
 	if n.next == nil {
 		n.pool.Stop()
-		close(n.over)
+		close(n.done)
 	}
 }
 
 // wake makes the loop run another iteration.
-func (b *boot) wake() {
+func (b *shared) wake() {
 	select {
 	case b.wakes <- struct{}{}:
 	default:
@@ -344,7 +344,7 @@ func (b *boot) wake() {
 }
 
 // Pool returns the pool to which commands are submitted. Their results come to the Consumer.
-func (b *boot) Pool() *txpool.Pool { return b.pool }
+func (b *shared) Pool() *txpool.Pool { return b.pool }
 
 func closed(c <-chan struct{}) bool {
 	select {
@@ -356,7 +356,7 @@ func closed(c <-chan struct{}) bool {
 }
 
 // Graph returns the recorder of the hashgraph as this node sees it.
-func (b *boot) Graph() *graph.Recorder { return b.graph }
+func (b *shared) Graph() *graph.Recorder { return b.graph }
 
 // Mine reports whether the connection was made on this node since its start.
 func (n *Node) Mine(c replica.Conn) bool {

@@ -12,9 +12,9 @@ import (
 // Several nodes on one computer each take that share, and more such events would delay the important ones.
 const extraShare = 50
 
-// pace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that decide no
+// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that decide no
 // round, assuming that all members make them equally often.
-func (l *loop) pace() error {
+func (l *loop) calibratePace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := e.Seal(l.node.domain); err != nil {
 		return fmt.Errorf("measure signature verification: %w", err)
@@ -34,9 +34,9 @@ func (l *loop) pace() error {
 }
 
 const (
-	// turn is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than the
+	// rotationWait is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than the
 	// operating system usually keeps a process waiting.
-	turn = int64(8 * time.Millisecond)
+	rotationWait = int64(8 * time.Millisecond)
 	// crowdingEvery is how often the loop checks whether members should make events in rotation, in ns.
 	crowdingEvery = int64(100 * time.Millisecond)
 )
@@ -49,19 +49,19 @@ type locator interface{ Local(peer int) bool }
 // disks in parallel.
 func (l *loop) watchCrowding(now int64) {
 	peers, ok := l.transport.(locator)
-	if !ok || now >= l.watched && now < l.watched+crowdingEvery {
+	if !ok || now >= l.crowdingChecked && now < l.crowdingChecked+crowdingEvery {
 		return
 	}
-	l.watched = now
+	l.crowdingChecked = now
 	local := 0
 	for peer, box := range l.node.peers {
 		if box.connected && peers.Local(peer) {
 			local++
 		}
 	}
-	l.node.shared.Store(local > 0)
+	l.node.sharesComputer.Store(local > 0)
 	l.driver.SetTurn(0)
 	if local == int(l.node.connected.Load()) && local >= runtime.NumCPU() && !l.node.cfg.Syncs {
-		l.driver.SetTurn(turn)
+		l.driver.SetTurn(rotationWait)
 	}
 }

@@ -18,7 +18,7 @@ func TestNotIdleBesideAnotherMember(t *testing.T) {
 	for _, local := range []bool{false, true} {
 		n := newTestNode(t, 2, nil)
 		l := newLoop(n, located{local: local})
-		n.picture.Store(&driver.Status{})
+		n.driverStatus.Store(&driver.Status{})
 		n.peers[1].connected = true
 		if l.watchCrowding(crowdingEvery); n.Idle() == local {
 			t.Errorf("with a peer on this machine: %v, idle: %v", local, n.Idle())

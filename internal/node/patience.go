@@ -25,8 +25,8 @@ var (
 	errTooLong = errors.New("transfer exceeded its time limit")
 )
 
-// ask sends a request to a peer. The answer is aborted when it is more than fetchPatience behind fetchPace.
-func (n *Node) ask(ctx context.Context, peer int, r request) (*patientReader, error) {
+// requestLong sends a request to a peer. The answer is aborted when it is more than fetchPatience behind fetchPace.
+func (n *Node) requestLong(ctx context.Context, peer int, r request) (*patientReader, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &patientReader{cancel: cancel, left: fetchPatience}
 	p.timer = time.AfterFunc(p.left, func() { p.late.Store(true); cancel() })

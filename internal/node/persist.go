@@ -12,20 +12,20 @@ import (
 // A checkpoint is due at a round with a snapshot if the last one is old enough, or if enough has been written to the log since. The
 // interval is a multiple of the time that the last checkpoint took, so that checkpoints use little of the disk and the processor.
 const (
-	checkpointInterval = int64(time.Second)      // shortest interval, in ns
-	checkpointLongest  = int64(10 * time.Second) // longest interval, in ns
-	checkpointShare    = 10                      // checkpoints take at most 1/checkpointShare of the time
-	checkpointBytes    = 64 << 20
-	unkeptBytes        = 4 * checkpointBytes // how much may be logged while checkpoints fail
+	checkpointInterval      = int64(time.Second)      // shortest interval, in ns
+	checkpointLongest       = int64(10 * time.Second) // longest interval, in ns
+	checkpointShare         = 10                      // checkpoints take at most 1/checkpointShare of the time
+	checkpointBytes         = 64 << 20
+	maxLogWithoutCheckpoint = 4 * checkpointBytes // how much may be logged while checkpoints fail
 )
 
-// unwrittenBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state in memory,
+// maxChangedBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state in memory,
 // and writing them needs yet more memory.
-const unwrittenBytes = 32 << 20
+const maxChangedBytes = 32 << 20
 
 // persist writes the events in Ready to the log, in a new segment if a checkpoint is due.
 func (l *loop) persist(r *driver.Ready) error {
-	if why := l.node.unkept.Load(); why != nil && l.logged >= unkeptBytes {
+	if why := l.node.checkpointErr.Load(); why != nil && l.logged >= maxLogWithoutCheckpoint {
 		return fmt.Errorf("log reached its size limit without a checkpoint: %w", *why)
 	}
 	if l.segment == 0 {
@@ -38,7 +38,7 @@ func (l *loop) persist(r *driver.Ready) error {
 		return err
 	}
 	for _, e := range r.Persist {
-		l.node.note(e)
+		l.node.trackOwnEvent(e)
 		if e.Creator == l.node.cfg.Self {
 			l.newest = max(l.newest, e.Seq)
 		}
@@ -51,8 +51,8 @@ func (l *loop) persist(r *driver.Ready) error {
 // same rounds are decided again. While recovery seals a state, everything that leads to that state must be durable, because nobody
 // will send it again.
 func (l *loop) write(events []*event.Event) error {
-	settled := l.node.assembly.Settled()
-	if l.node.cfg.Disk == nil || len(events) == 0 && settled == l.settled {
+	settled := l.node.recovery.Sealing()
+	if l.node.cfg.Disk == nil || len(events) == 0 && settled == l.syncedForSeal {
 		return nil
 	}
 	urgent, err := l.urgent(events)
@@ -69,10 +69,10 @@ func (l *loop) write(events []*event.Event) error {
 	if err := l.node.cfg.Disk.Append(l.records, urgent); err != nil {
 		return fmt.Errorf("write events: %w", err)
 	}
-	l.settled = settled
+	l.syncedForSeal = settled
 	clear(l.records)
 	if l.node.cfg.Now()-begun > slowWrite {
-		l.starve()
+		l.reportStarved()
 	}
 	l.logged += size
 	return nil
@@ -83,9 +83,9 @@ func (l *loop) write(events []*event.Event) error {
 func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	own := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == l.node.cfg.Self })
 	if own && !l.driver.Started() && l.driver.Status().Memory == driver.Forgotten {
-		err = l.node.assembly.Forgot()
+		err = l.node.recovery.Forgot()
 	}
-	return own && l.driver.Started() || l.node.assembly.Settled(), err
+	return own && l.driver.Started() || l.node.recovery.Sealing(), err
 }
 
 // slowWrite is the duration of a write from which the disk counts as slow, in ns. More transactions per write then raise the
@@ -98,12 +98,12 @@ const slowWrite = int64(5 * time.Millisecond)
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
-	urgent := n.unwritten.Load()
+	urgent := n.manyChanges.Load()
 	due := urgent || now >= l.checkpointed+n.checkpointPause() || l.logged >= checkpointBytes
-	if n.cfg.Disk == nil || n.assembly.Settled() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
+	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
 		return 0, nil
 	}
-	if !urgent && l.logged < min(baseShare*heavyBase(r), unkeptBytes) && now < l.checkpointed+checkpointLongest {
+	if !urgent && l.logged < min(baseShare*heavyBase(r), maxLogWithoutCheckpoint) && now < l.checkpointed+checkpointLongest {
 		return 0, nil
 	}
 	segment, err := n.cfg.Disk.Rotate()

@@ -28,7 +28,7 @@ func TestOwnEventsOfBeforeAreNotUrgent(t *testing.T) {
 		n := newTestNode(t, members, func(cfg *Config) { cfg.Disk = disk })
 		l := newLoop(n, &said{})
 		l.driver.Tick(1) // one alone starts at once
-		l.act()
+		l.handleReady()
 		if err := l.write([]*event.Event{sealed(t, n, 1)}); err != nil || disk.urgent != urgent {
 			t.Errorf("of %d members: urgent %t, %v", members, disk.urgent, err)
 		}

@@ -26,14 +26,14 @@ func (p *proof) revoke() { p.revoked.Store(p.submitted.Load()) }
 // prove submits a tick if a proof is due. If the pool is full it is submitted later.
 func (l *loop) prove() {
 	p := &l.node.proof
-	due := l.doubt || !p.holds()
+	due := l.peersChanged || !p.holds()
 	if !l.node.cfg.Prove || !due || p.pending() || !l.node.active() || !l.node.Quorum() {
 		return
 	}
 	p.submitted.Add(1)
-	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.boot, Kind: tokenProof}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.shared, Kind: tokenProof}) != nil {
 		p.submitted.Add(^uint32(0))
 		return
 	}
-	l.doubt = false
+	l.peersChanged = false
 }

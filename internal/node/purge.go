@@ -27,10 +27,10 @@ const (
 
 // Reasons why a purge has to wait.
 var (
-	errNoRounds = errors.New("the cluster has no quorum, or orders slowly")
-	errGrace    = errors.New("slow members may still need the events")
-	errNoVotes  = errors.New("too few members have voted for the last checkpoint")
-	errLending  = errors.New("a member is fetching a checkpoint or the log")
+	errNoRounds     = errors.New("the cluster has no quorum, or orders slowly")
+	errGrace        = errors.New("slow members may still need the events")
+	errNoVotes      = errors.New("too few members have voted for the last checkpoint")
+	errPeerFetching = errors.New("a member is fetching a checkpoint or the log")
 )
 
 // purger removes erased payloads from the log and from memory; the history removes its own copies. Events are signed and cannot be
@@ -51,7 +51,7 @@ type purger struct {
 // step advances the purge, and returns the time until the next step.
 func (p *purger) step(ctx context.Context) time.Duration {
 	if p.erasure == 0 && !p.begin() {
-		return lookEvery
+		return checkEvery
 	}
 	n := p.node
 	err := p.purge(ctx)
@@ -63,16 +63,16 @@ func (p *purger) step(ctx context.Context) time.Duration {
 		n.cfg.Logger.Warn("erased payloads are still on the disk; retrying", zap.Error(err))
 	}
 	if errors.Is(err, errNoRounds) && n.member() && n.active() {
-		n.nudge()
-		return nudgeEvery
+		n.submitTick()
+		return tickEvery
 	}
-	return lookEvery
+	return checkEvery
 }
 
 // begin starts a purge if there is a new erasure, and reports whether it does.
 func (p *purger) begin() bool {
 	n := p.node
-	last, picture := n.cfg.History.LastErasure(), n.picture.Load()
+	last, picture := n.cfg.History.LastErasure(), n.driverStatus.Load()
 	if last == 0 || last == p.done || picture == nil || n.cfg.Disk == nil {
 		return false
 	}
@@ -92,7 +92,7 @@ func (p *purger) committed(base *driver.Snapshot) {
 	p.clean = time.Now()
 	for _, e := range base.Last { // a member's last event is kept: after losing its disk, the member would fork without it
 		if old(e) && e.Transactions() > 0 {
-			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.named(e.Creator))
+			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.memberField(e.Creator))
 		}
 	}
 }
@@ -105,22 +105,22 @@ func (p *purger) purge(ctx context.Context) error {
 		return errNoRounds
 	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
 		return errGrace
-	case n.member() && !n.keptIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
+	case n.member() && !n.checkpointIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
 		return errNoVotes
-	case (n.served.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
-		return errLending
+	case (n.offered.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
+		return errPeerFetching
 	}
 	n.purged.Store(p.round)
 	n.wake()
 	n.feed.forget(p.round)
-	n.remains.Store(nil)
+	n.previousFeed.Store(nil)
 	return n.cfg.Disk.Purge(ctx, p.erasure)
 }
 
-// keptIsCertified reports whether a peer would accept the last checkpoint, which must exist.
-func (n *Node) keptIsCertified() bool {
-	kept := n.kept.Load()
-	return n.ballots.atLeast(n.vouching(), kept.Round, kept.Digest) != nil
+// checkpointIsCertified reports whether a peer would accept the last checkpoint, which must exist.
+func (n *Node) checkpointIsCertified() bool {
+	kept := n.lastCheckpoint.Load()
+	return n.ballots.atLeast(n.fallbackVotes(), kept.Round, kept.Digest) != nil
 }
 
 func (p *purger) finish() {

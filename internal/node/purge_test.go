@@ -28,10 +28,10 @@ func TestPurgeWaitsForACertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &purgeable{}
 		n := newTestNode(t, 4, func(c *Config) { c.Disk = disk })
-		n.picture.Store(&driver.Status{State: driver.Active})
+		n.driverStatus.Store(&driver.Status{State: driver.Active})
 		kept := checkpoint.OwnVote{Round: 64, Digest: [sha256.Size]byte{'A'}}
 		vote := func(member int) { n.ballots.add(event.Vote{Creator: member, Round: kept.Round, Digest: kept.Digest}) }
-		n.kept.Store(&kept)
+		n.lastCheckpoint.Store(&kept)
 		vote(0)
 		vote(1)
 		p := &purger{node: n, erasure: 7, round: 10, began: time.Now()}

@@ -22,10 +22,10 @@ func TestReasons(t *testing.T) {
 	}{
 		{"starting", nil, func(*Node) {}},
 		{"replaying the log, at index 7", nil, func(n *Node) { n.replayed.Store(7) }},
-		{"disk: full", &active, func(n *Node) { n.disk.Store(new("full")) }},
+		{"disk: full", &active, func(n *Node) { n.diskErr.Store(new("full")) }},
 		{"catching up, 25 %", &active, func(n *Node) {
-			n.fetched.Store(&checkpoint.Progress{Total: 4})
-			n.fetched.Load().Done.Store(1)
+			n.progress.Store(&checkpoint.Progress{Total: 4})
+			n.progress.Load().Done.Store(1)
 		}},
 		{"ordering has stopped: too many liars", &driver.Status{Err: errors.New("too many liars")}, func(*Node) {}},
 		{"another process signs with this node's key", &driver.Status{State: driver.Doubled}, func(*Node) {}},
@@ -41,12 +41,12 @@ func TestReasons(t *testing.T) {
 		{"behind", &driver.Status{State: driver.Behind}, func(n *Node) { n.proof.revoke() }},
 		{"", &driver.Status{State: driver.Behind}, func(n *Node) { n.lagging.Store(now - readyPatience) }},
 		{"behind", &driver.Status{State: driver.Behind}, func(n *Node) { n.lagging.Store(now - readyPatience - 1) }},
-		{"", &active, func(n *Node) { n.waiting.Store(&wait{0, now - readyPatience}) }},
-		{"nothing was ordered for 4 s", &active, func(n *Node) { n.waiting.Store(&wait{0, now - int64(4*time.Second)}) }},
+		{"", &active, func(n *Node) { n.waiting.Store(&oldestTransaction{0, now - readyPatience}) }},
+		{"nothing was ordered for 4 s", &active, func(n *Node) { n.waiting.Store(&oldestTransaction{0, now - int64(4*time.Second)}) }},
 		{"", &active, func(*Node) {}},
 	} {
 		n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })
-		n.picture.Store(c.status)
+		n.driverStatus.Store(c.status)
 		n.connected.Store(2)
 		n.proof.submitted.Store(1)
 		n.proof.applied.Store(1)

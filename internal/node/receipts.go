@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// lookVotes is how often a request for a certificate checks the votes, and submits a tick if the node is idle.
-const lookVotes = 5 * time.Millisecond
+// voteCheckEvery is how often a request for a certificate checks the votes, and submits a tick if the node is idle.
+const voteCheckEvery = 5 * time.Millisecond
 
 // Reach implements receipt.Cluster.
 func (h *Host) Reach(ctx context.Context, index uint64) error {
@@ -38,8 +38,8 @@ func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate,
 		if c := n.certificateOver(index); c != nil {
 			return c, nil
 		}
-		n.nudge() // without transactions no rounds are decided, and no vote falls due
-		if !rest(ctx, lookVotes) {
+		n.submitTick() // without transactions no rounds are decided, and no vote falls due
+		if !rest(ctx, voteCheckEvery) {
 			return nil, ctx.Err()
 		}
 	}
@@ -93,11 +93,11 @@ const lastVoteWithin = 10 * time.Second
 // vote less than a supermajority is enough to switch. But receipts can only be verified across a link with a supermajority, so the
 // node waits a while for that.
 func (n *Node) votesForLink() int {
-	if n.change.since.IsZero() {
-		n.change.since = time.Now()
-		time.AfterFunc(lastVoteWithin, n.change.news.raise)
+	if n.switcher.since.IsZero() {
+		n.switcher.since = time.Now()
+		time.AfterFunc(lastVoteWithin, n.switcher.news.raise)
 	}
-	if n.Level() >= leaf.Level && time.Since(n.change.since) < lastVoteWithin {
+	if n.Level() >= leaf.Level && time.Since(n.switcher.since) < lastVoteWithin {
 		return n.quorum
 	}
 	return n.ballots.enough

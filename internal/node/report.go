@@ -6,26 +6,26 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// show publishes the driver's status, and logs the changes that an operator should know.
-func (l *loop) show() {
+// publishStatus publishes the driver's status, and logs the changes that an operator should know.
+func (l *loop) publishStatus() {
 	s := l.driver.Status()
-	if l.node.outside() != "" {
+	if l.node.whyOutside() != "" {
 		s.Absent = nil // a node outside the list does not found the cluster
 	}
-	l.node.picture.Store(&s)
-	l.showProgress(&s)
+	l.node.driverStatus.Store(&s)
+	l.trackProgress(&s)
 	l.prove()
-	l.showDouble(s.Double)
-	l.showMemory(&s)
-	l.founding.show(s.Absent, l.node.cfg.Now(), l.node.cfg.Logger)
+	l.logKeyInUse(s.Double)
+	l.notifyRecovery(&s)
+	l.founding.logIfDue(s.Absent, l.node.cfg.Now(), l.node.cfg.Logger)
 	if s.Err != nil && !l.failed {
 		l.failed = true
 		l.node.cfg.Logger.Error("ordering has stopped for good", zap.Error(s.Err))
 	}
 	lost := l.node.lost()
-	l.showLost(lost && !l.node.following.Load()) // while a peer's log is being read, the missing events are not gone
-	l.callFetcher(lost)
-	l.showForks(&s)
+	l.logLost(lost && !l.node.readingLog.Load()) // while a peer's log is being read, the missing events are not gone
+	l.wakeFetcher(lost)
+	l.logForks(&s)
 	quorum := l.node.Quorum()
 	switch {
 	case quorum && !l.quorum:
@@ -36,19 +36,19 @@ func (l *loop) show() {
 	l.quorum = quorum
 }
 
-// showMemory wakes recovery and the loop when the driver has learned more about whether this node has forgotten its own events.
-func (l *loop) showMemory(s *driver.Status) {
+// notifyRecovery wakes recovery and the loop when the driver has learned more about whether this node has forgotten its own events.
+func (l *loop) notifyRecovery(s *driver.Status) {
 	if s.Memory != l.memory || s.Ready != l.ready {
 		l.memory, l.ready = s.Memory, s.Ready
-		l.node.assembly.Wake()
+		l.node.recovery.Wake()
 		l.node.wake()
 	}
 }
 
-// showLost logs when the node becomes lost, and when that ends.
-func (l *loop) showLost(lost bool) {
+// logLost logs when the node becomes lost, and when that ends.
+func (l *loop) logLost(lost bool) {
 	switch {
-	case lost && !l.lost && l.node.outside() != "":
+	case lost && !l.lost && l.node.whyOutside() != "":
 		l.node.cfg.Logger.Info("this node needs the state of the cluster", zap.Uint64("list", l.node.list.Number))
 	case lost && !l.lost:
 		l.node.cfg.Logger.Warn("missing events are gone from all peers; fetching a checkpoint",
@@ -59,24 +59,24 @@ func (l *loop) showLost(lost bool) {
 	l.lost = lost
 }
 
-// callFetcher wakes the fetcher while the node is lost, and whenever a peer connects after a checkpoint was installed.
-func (l *loop) callFetcher(lost bool) {
+// wakeFetcher wakes the fetcher while the node is lost, and whenever a peer connects after a checkpoint was installed.
+func (l *loop) wakeFetcher(lost bool) {
 	if lost || l.joined && l.node.installed.Load() {
 		select {
-		case l.node.strays <- struct{}{}:
+		case l.node.wanted <- struct{}{}:
 		default:
 		}
 	}
 	l.joined = false
 }
 
-// showForks logs the first fork of each member.
-func (l *loop) showForks(s *driver.Status) {
+// logForks logs the first fork of each member.
+func (l *loop) logForks(s *driver.Status) {
 	for i, p := range s.Peers {
 		if p.Forks > 0 && !l.forked[i] {
 			l.forked[i] = true
 			l.node.cfg.Logger.Warn("equivocation: member signed two events with one sequence number",
-				l.node.named(i))
+				l.node.memberField(i))
 		}
 	}
 }
@@ -92,17 +92,17 @@ func (l *loop) missing() []int {
 	return l.node.list.Numbers(members)
 }
 
-// showDisk publishes whether the log can be written, and logs when that changes.
-func (l *loop) showDisk(err error) {
+// publishDiskError publishes whether the log can be written, and logs when that changes.
+func (l *loop) publishDiskError(err error) {
 	switch {
 	case err != nil && !l.stuck:
 		l.node.cfg.Logger.Error("cannot write log; not participating in consensus",
 			zap.Error(err))
 		reason := err.Error()
-		l.node.disk.Store(&reason)
+		l.node.diskErr.Store(&reason)
 		l.node.proof.revoke()
 	case err == nil && l.stuck:
 		l.node.cfg.Logger.Info("log can be written again")
-		l.node.disk.Store(nil)
+		l.node.diskErr.Store(nil)
 	}
 }

@@ -62,23 +62,23 @@ type Archive interface {
 // can start without it, and gets the state from its peers.
 var ErrCorrupt = errors.New("the data directory is corrupt")
 
-// replayPiece is how many events are replayed at once.
-const replayPiece = 256
+// replayBatch is how many events are replayed at once.
+const replayBatch = 256
 
 // restore restores the driver and the state machine from the disk.
 func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.cfg.Disk == nil {
 		return nil
 	}
-	if n.heritage != nil {
-		return n.inherit(l, a)
+	if n.handover != nil {
+		return n.takeOver(l, a)
 	}
-	r := n.found
-	n.levels.opened(r.Level)
-	if n.bare() {
+	r := n.recovered
+	n.levels.noteRequired(r.Level)
+	if n.lacksState() {
 		return nil
 	}
-	if err := n.report(&r); err != nil {
+	if err := n.logDamage(&r); err != nil {
 		return err
 	}
 	if r.Base != nil {
@@ -88,25 +88,25 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	}
 	n.cfg.History.Resume(a.Machine())
 	events, err := n.replay(ctx, l, a)
-	if err == nil && a.Beyond() {
+	if err == nil && a.LevelUnsupported() {
 		err = level.ErrUnsupported
 	}
 	if err != nil {
 		return fmt.Errorf("replay the log: %w", err)
 	}
 	if n.outdated() {
-		return n.cross(a)
+		return n.enterNextEpoch(a)
 	}
 	n.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
-	if err := n.recollect(ctx, l); err != nil {
+	if err := n.loadOldEvents(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
 	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)
-	n.applied.Show(a.Machine())
+	n.applied.Update(a.Machine())
 	n.cfg.Clock.Agreed(a.Machine().Time())
 	n.watchDeadline(a.Machine())
 	own := uint64(0)
-	if last := n.last.Load(); last != nil {
+	if last := n.lastOwn.Load(); last != nil {
 		own = last.Seq
 	}
 	n.cfg.Logger.Info("restored from disk", zap.Uint64("index", a.Machine().Index()),
@@ -114,8 +114,8 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	return ctx.Err()
 }
 
-// report logs what is wrong with the disk. A node without peers cannot repair a log.
-func (n *Node) report(r *store.Recovered) error {
+// logDamage logs what is wrong with the disk. A node without peers cannot repair a log.
+func (n *Node) logDamage(r *store.Recovered) error {
 	if r.CutBytes > 0 {
 		n.cfg.Logger.Warn("log ended in an incomplete record; removed it", zap.Int64("bytes", r.CutBytes))
 	}
@@ -155,18 +155,18 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	if a.Position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
 	}
-	_ = base.EachEvent(func(e *event.Event) error { n.note(e); return nil })
+	_ = base.EachEvent(func(e *event.Event) error { n.trackOwnEvent(e); return nil })
 	for _, v := range m.Votes {
 		n.vote(v.Round, v.Digest)
 	}
-	n.recall(r.Proof)
+	n.restoreVotes(r.Proof)
 	n.vote(m.Round, m.Digest)
-	n.kept.Store(&checkpoint.OwnVote{Round: m.Round, Digest: m.Digest})
+	n.lastCheckpoint.Store(&checkpoint.OwnVote{Round: m.Round, Digest: m.Digest})
 	return nil
 }
 
-// recall restores the votes of the certificate that was stored with the last checkpoint.
-func (n *Node) recall(proof []byte) {
+// restoreVotes restores the votes of the certificate that was stored with the last checkpoint.
+func (n *Node) restoreVotes(proof []byte) {
 	m, err := event.DecodeMessage(proof, n.domain)
 	if err != nil {
 		return // there is none, or another program wrote it
@@ -200,10 +200,10 @@ func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 
 // replay replays the log since the checkpoint, and applies the rounds that this decides. It returns the number of events.
 func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events int, err error) {
-	err = n.pieces(ctx, n.cfg.Disk.Replay, func(piece []*event.Event) {
+	err = n.readBatches(ctx, n.cfg.Disk.Replay, func(piece []*event.Event) {
 		events += len(piece)
 		for _, e := range piece {
-			n.note(e)
+			n.trackOwnEvent(e)
 		}
 		n.feed.add(piece)
 		l.driver.Replay(piece, n.cfg.Now())
@@ -219,20 +219,20 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 	return events, err
 }
 
-// recollect gives the driver older events from the log, for peers that lag.
-func (n *Node) recollect(ctx context.Context, l *loop) error {
-	return n.pieces(ctx, n.cfg.Disk.Old, l.driver.Recollect)
+// loadOldEvents gives the driver older events from the log, for peers that lag.
+func (n *Node) loadOldEvents(ctx context.Context, l *loop) error {
+	return n.readBatches(ctx, n.cfg.Disk.Old, l.driver.Recollect)
 }
 
-// pieces decodes the events that read yields and passes them to f in batches, until ctx is done. The last batch may be empty.
-func (n *Node) pieces(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
-	piece := make([]*event.Event, 0, replayPiece)
+// readBatches decodes the events that read yields and passes them to f in batches, until ctx is done. The last batch may be empty.
+func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
+	piece := make([]*event.Event, 0, replayBatch)
 	err := read(func(record []byte) error {
 		e, _, err := event.Decode(record, n.domain)
 		if err != nil {
 			return corrupt(err)
 		}
-		if piece = append(piece, e); len(piece) == replayPiece {
+		if piece = append(piece, e); len(piece) == replayBatch {
 			f(piece)
 			piece = piece[:0]
 		}
@@ -244,9 +244,9 @@ func (n *Node) pieces(ctx context.Context, read func(func(record []byte) error) 
 	return err
 }
 
-// note records the event if it is this node's newest.
-func (n *Node) note(e *event.Event) {
-	if last := n.last.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
-		n.last.Store(e)
+// trackOwnEvent records the event if it is this node's newest.
+func (n *Node) trackOwnEvent(e *event.Event) {
+	if last := n.lastOwn.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
+		n.lastOwn.Store(e)
 	}
 }

@@ -34,8 +34,8 @@ type Roster struct {
 // maxFormer is how many former members may still connect, to learn that they were removed.
 const maxFormer = event.MaxMembers
 
-// newRoster returns the node's peers, with the newcomers of the admitted lists as learners.
-func (n *Node) newRoster(admitted []*membership.List) *Roster {
+// newPeerSet returns the node's peers, with the newcomers of the admitted lists as learners.
+func (n *Node) newPeerSet(admitted []*membership.List) *Roster {
 	all := &membership.List{Members: slices.Clone(n.list.Members)}
 	for i := len(n.lists) - 2; i >= 0 && len(all.Members) < len(n.peers)+maxFormer; i-- {
 		all.Members = append(all.Members, n.lists[i].Without(all)...)
@@ -57,7 +57,7 @@ func (n *Node) newRoster(admitted []*membership.List) *Roster {
 // Dials reports whether the peer should be dialled. Former members are not, nor are members that the address book says have left.
 func (r *Roster) Dials(peer int) bool {
 	if peer < r.Members {
-		return !r.Node.early() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
+		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
 	}
 	return peer >= r.Members+r.Former
 }
@@ -71,12 +71,12 @@ func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.
 	switch kind := request[0]; {
 	case kind == askReady && (peer < r.Members || !learns):
 		return errNotAllowed
-	case peer < r.Members, kind == askLinks, kind == askStand:
+	case peer < r.Members, kind == askLinks, kind == askReport:
 	case !learns || !slices.Contains([]byte{askCheckpoint, askLog, askFeed, askReady}, kind):
 		return errNotAllowed
 	}
 	select {
-	case <-r.Node.seated:
+	case <-r.Node.transportSet:
 		return r.Node.Serve(ctx, peer, request, answer)
 	case <-ctx.Done():
 		return ctx.Err()
@@ -88,16 +88,16 @@ func (n *Node) admit() {
 	if !n.member() {
 		return
 	}
-	lists := n.livePoll().Admitted(n.list, n.number())
-	if !slices.EqualFunc(lists, n.roster.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
-		n.roster.Store(n.newRoster(lists))
-		n.network.Seat(n.roster.Load())
+	lists := n.currentPoll().Admitted(n.list, n.number())
+	if !slices.EqualFunc(lists, n.peerSet.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
+		n.peerSet.Store(n.newPeerSet(lists))
+		n.network.Seat(n.peerSet.Load())
 	}
 }
 
-// named returns a log field with the peer's member number.
-func (n *Node) named(peer int) zap.Field {
-	if peers := n.roster.Load().Peers; peer < len(peers) {
+// memberField returns a log field with the peer's member number.
+func (n *Node) memberField(peer int) zap.Field {
+	if peers := n.peerSet.Load().Peers; peer < len(peers) {
 		return zap.Int("member", peers[peer].Number)
 	}
 	return zap.Skip() // a learner that has just been dropped
@@ -109,7 +109,7 @@ func (n *Node) Request(ctx context.Context, member int, request []byte) (io.Read
 		return nil, errors.New("this node is no member; ask one that is")
 	}
 	select {
-	case <-n.seated:
+	case <-n.transportSet:
 		return n.transport.Request(ctx, n.list.Place(member), request)
 	case <-ctx.Done():
 		return nil, ctx.Err()

@@ -24,12 +24,12 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m, err := checkpoint.DecodeMeta(n.found.Meta); err == nil { // the data may be of an earlier epoch than the notes
+	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil { // the data may be of an earlier epoch than the notes
 		n.epoch = min(n.epoch, m.Epoch)
 	} else {
 		n.epoch = 0
 	}
-	n.notes, n.behind = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
+	n.notes, n.staleData = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
 	n.init()
 	n.cfg.Self = -1 // it casts no votes
 	a := n.newApplier(nil, nil)
@@ -39,6 +39,6 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	if a.Machine().Index() == 0 {
 		return nil, errors.New("the node has no data")
 	}
-	p, base := n.beginning(a)
+	p, base := n.nextEpochStart(a)
 	return &Salvage{List: n.list, Machine: a.Machine(), Position: *p, Time: base.Time}, nil
 }

@@ -23,9 +23,9 @@ const (
 	// servedFor is how long a checkpoint stays open for the peer that was offered it. Meanwhile the state file cannot reuse old
 	// pages, and the next checkpoint has to wait if the file must be mapped again.
 	servedFor = 30 * time.Second
-	// nudgeEvery is how often an idle cluster is given a tick while somebody waits for votes: members vote only every snapshotEvery
+	// tickEvery is how often an idle cluster is given a tick while somebody waits for votes: members vote only every snapshotEvery
 	// rounds.
-	nudgeEvery = 20 * time.Millisecond
+	tickEvery = 20 * time.Millisecond
 )
 
 // Errors that are sent to a peer. Disk errors are only logged.
@@ -39,15 +39,15 @@ var (
 func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	switch {
 	case len(request) == 1 && request[0] == askLevel:
-		_, err := answer.Write(n.levels.appendSelf(nil))
+		_, err := answer.Write(n.levels.appendAnswer(nil))
 		return err
-	case request[0] == askWord:
-		return n.serveWord(ctx, request, answer)
-	case request[0] == askStand:
+	case request[0] == askPromise:
+		return n.servePromise(ctx, request, answer)
+	case request[0] == askReport:
 		if n.cfg.Disk == nil || n.outdated() {
 			return errNothing
 		}
-		b, err := n.assembly.Answer(ctx, peer, request[1:])
+		b, err := n.recovery.Answer(ctx, peer, request[1:])
 		if err == nil {
 			_, err = answer.Write(b)
 		}
@@ -58,7 +58,7 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 		return n.serveFeed(ctx, request, answer)
 	case request[0] == askReady:
 		return n.serveReady(request)
-	case n.cfg.Disk == nil || n.bare():
+	case n.cfg.Disk == nil || n.lacksState():
 		return errNothing
 	}
 	if r, err := decodeLogRequest(request); err == nil {
@@ -77,29 +77,29 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 // serveOffer offers the last checkpoint, and keeps it and the log after it for the peer.
 func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer io.Writer) error {
 	start := time.Now()
-	c, err := n.await(ctx, r.round)
-	if errors.Is(err, errNothing) && n.vouching() < n.ballots.enough {
-		if c, _ = n.certified(r.round, n.vouching()); c != nil { // an error is already logged
+	c, err := n.awaitCertified(ctx, r.round)
+	if errors.Is(err, errNothing) && n.fallbackVotes() < n.ballots.enough {
+		if c, _ = n.openCertified(r.round, n.fallbackVotes()); c != nil { // an error is already logged
 			err = nil
 		}
 	}
 	if err != nil {
 		return err
 	}
-	defer n.served.release(n.served.put(peer, c))
+	defer n.offered.release(n.offered.put(peer, c))
 	if err := n.keepLog(peer, c.View); err != nil {
 		return n.unreadable(err)
 	}
-	n.cfg.Logger.Info("offering a checkpoint", n.named(peer), zap.Uint64("round", c.round),
+	n.cfg.Logger.Info("offering a checkpoint", n.memberField(peer), zap.Uint64("round", c.round),
 		zap.Uint64("records", c.Count), zap.Int("base_bytes", len(c.Base)), zap.Duration("waited", time.Since(start)))
 	_, err = answer.Write(c.offer().Append(nil))
 	return err
 }
 
-// vouching returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
+// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
 // f+1 votes are enough, since one of them is from a correct member. The newcomer cannot vote yet, so faulty members could otherwise
 // keep it out by making events but not voting.
-func (n *Node) vouching() int {
+func (n *Node) fallbackVotes() int {
 	if n.list.Number > 1 {
 		return n.ballots.faults + 1
 	}
@@ -108,7 +108,7 @@ func (n *Node) vouching() int {
 
 // serveRecords writes the records after the requested key.
 func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
-	c := n.served.get(func(c *certified) int64 {
+	c := n.offered.get(func(c *certified) int64 {
 		if c.digest != r.digest {
 			return -1
 		}
@@ -117,7 +117,7 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 	if c == nil {
 		return errNothing
 	}
-	defer n.served.release(c)
+	defer n.offered.release(c)
 	w := codec.NewWriter(answer)
 	err := c.item.Records(r.after, w.Record)
 	if err != nil && w.Err() == nil {
@@ -126,25 +126,25 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 	return w.End()
 }
 
-// await waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been lost, or
+// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been lost, or
 // the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
-func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
-	if c, err := n.certified(round, n.ballots.enough); c != nil || err != nil {
+func (n *Node) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
+	if c, err := n.openCertified(round, n.ballots.enough); c != nil || err != nil {
 		return c, err
 	}
 	if votes := n.ballots.signed(); len(votes) > 0 { // without votes, Run may not have set the transport yet
-		n.tellAll(votes)
+		n.broadcastVotes(votes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
-	nudge := time.NewTicker(nudgeEvery)
+	nudge := time.NewTicker(tickEvery)
 	defer nudge.Stop()
 	for {
-		c, err := n.certified(round, n.ballots.enough)
+		c, err := n.openCertified(round, n.ballots.enough)
 		if c != nil || err != nil {
 			return c, err
 		}
-		n.nudge()
+		n.submitTick()
 		select {
 		case <-ctx.Done():
 			return nil, errNothing
@@ -155,9 +155,9 @@ func (n *Node) await(ctx context.Context, round uint64) (*certified, error) {
 	}
 }
 
-// nudge submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
+// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
 // client.
-func (n *Node) nudge() {
+func (n *Node) submitTick() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
 	}
@@ -178,11 +178,11 @@ func (c *certified) offer() *checkpoint.Offer {
 // each calls f with each record.
 func (c *certified) each(f func(key, value []byte) error) error { return c.Records(nil, f) }
 
-// certified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
-func (n *Node) certified(round uint64, votes int) (*certified, error) {
+// openCertified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
+func (n *Node) openCertified(round uint64, votes int) (*certified, error) {
 	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never comes. So check first without reading
 	// the disk.
-	if k := n.kept.Load(); k != nil && (k.Round < round || k.Digest != n.begun && n.ballots.atLeast(votes, k.Round, k.Digest) == nil) {
+	if k := n.lastCheckpoint.Load(); k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.atLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}
 	v, err := n.cfg.Disk.View()
@@ -198,7 +198,7 @@ func (n *Node) certified(round uint64, votes int) (*certified, error) {
 		return nil, n.unreadable(err)
 	}
 	c := &certified{View: v, round: m.Round, digest: m.Digest, votes: n.ballots.atLeast(votes, m.Round, m.Digest)}
-	if m.Round < round || c.votes == nil && m.Digest != n.begun {
+	if m.Round < round || c.votes == nil && m.Digest != n.epochDigest {
 		v.Close()
 		return nil, nil
 	}

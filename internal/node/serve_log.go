@@ -44,7 +44,7 @@ func (n *Node) keepLog(peer int, v *store.View) error {
 // serveLog writes the round that this node is deciding, and then the logged events born in round birth or later, parents first. It
 // includes events that are logged while it writes.
 func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
-	p := n.picture.Load()
+	p := n.driverStatus.Load()
 	if p == nil {
 		return errNothing // the node is still restoring its data
 	}
@@ -58,7 +58,7 @@ func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 		return errNothing
 	}
 	defer n.tails.release(t)
-	n.cfg.Logger.Info("sending log to peer", n.named(peer), zap.Uint64("birth_round", birth))
+	n.cfg.Logger.Info("sending log to peer", n.memberField(peer), zap.Uint64("birth_round", birth))
 	w := codec.NewWriter(answer)
 	_ = w.Number(p.Pending) // End returns the error
 	err := n.eachRecord(t.item, func(record []byte) error {

@@ -8,7 +8,7 @@ import (
 // sleep waits until something happens or something is due. It reports whether a checkpoint has been installed, which ends the
 // loop.
 func (l *loop) sleep(ctx context.Context) (installed bool) {
-	l.arm()
+	l.setTimer()
 	select {
 	case <-ctx.Done():
 	case <-l.node.wakes:
@@ -23,9 +23,9 @@ func (l *loop) sleep(ctx context.Context) (installed bool) {
 // retryDisk is the time until a failed write is repeated, in ns.
 const retryDisk = int64(250 * time.Millisecond)
 
-// arm sets the timer to the next time at which something is due.
-func (l *loop) arm() {
-	next := l.next()
+// setTimer sets the timer to the next time at which something is due.
+func (l *loop) setTimer() {
+	next := l.nextDue()
 	if next == l.due {
 		return
 	}
@@ -37,8 +37,8 @@ func (l *loop) arm() {
 	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
 }
 
-// next returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is never.
-func (l *loop) next() (next int64) {
+// nextDue returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is never.
+func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
 	}

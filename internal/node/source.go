@@ -20,7 +20,7 @@ func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	if s.node.backlog.Bytes() >= applier.SoftBacklog || s.node.ended() {
 		return dst
 	}
-	if s.node.unwritten.Load() {
+	if s.node.manyChanges.Load() {
 		limit = min(limit, slowPayload)
 	}
 	return s.node.pool.Fill(dst, incarnation, limit)

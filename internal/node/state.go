@@ -11,47 +11,47 @@ import (
 
 // Do runs f on the goroutine that owns the state machine, between two transactions: every result up to Machine.Index has been given
 // to the Consumer, and no later one. It waits for f to return. If the node stops before f runs, it returns ErrStopped.
-func (b *boot) Do(f func(*replica.Machine)) error {
-	if !b.calls.Do(context.Background(), b.over, func(a *applier.Applier) { f(a.Machine()) }) {
+func (b *shared) Do(f func(*replica.Machine)) error {
+	if !b.calls.Do(context.Background(), b.done, func(a *applier.Applier) { f(a.Machine()) }) {
 		return ErrStopped
 	}
 	return nil
 }
 
-// watcher adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
-type watcher struct {
+// applierNode adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
+type applierNode struct {
 	*Node
-	jobs chan<- job // to the checkpointer, which is idle whenever a checkpoint is due
+	jobs chan<- checkpointJob // to the checkpointer, which is idle whenever a checkpoint is due
 }
 
-func (n *Node) newApplier(c Consumer, jobs chan<- job) *applier.Applier {
+func (n *Node) newApplier(c Consumer, jobs chan<- checkpointJob) *applier.Applier {
 	return applier.New(applier.Config{
-		List: n.list, Self: n.number(), Signed: n.signed, Durable: n.cfg.Disk != nil,
+		List: n.list, Self: n.number(), Signed: n.verifyPromise, Durable: n.cfg.Disk != nil,
 		Backlog: n.backlog, Calls: n.calls, Progress: n.applied,
-		Node: watcher{n, jobs}, History: n.cfg.History, Pool: n.pool, Graph: n.graph, Consumer: c,
+		Node: applierNode{n, jobs}, History: n.cfg.History, Pool: n.pool, Graph: n.graph, Consumer: c,
 	}, replica.New(len(n.founders), replica.DefaultLimits))
 }
 
-func (n watcher) Ended() bool { return n.ended() }
+func (n applierNode) Ended() bool { return n.ended() }
 
 // Watch publishes what the loop needs to know about the state machine. It handles the results of the node's own commands last,
 // because those let the loop submit new ones.
-func (n watcher) Watch(m *replica.Machine, results []replica.Result) {
-	n.rose(m.Level())
+func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
+	n.setLevel(m.Level())
 	if n.cfg.Clock.Agreed(m.Time()) {
 		n.wake()
 	}
 	n.watchDeadline(m)
 	n.watchMembers(m)
 	n.watchPoll(m)
-	n.ownDone(results)
+	n.handleOwnResults(results)
 }
 
 // Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
 // checkpointer. If the next list of members is decided, the graph ends instead.
-func (n watcher) Vote(a *applier.Applier, s *applier.Stage) {
+func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	if next := a.Machine().Poll().Decided; next != nil {
-		n.end(a, next)
+		n.endGraph(a, next)
 		return
 	}
 	a.Collect()
@@ -59,13 +59,13 @@ func (n watcher) Vote(a *applier.Applier, s *applier.Stage) {
 	earlier := n.ballots.own()
 	n.keepPosition(p)
 	n.vote(p.Round, p.Digest())
-	if n.unwritten.Store(s.Segment == 0 && a.ChangedBytes() >= unwrittenBytes); s.Segment == 0 {
+	if n.manyChanges.Store(s.Segment == 0 && a.ChangedBytes() >= maxChangedBytes); s.Segment == 0 {
 		return
 	}
 	m := p.Meta(earlier)
-	j := job{
+	j := checkpointJob{
 		segment: s.Segment, level: m.Level, base: s.Snapshot, meta: m.Append(nil), changes: a.TakeChanges(), full: n.cfg.Disk.Damaged(),
-		kept: checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
+		vote: checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
 	}
 	if j.full {
 		a.Machine().EachRecord(func(key, value []byte) { j.changes[string(key)] = value })
@@ -73,9 +73,9 @@ func (n watcher) Vote(a *applier.Applier, s *applier.Stage) {
 	n.jobs <- j
 }
 
-// beginning returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is the
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is the
 // next one at which members vote, so that they can certify it.
-func (n *Node) beginning(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
+func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()
 	base := driver.Beginning((round/snapshotEvery+1)*snapshotEvery, time)

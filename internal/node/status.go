@@ -102,14 +102,14 @@ func (n *Node) Status() Status {
 		Machine:       *n.applied.Counts.Load(),
 	}
 	s.PoolCount, s.PoolBytes = n.pool.Load()
-	if reason := n.disk.Load(); reason != nil {
+	if reason := n.diskErr.Load(); reason != nil {
 		s.Disk = *reason
 	}
 	s.Disputes, s.Deaths, s.Catchup = n.disputes.Load(), n.deaths(n.cfg.Self), 100
-	if p := n.fetched.Load(); p != nil {
+	if p := n.progress.Load(); p != nil {
 		s.Catchup = p.Percent()
 	}
-	if p := n.picture.Load(); p != nil {
+	if p := n.driverStatus.Load(); p != nil {
 		s.State, s.Round, s.Dropped = stateName(p.State), p.Pending, p.Dropped
 		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
@@ -128,7 +128,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 			peers = append(peers, PeerStatus{
 				Member: n.list.Members[i].Number, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
 				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
-				Handed: p.Handed, Again: p.Again, Speaks: n.levels.speaks(i), ClockAhead: n.levels.clock(i),
+				Handed: p.Handed, Again: p.Again, Speaks: n.levels.supported(i), ClockAhead: n.levels.clockOffset(i),
 				Unresponsive: p.Connected && n.unresponsive(i),
 			})
 		}
@@ -137,16 +137,16 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 }
 
 // Index returns the index of the last transaction that the Consumer has seen.
-func (b *boot) Index() uint64 { return b.applied.Index.Load() }
+func (b *shared) Index() uint64 { return b.applied.Index.Load() }
 
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
-func (b *boot) Restored() bool { return b.restored.Load() }
+func (b *shared) Restored() bool { return b.restored.Load() }
 
 // Quorum reports whether what is submitted now can be expected to be ordered soon: with this node, a supermajority
 // is up and connected, and the node may create events.
 func (n *Node) Quorum() bool {
-	p := n.picture.Load()
-	return p != nil && p.Err == nil && n.disk.Load() == nil && takesPart(p.State) &&
+	p := n.driverStatus.Load()
+	return p != nil && p.Err == nil && n.diskErr.Load() == nil && takesPart(p.State) &&
 		int(n.connected.Load())+1 >= n.quorum
 }
 
@@ -154,16 +154,16 @@ func (n *Node) Quorum() bool {
 // only observes after its start is not stalled: it may still have to apply much that is already ordered. A node whose key another
 // process uses is not stalled either, because the other members continue.
 func (n *Node) Stalled() bool {
-	p := n.picture.Load()
+	p := n.driverStatus.Load()
 	return p != nil && takesPart(p.State) && !n.Quorum()
 }
 
 // Idle reports whether the node has applied all transactions that it knows of. A node that shares its computer with other members is
 // never idle: they need the same processors, and may have work that this node has not seen yet.
 func (n *Node) Idle() bool {
-	p := n.picture.Load()
+	p := n.driverStatus.Load()
 	_, own := n.pool.Oldest()
-	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0 && !n.shared.Load()
+	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0 && !n.sharesComputer.Load()
 }
 
 // takesPart reports whether a node in this state creates events, or will when it has caught up with its peers.

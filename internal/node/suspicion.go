@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// standing is what the state machine knows about whether a member is alive.
-type standing struct {
+// memberState is what the state machine knows about whether a member is alive.
+type memberState struct {
 	incarnation uint64
 	connections bool   // it has client connections or bridges
 	suspected   bool   // some member suspects it to be dead
@@ -20,12 +20,12 @@ type standing struct {
 // watchMembers publishes the members' states, and logs who was declared dead since the last call. The applier calls it before
 // handleOwnResults, so that a suspicion is not submitted twice.
 func (n *Node) watchMembers(m *replica.Machine) {
-	last := n.standings.Load()
-	now := make([]standing, 0, 16) // on the stack, because the states seldom change
+	last := n.memberStates.Load()
+	now := make([]memberState, 0, 16) // on the stack, because the states seldom change
 	for place := range n.peers {
 		member := n.list.Members[place].Number
 		by := m.Suspected(member)
-		now = append(now, standing{
+		now = append(now, memberState{
 			incarnation: m.Incarnation(member),
 			connections: m.Serves(member),
 			suspected:   len(by) > 0,
@@ -37,21 +37,21 @@ func (n *Node) watchMembers(m *replica.Machine) {
 		return
 	}
 	next := slices.Clone(now)
-	n.standings.Store(&next)
+	n.memberStates.Store(&next)
 	if last != nil {
 		n.logDeaths(*last, next)
 	}
 	n.wake()
 }
 
-func (n *Node) logDeaths(last, next []standing) {
+func (n *Node) logDeaths(last, next []memberState) {
 	for member := range next {
 		switch {
 		case next[member].deaths == last[member].deaths:
 		case member == n.cfg.Self:
 			n.cfg.Logger.Warn("the other members declared this node dead; connections that it had then are closed")
 		default:
-			n.cfg.Logger.Warn("a member is declared dead; its connections have ended", n.named(member))
+			n.cfg.Logger.Warn("a member is declared dead; its connections have ended", n.memberField(member))
 		}
 	}
 }
@@ -60,51 +60,51 @@ func (n *Node) logDeaths(last, next []standing) {
 // peer. It withdraws the suspicion when the peer is back. Nothing is submitted while earlier suspicions are not applied yet, or the
 // pool is full.
 func (l *loop) suspect(now int64) {
-	members := l.node.standings.Load()
+	members := l.node.memberStates.Load()
 	if l.absences.timeout == 0 || members == nil {
 		return
 	}
-	l.absences.look(now, l.node.Quorum(), func(member int) bool {
+	l.absences.check(now, l.node.Quorum(), func(member int) bool {
 		s := (*members)[member]
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
 		if !s.connections { // a recovering member admits clients a little before this node learns of its recovery
-			l.spared[member] = now + l.absences.timeout/2
+			l.sparedUntil[member] = now + l.absences.timeout/2
 		}
 	}
-	if l.node.picture.Load().State != driver.Active || l.node.suspecting.Load() > 0 {
+	if l.node.driverStatus.Load().State != driver.Active || l.node.suspecting.Load() > 0 {
 		return
 	}
 	for member, s := range *members {
 		unresponsive := l.node.unresponsive(member)
 		back := s.mine && l.node.peers[member].connected && !unresponsive
-		behind := unresponsive && !s.mine && now >= l.spared[member] && l.node.Quorum()
-		if back || behind || l.absences.over(member, now) {
-			l.say(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
+		behind := unresponsive && !s.mine && now >= l.sparedUntil[member] && l.node.Quorum()
+		if back || behind || l.absences.timedOut(member, now) {
+			l.submitSuspicion(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
 		}
 	}
 }
 
-// say submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all others may
+// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all others may
 // reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the suspicions, and a
 // lagging member still submits some.
-func (l *loop) say(place int, now int64, s *replica.Suspect) {
+func (l *loop) submitSuspicion(place int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
-	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.boot, Kind: tokenSuspect}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.shared, Kind: tokenSuspect}) != nil {
 		l.node.suspecting.Add(-1)
 		return
 	}
 	pause := l.absences.timeout
 	if l.node.peers[place].connected {
-		pause /= looksPerTimeout
+		pause /= checksPerTimeout
 	}
-	l.absences.since[place], l.spared[place] = 0, now+pause
+	l.absences.since[place], l.sparedUntil[place] = 0, now+pause
 }
 
 // deaths returns how often a member was declared dead since this node started.
 func (n *Node) deaths(member int) uint64 {
-	if members := n.standings.Load(); members != nil && member >= 0 {
+	if members := n.memberStates.Load(); members != nil && member >= 0 {
 		return (*members)[member].deaths
 	}
 	return 0
@@ -112,6 +112,6 @@ func (n *Node) deaths(member int) uint64 {
 
 // suspected reports whether any member suspects this node to be dead.
 func (n *Node) suspected() bool {
-	members := n.standings.Load()
+	members := n.memberStates.Load()
 	return members != nil && (*members)[n.cfg.Self].suspected
 }

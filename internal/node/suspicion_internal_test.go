@@ -15,33 +15,33 @@ import (
 
 // TestWhatIsSaidOfPeers: node 0 of 4, for which node 3 is away for the time-out of 10 s or back, submits what it thinks.
 func TestWhatIsSaidOfPeers(t *testing.T) {
-	alive := standing{incarnation: 7, connections: true}
-	blamed := standing{incarnation: 7, connections: true, suspected: true, mine: true}
+	alive := memberState{incarnation: 7, connections: true}
+	blamed := memberState{incarnation: 7, connections: true, suspected: true, mine: true}
 	for name, test := range map[string]struct {
-		of    standing
+		of    memberState
 		back  bool
 		peers int32 // that are connected
 		state driver.State
 		want  string
 	}{
 		"away":                     {alive, false, 2, driver.Active, "suspect 3@7"},
-		"away without connections": {standing{incarnation: 7}, false, 2, driver.Active, ""},
+		"away without connections": {memberState{incarnation: 7}, false, 2, driver.Active, ""},
 		"away and suspected":       {blamed, false, 2, driver.Active, ""},
-		"suspected by others":      {standing{incarnation: 7, connections: true, suspected: true}, false, 2, driver.Active, "suspect 3@7"},
+		"suspected by others":      {memberState{incarnation: 7, connections: true, suspected: true}, false, 2, driver.Active, "suspect 3@7"},
 		"without a quorum":         {alive, false, 1, driver.Active, ""},
 		"catching up":              {alive, false, 2, driver.Behind, ""},
 		"here":                     {alive, true, 3, driver.Active, ""},
 		"back":                     {blamed, true, 3, driver.Active, "withdraw 3@7"},
 	} {
-		n := &Node{boot: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
+		n := &Node{shared: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
 		for range n.cfg.Keys {
 			n.peers = append(n.peers, newMailbox())
 		}
 		n.peers[3].connected = test.back
 		n.connected.Store(test.peers)
-		n.picture.Store(&driver.Status{State: test.state})
-		n.standings.Store(&[]standing{{}, {}, {}, test.of})
-		l := &loop{node: n, spared: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
+		n.driverStatus.Store(&driver.Status{State: test.state})
+		n.memberStates.Store(&[]memberState{{}, {}, {}, test.of})
+		l := &loop{node: n, sparedUntil: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
 		for now := int64(1); now < 14*int64(time.Second); now += int64(time.Second) {
 			l.suspect(now)
 		}
@@ -54,16 +54,16 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 // A peer that has just admitted its first clients may have recovered, and this node has not heard of it yet.
 func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
 	keys := make([]*ecdsa.PublicKey, 4)
-	n := &Node{boot: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
+	n := &Node{shared: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
 	for range keys {
 		n.peers = append(n.peers, &mailbox{connected: true})
 	}
 	n.connected.Store(3)
-	n.picture.Store(&driver.Status{State: driver.Active})
+	n.driverStatus.Store(&driver.Status{State: driver.Active})
 	n.Judge(&liveness.Verdict{Unresponsive: []int{3}})
-	l := &loop{node: n, spared: make([]int64, 4), absences: absences{timeout: int64(10 * time.Second), since: make([]int64, 4)}}
+	l := &loop{node: n, sparedUntil: make([]int64, 4), absences: absences{timeout: int64(10 * time.Second), since: make([]int64, 4)}}
 	for second := range int64(10) {
-		n.standings.Store(&[]standing{{}, {}, {}, {incarnation: 7, connections: second > 3}})
+		n.memberStates.Store(&[]memberState{{}, {}, {}, {incarnation: 7, connections: second > 3}})
 		l.suspect(second * int64(time.Second))
 		if count, _ := n.pool.Load(); count > 0 != (second >= 8) {
 			t.Fatalf("%d suspicions after %d s", count, second)

@@ -9,17 +9,17 @@ import (
 
 // Estimated costs of messages that bring nothing new, in ns on a slow core.
 const (
-	emptyCost  = int64(10 * time.Microsecond)  // of a message without a new event
-	knownCost  = int64(5 * time.Microsecond)   // of an event that was verified before
-	verifyCost = int64(100 * time.Microsecond) // of verifying an event that is too old or forged, or a vote
-	mostAsked  = int64(10 * time.Millisecond)  // cap on the measured time to answer a message: more is not the peer's fault
+	emptyCost     = int64(10 * time.Microsecond)  // of a message without a new event
+	knownCost     = int64(5 * time.Microsecond)   // of an event that was verified before
+	verifyCost    = int64(100 * time.Microsecond) // of verifying an event that is too old or forged, or a vote
+	maxAnswerCost = int64(10 * time.Millisecond)  // cap on the measured time to answer a message: more is not the peer's fault
 )
 
 // The cost in ns of a byte that a peer asked for, and of a byte that it had been sent before. They allow a peer 64 MiB/s, or about
 // 16 MiB/s of repeated bytes. A correct peer seldom asks twice, but does so when it catches up and an answer is late.
 const (
-	handCost  = 3
-	againCost = 12
+	sentCost   = 3
+	resentCost = 12
 )
 
 // A peer may use 1/wasteShare of a core for such work, with bursts of wasteBurst ns. Correct peers stay far below that: they send an
@@ -45,8 +45,8 @@ func (t *throttle) charge(now, cost int64) time.Duration {
 	return time.Duration(max(0, t.owed-wasteBurst) * wasteShare)
 }
 
-// slow charges a cost to the peer, and sleeps if the peer is over its share. It runs on the peer's goroutine.
-func (n *Node) slow(from int, cost int64) {
+// throttlePeer charges a cost to the peer, and sleeps if the peer is over its share. It runs on the peer's goroutine.
+func (n *Node) throttlePeer(from int, cost int64) {
 	t := &n.peers[from].throttle
 	if cost += t.asked.Swap(0); cost == 0 {
 		return
@@ -64,12 +64,12 @@ func (n *Node) slow(from int, cost int64) {
 	}
 }
 
-// waste returns the cost in ns of a message's events that are already known or too old, and the number of the other events. Known
+// wastedCost returns the cost in ns of a message's events that are already known or too old, and the number of the other events. Known
 // events cost little, because they are not verified. A node that catches up receives many of both kinds: it asks several peers, some
 // of them twice, and has moved on when they answer.
-func (n *Node) waste(events []*event.Event) (cost int64, fresh int) {
+func (n *Node) wastedCost(events []*event.Event) (cost int64, fresh int) {
 	ancient := uint64(0)
-	if p := n.picture.Load(); p != nil {
+	if p := n.driverStatus.Load(); p != nil {
 		ancient = p.Ancient
 	}
 	known, late := n.verifier.Known(events, ancient)

@@ -31,7 +31,7 @@ func TestThrottleChargesWhatIsBeyondTheShare(t *testing.T) {
 			t.Errorf("step %d: %v, want %v", i, pause, step.pause)
 		}
 	}
-	for cost, mib := range map[int64]int64{handCost: 64, againCost: 16} {
+	for cost, mib := range map[int64]int64{sentCost: 64, resentCost: 16} {
 		if worth := mib << 20 * cost * wasteShare; worth < second || worth > second*101/100 {
 			t.Errorf("%d MiB are worth %v", mib, time.Duration(worth))
 		}

@@ -18,7 +18,7 @@ type deadline struct {
 	node int
 }
 
-// watchDeadline publishes the state machine's deadline. The applier calls it before ownDone, so that a tick is not submitted twice.
+// watchDeadline publishes the state machine's deadline. The applier calls it before handleOwnResults, so that a tick is not submitted twice.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -39,17 +39,17 @@ const (
 	tokenProof
 )
 
-// ownDone handles the results of transactions that this package has submitted itself.
-func (n *Node) ownDone(results []replica.Result) {
+// handleOwnResults handles the results of transactions that this package has submitted itself.
+func (n *Node) handleOwnResults(results []replica.Result) {
 	if !n.ticking.Load() && n.suspecting.Load() == 0 && !n.proof.pending() && n.barriers.Load() == 0 {
 		return
 	}
 	for i := range results {
 		r := &results[i]
 		if b, ok := r.Token.Owner.(barrier); ok && r.Own {
-			n.pass(b, r)
+			n.completeBarrier(b, r)
 		}
-		if !r.Own || r.Token.Owner != n.boot {
+		if !r.Own || r.Token.Owner != n.shared {
 			continue
 		}
 		switch r.Token.Kind {
@@ -75,7 +75,7 @@ func (n *Node) ownDone(results []replica.Result) {
 // A node that is suspected to be dead also submits a tick, to prove that it is alive. A node that does not keep up submits none, so
 // that the others take over its work.
 func (l *loop) nextTick() int64 {
-	d, p := l.node.deadline.Load(), l.node.picture.Load()
+	d, p := l.node.deadline.Load(), l.node.driverStatus.Load()
 	if p == nil || p.State != driver.Active || l.node.ticking.Load() || l.node.verdict.Load().Behind {
 		return 0
 	}
@@ -99,7 +99,7 @@ func (l *loop) tick(now int64) {
 	}
 	l.ticked = now
 	l.node.ticking.Store(true)
-	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.boot, Kind: tokenTick}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.shared, Kind: tokenTick}) != nil {
 		l.node.ticking.Store(false)
 	}
 }

@@ -14,8 +14,8 @@ const (
 	askCheckpoint = 1 // a fetchRequest
 	askLog        = 2 // a logRequest
 	askLevel      = 3 // which machine levels the peer supports; nothing follows
-	askWord       = 4 // the peer's level promise
-	askStand      = 5 // the peer's recovery report; this node's own follows
+	askPromise    = 4 // the peer's level promise
+	askReport     = 5 // the peer's recovery report; this node's own follows
 	askLinks      = 6 // the links from an epoch on
 	askFeed       = 7 // a feedRequest
 	askReady      = 8 // asks a member to submit the replica.Confirm that follows

@@ -99,21 +99,21 @@ func New(cfg Config, m *replica.Machine) *Applier {
 
 // Run applies rounds and serves calls until ctx is done. Its only error is level.ErrUnsupported.
 func (a *Applier) Run(ctx context.Context) error {
-	for !a.Beyond() {
+	for !a.LevelUnsupported() {
 		select {
 		case <-ctx.Done():
 			return nil
 		case c := <-a.cfg.Calls:
 			c.serve(a)
 		case <-a.cfg.Backlog.ready:
-			a.rounds(ctx)
+			a.applyRounds(ctx)
 		}
 	}
 	return level.ErrUnsupported
 }
 
-// rounds applies the rounds in the backlog, until ctx is done.
-func (a *Applier) rounds(ctx context.Context) {
+// applyRounds applies the rounds in the backlog, until ctx is done.
+func (a *Applier) applyRounds(ctx context.Context) {
 	for _, s := range a.cfg.Backlog.take() {
 		if a.cfg.Node.Ended() {
 			a.done += s.weight()
@@ -124,10 +124,10 @@ func (a *Applier) rounds(ctx context.Context) {
 				a.flush()
 				return
 			}
-			a.event(&s.Events[i], a.flush)
+			a.applyEvent(&s.Events[i], a.flush)
 			a.done += weight(&s.Events[i])
 		}
-		a.pass(&s)
+		a.finishRound(&s)
 	}
 	a.flush()
 	if a.cfg.Backlog.Bytes() == 0 {
@@ -135,8 +135,8 @@ func (a *Applier) rounds(ctx context.Context) {
 	}
 }
 
-// event applies an event's transactions, and adds the event to the hash of the stream. It calls full whenever the batch is full.
-func (a *Applier) event(o *consensus.Ordered, full func()) {
+// applyEvent applies an event's transactions, and adds the event to the hash of the stream. It calls full whenever the batch is full.
+func (a *Applier) applyEvent(o *consensus.Ordered, full func()) {
 	if o.Event.Transactions() == 0 {
 		return
 	}
@@ -145,7 +145,7 @@ func (a *Applier) event(o *consensus.Ordered, full func()) {
 	a.machine.Enter(o.Event.ID())
 	a.effects = a.effects[:0]
 	o.Event.EachTransaction(func(i int, tx []byte) {
-		if a.Beyond() {
+		if a.LevelUnsupported() {
 			return
 		}
 		a.results = a.results[:len(a.results)+1]
@@ -168,7 +168,7 @@ func (a *Applier) flush() {
 		a.cfg.Node.Watch(a.machine, a.results)
 		a.cfg.Graph.Applied(a.results)
 		a.cfg.Consumer.Applied(a.results)
-		a.cfg.Progress.Show(a.machine)
+		a.cfg.Progress.Update(a.machine)
 		a.release()
 	}
 	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that no flying transaction is here
@@ -191,13 +191,13 @@ func (a *Applier) release() {
 	a.results, a.bytes = a.results[:0], 0
 }
 
-// pass records that a round has been applied, and votes on it if it has a snapshot.
-func (a *Applier) pass(s *Stage) {
+// finishRound records that a round has been applied, and votes on it if it has a snapshot.
+func (a *Applier) finishRound(s *Stage) {
 	a.round = s.Number
 	if last := len(s.Events) - 1; last >= 0 {
 		a.time = s.Events[last].Time + spacing*int64(max(0, s.Events[last].Event.Transactions()-1))
 	}
-	if s.Snapshot != nil && !a.Beyond() {
+	if s.Snapshot != nil && !a.LevelUnsupported() {
 		a.cfg.Node.Vote(a, s)
 	}
 }
@@ -205,12 +205,12 @@ func (a *Applier) pass(s *Stage) {
 // Replay applies a round of the log, before Run. The results are dropped, since nobody is connected yet.
 func (a *Applier) Replay(s *Stage) {
 	for i := range s.Events {
-		a.event(&s.Events[i], a.release)
+		a.applyEvent(&s.Events[i], a.release)
 	}
 	a.release()
-	a.pass(s)
+	a.finishRound(s)
 }
 
-// Beyond reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or voted
+// LevelUnsupported reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or voted
 // on.
-func (a *Applier) Beyond() bool { return a.machine.Level() > level.Highest }
+func (a *Applier) LevelUnsupported() bool { return a.machine.Level() > level.Highest }

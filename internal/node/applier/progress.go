@@ -24,8 +24,8 @@ func NewProgress() *Progress {
 	return p
 }
 
-// Show updates all fields except Chain from the state machine.
-func (p *Progress) Show(m *replica.Machine) {
+// Update updates all fields except Chain from the state machine.
+func (p *Progress) Update(m *replica.Machine) {
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())
 	p.Index.Store(m.Index())

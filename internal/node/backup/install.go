@@ -16,15 +16,15 @@ import (
 // Install puts the backup into the empty store of a member of the same cluster. It records that the member may have signed later
 // events. After an error the store must be deleted. After success it must be opened again to see the backup.
 func (f *File) Install(s *store.Store) error {
-	if err := note(s, f.links, len(f.List.Members)); err != nil {
+	if err := writeNotes(s, f.links, len(f.List.Members)); err != nil {
 		return err
 	}
-	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.certified)
+	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.eachCertified)
 }
 
-// note stores the links to the backup's epoch. In a cluster of several members it also records that this member may have forgotten
+// writeNotes stores the links to the backup's epoch. In a cluster of several members it also records that this member may have forgotten
 // events that it signed.
-func note(s *store.Store, links []epoch.Link, members int) error {
+func writeNotes(s *store.Store, links []epoch.Link, members int) error {
 	notes := epoch.Notes{Links: links, Forgotten: members > 1}
 	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))
 }
@@ -53,7 +53,7 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	base := driver.Beginning(p.Round, time)
 	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
-	if err := note(s, nil, members); err != nil { // the same backup may have been restored before
+	if err := writeNotes(s, nil, members); err != nil { // the same backup may have been restored before
 		return err
 	}
 	return install(s, &p, &base, nil, func(add func(key, value []byte) error) error {

@@ -116,7 +116,7 @@ func (f *File) Skip() error { return f.discard(f.each) }
 
 // Check reads the rest of the backup. It returns an error if the file is damaged, or the records are not those that the members
 // certified.
-func (f *File) Check() error { return f.discard(f.certified) }
+func (f *File) Check() error { return f.discard(f.eachCertified) }
 
 func (f *File) discard(records checkpoint.Records) error {
 	if err := records(func(_, _ []byte) error { return nil }); err != nil {
@@ -157,8 +157,8 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// certified calls use with each record, and fails at the end if the records do not match the certificate.
-func (f *File) certified(use func(key, value []byte) error) error {
+// eachCertified calls use with each record, and fails at the end if the records do not match the certificate.
+func (f *File) eachCertified(use func(key, value []byte) error) error {
 	hash, err := checkpoint.Records(func(add func(key, value []byte) error) error {
 		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })
 	}).Hash()

@@ -67,8 +67,8 @@ func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *
 	return chunks.Close()
 }
 
-// rate limits the bytes written per second, so that a backup hardly slows the node down.
-const rate = 48 << 20
+// writeRate limits the bytes written per second, so that a backup hardly slows the node down.
+const writeRate = 48 << 20
 
 // pacedWriter writes no faster than writeRate.
 type pacedWriter struct {
@@ -82,6 +82,6 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	if p.next.Before(now) {
 		p.next = now
 	}
-	p.next = p.next.Add(time.Duration(len(b)) * time.Second / rate)
+	p.next = p.next.Add(time.Duration(len(b)) * time.Second / writeRate)
 	return p.to.Write(b)
 }

@@ -18,8 +18,8 @@ import (
 
 // The monitor checks checksPerTimeout times per timeout, and at least once per longestPause.
 const (
-	looksPerTimeout = 10
-	longestPause    = time.Second
+	checksPerTimeout = 10
+	longestPause     = time.Second
 )
 
 // Node is what a Monitor needs from the node that it runs on. None of its methods may block.
@@ -58,8 +58,8 @@ type report struct {
 // peer is what is known about another member.
 type peer struct {
 	report
-	told   report // the last report of this node that the peer has received
-	heard  bool   // the peer has asked since the last check, so both sides are up to date
+	sent   report // the last report of this node that the peer has received
+	asked  bool   // the peer has asked since the last check, so both sides are up to date
 	asking bool
 	older  bool // its program sends no reports
 }
@@ -68,7 +68,7 @@ type peer struct {
 // index is kept meanwhile, or it would seem to have been behind for ever.
 func (p *peer) exchanged(own, theirs report) {
 	theirs.Index = cmp.Or(theirs.Index, p.Index)
-	p.report, p.told, p.older = theirs, own, false
+	p.report, p.sent, p.older = theirs, own, false
 }
 
 // Monitor watches this node and its peers.
@@ -94,7 +94,7 @@ func New(cfg Config) *Monitor {
 		defer m.mu.Unlock()
 		p, own := m.peer(rpc.Asker(ctx)), m.report()
 		p.exchanged(own, *theirs)
-		p.heard = true
+		p.asked = true
 		return own, nil
 	})
 	return m
@@ -121,7 +121,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		if m.cfg.NodeTimeout > 0 && slices.Contains(members, m.cfg.Members.Self()) {
 			m.judge(next, own, members, time.Now())
 		}
-		m.announce(next)
+		m.applyVerdict(next)
 	}
 }
 
@@ -130,7 +130,7 @@ func (m *Monitor) pause() time.Duration {
 	pause := longestPause
 	for _, timeout := range []time.Duration{m.cfg.NodeTimeout, m.cfg.QuorumTimeout} {
 		if timeout > 0 {
-			pause = min(pause, timeout/looksPerTimeout)
+			pause = min(pause, timeout/checksPerTimeout)
 		}
 	}
 	return pause
@@ -166,10 +166,10 @@ func (m *Monitor) due(members []int) (own report, due []int) {
 			continue
 		}
 		p := m.peer(member)
-		if !p.asking && !p.heard && (p.told != own || !p.older && p.report != own) {
+		if !p.asking && !p.asked && (p.sent != own || !p.older && p.report != own) {
 			p.asking, due = true, append(due, member)
 		}
-		p.heard = false
+		p.asked = false
 	}
 	return own, due
 }
@@ -185,7 +185,7 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	case err == nil:
 		p.exchanged(own, theirs)
 	case errors.Is(err, rpc.ErrOlder):
-		p.told, p.older = own, true
+		p.sent, p.older = own, true
 	}
 }
 
@@ -250,8 +250,8 @@ func (m *Monitor) lacksQuorum() bool {
 	return m.cfg.QuorumTimeout > 0 && (m.noQuorum > m.cfg.QuorumTimeout || m.cfg.Node.Waits() > m.cfg.QuorumTimeout)
 }
 
-// announce gives the verdict to the node, and closes the clients if the node withdraws.
-func (m *Monitor) announce(next *Verdict) {
+// applyVerdict gives the verdict to the node, and closes the clients if the node withdraws.
+func (m *Monitor) applyVerdict(next *Verdict) {
 	last := m.verdict
 	m.verdict = next
 	m.cfg.Node.Judge(next)

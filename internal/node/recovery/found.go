@@ -15,14 +15,14 @@ var (
 	// ErrNotFounding means that the node waits for nobody.
 	ErrNotFounding = errors.New("this node does not wait to found a cluster")
 
-	errAllHere = errors.New("no member is missing: they will continue without intervention; stop one that stays behind")
-	errUnheard = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
+	errAllHere     = errors.New("no member is missing: they will continue without intervention; stop one that stays behind")
+	errNoReportYet = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
 )
 
 // Found lets the node go on without the members that it waits for, and returns them. The node may be waiting to found a cluster, or
 // to recover one whose members have lost events that they signed. Data that only the missing members have is lost.
-func (a *Assembly) Found() (without []int, err error) {
-	p := a.cfg.Node.Picture()
+func (a *Coordinator) Found() (without []int, err error) {
+	p := a.cfg.Node.DriverStatus()
 	if p == nil || a.cfg.Self < 0 {
 		return nil, ErrNotFounding
 	}
@@ -42,14 +42,14 @@ func (a *Assembly) Found() (without []int, err error) {
 }
 
 // Founded reports, once, that the driver is to found the cluster without the missing members.
-func (a *Assembly) Founded() bool { return a.founded.Swap(false) }
+func (a *Coordinator) Founded() bool { return a.founded.Swap(false) }
 
 // giveUp lets this node continue without the members that are not connected or were restored from another backup. It takes effect
 // once the operator has done the same on the other nodes. If no connected member has data, the cluster continues empty.
-func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
+func (a *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	seeds := a.seeds(p)
+	seeds := a.groupByBackup(p)
 	if err := a.refuse(&seeds); err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 	nothing := a.hasNothing(p)
 	switch {
 	case nothing && len(p.Absent) > len(without):
-		return nil, errUnheard
+		return nil, errNoReportYet
 	case len(without) == 0 && !nothing:
 		return nil, errAllHere
 	}
@@ -76,7 +76,7 @@ func (a *Assembly) giveUp(p *driver.Status) (without []int, err error) {
 }
 
 // enough returns an error if too few members are left without these.
-func (a *Assembly) enough(without []int) error {
+func (a *Coordinator) enough(without []int) error {
 	here, all := len(a.cfg.List.Members)-len(without), len(a.cfg.List.Members)
 	if here >= a.members.Quorum() {
 		return nil

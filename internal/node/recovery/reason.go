@@ -24,7 +24,7 @@ const AwaitsFound = "waiting for foxmq found on "
 const askOthers = "; if this lasts, see foxmq health on the others"
 
 // Reason returns what keeps a node with that driver status from making events, or "".
-func (a *Assembly) Reason(p *driver.Status) string {
+func (a *Coordinator) Reason(p *driver.Status) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(p.Absent) > 0 {
@@ -34,9 +34,9 @@ func (a *Assembly) Reason(p *driver.Status) string {
 }
 
 // reason returns why the node waits for recovery, or "". The caller holds mu.
-func (a *Assembly) reason() string {
-	switch p := a.cfg.Node.Picture(); {
-	case !a.stand.Waits:
+func (a *Coordinator) reason() string {
+	switch p := a.cfg.Node.DriverStatus(); {
+	case !a.report.Waits:
 		return ""
 	case p != nil && a.mismatch(p) != "":
 		return a.mismatch(p)
@@ -58,11 +58,11 @@ func (a *Assembly) reason() string {
 
 // lostAll returns the reason for a node that knows of no member with data; an operator may be able to restore some. It returns ""
 // until all members have reported that they have none.
-func (a *Assembly) lostAll(p *driver.Status) string {
+func (a *Coordinator) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""
 	}
-	if seeds := a.seeds(p); len(seeds.same) > 0 {
+	if seeds := a.groupByBackup(p); len(seeds.same) > 0 {
 		return "waiting for the state of " + a.name(seeds.same) + ", restored from a backup"
 	}
 	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
@@ -72,10 +72,10 @@ func (a *Assembly) lostAll(p *driver.Status) string {
 	return AllLost + remedy
 }
 
-// tell logs the reason whenever it changes. The caller holds mu.
-func (a *Assembly) tell() {
+// logReason logs the reason whenever it changes. The caller holds mu.
+func (a *Coordinator) logReason() {
 	reason := a.reason()
-	if reason != "" && reason != a.told {
+	if reason != "" && reason != a.lastLogged {
 		why, remedy, found := strings.Cut(reason, "; ")
 		hint := zap.Skip()
 		if found {
@@ -83,12 +83,12 @@ func (a *Assembly) tell() {
 		}
 		a.cfg.Logger.Warn(why, hint)
 	}
-	a.told = reason
+	a.lastLogged = reason
 }
 
 // away returns the peers that are not connected.
-func (a *Assembly) away() (members []int) {
-	if p := a.cfg.Node.Picture(); p != nil {
+func (a *Coordinator) away() (members []int) {
+	if p := a.cfg.Node.DriverStatus(); p != nil {
 		for member := range p.Peers {
 			if member != a.cfg.Self && !p.Peers[member].Connected {
 				members = append(members, member)
@@ -99,7 +99,7 @@ func (a *Assembly) away() (members []int) {
 }
 
 // name returns text such as "members 1, 2" for the members in these slots.
-func (a *Assembly) name(places []int) string {
+func (a *Coordinator) name(places []int) string {
 	members := a.cfg.List.Numbers(places)
 	names := make([]string, len(members))
 	for i, m := range members {

@@ -24,21 +24,21 @@ type lonely struct {
 	ended error
 }
 
-func (*lonely) Picture() *driver.Status { return &driver.Status{} }
+func (*lonely) DriverStatus() *driver.Status { return &driver.Status{} }
 
-func (*lonely) Beginning(context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
+func (*lonely) NextEpochStart(context.Context) (round uint64, state [sha256.Size]byte, ok bool) {
 	return 0, state, false
 }
 
 func (*lonely) Level() uint64 { return 1 }
 
-func (l *lonely) Note(notes *epoch.Notes) error { l.notes = *notes; return nil }
+func (l *lonely) WriteNotes(notes *epoch.Notes) error { l.notes = *notes; return nil }
 
-func (*lonely) AskStand(context.Context, int, []byte, int64) (answer []byte, old bool, err error) {
+func (*lonely) ExchangeReports(context.Context, int, []byte, int64) (answer []byte, old bool, err error) {
 	return nil, false, errors.New("not connected")
 }
 
-func (*lonely) Learn(int, []epoch.Link) {}
+func (*lonely) ReceiveLinks(int, []epoch.Link) {}
 
 func (*lonely) Wake() {}
 
@@ -62,26 +62,26 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
 	for now := int64(1); now < 3e9; now += 1e9 { // all tell how they stand until this one has sealed, and then that they have, too
 		for i := 1; i < len(keys); i++ {
-			s := event.Stand{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.stand.Next}
+			s := event.Stand{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
 			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
 				t.Fatal(err)
 			}
 			a.rules.Hear(&s, now)
 		}
-		a.stand = a.rules.Stand(me, now)
-		if err := a.stand.Sign(keys[0], a.cfg.Domain); err != nil {
+		a.report = a.rules.Stand(me, now)
+		if err := a.report.Sign(keys[0], a.cfg.Domain); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if a.rules.Link(&a.stand) == nil {
-		t.Fatalf("there is no link: %+v", a.stand)
+	if a.rules.Link(&a.report) == nil {
+		t.Fatalf("there is no link: %+v", a.report)
 	}
-	a.heard[1] = a.stand.Next
-	if a.conclude(); node.ended != nil {
+	a.acknowledged[1] = a.report.Next
+	if a.endEpochIfSealed(); node.ended != nil {
 		t.Error("it has left though only one member has heard it, which may be a liar")
 	}
-	a.heard[2] = a.stand.Next
-	if a.conclude(); !errors.Is(node.ended, ErrEpoch) || len(node.notes.Links) != 1 {
+	a.acknowledged[2] = a.report.Next
+	if a.endEpochIfSealed(); !errors.Is(node.ended, ErrEpoch) || len(node.notes.Links) != 1 {
 		t.Errorf("it has not left: %+v", node.notes)
 	}
 }

@@ -19,26 +19,26 @@ const sameBackup = "restore the same backup on all nodes"
 // unreported is the state digest in the report of a member that is still starting, or does not wait for recovery.
 var unreported [sha256.Size]byte
 
-// Resettled reports whether the node was restored from another cluster's backup, and has ordered nothing since.
-func (a *Assembly) Resettled() bool {
-	p := a.cfg.Node.Picture()
-	return a.cfg.Seeded > 0 && a.members > 1 && p != nil && p.Pending == a.cfg.Seeded+1
+// JustRestored reports whether the node was restored from another cluster's backup, and has ordered nothing since.
+func (a *Coordinator) JustRestored() bool {
+	p := a.cfg.Node.DriverStatus()
+	return a.cfg.NewClusterRound > 0 && a.members > 1 && p != nil && p.Pending == a.cfg.NewClusterRound+1
 }
 
-// seeds groups the members' slots by the state that they begin with.
-type seeds struct {
+// backupGroups groups the members' slots by the state that they begin with.
+type backupGroups struct {
 	same    []int // have this node's backup or, if this node has no data, the backup of the first member that has one
 	other   []int // have other data
 	empty   []int // have no data
 	unknown int   // how many have not reported
 }
 
-// seeds groups the members by their backups. The result is empty unless this node has just been restored from another cluster's
+// groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another cluster's
 // backup, or has no events although a peer has a state. The caller holds mu.
-func (a *Assembly) seeds(p *driver.Status) (s seeds) {
+func (a *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 	var chosen *event.Stand
-	if a.Resettled() {
-		chosen = &a.stand
+	if a.JustRestored() {
+		chosen = &a.report
 	} else if !a.hasNothing(p) {
 		return s
 	}
@@ -55,7 +55,7 @@ func (a *Assembly) seeds(p *driver.Status) (s seeds) {
 		}
 	}
 	if len(s.same) == 0 {
-		return seeds{}
+		return backupGroups{}
 	}
 	return s
 }
@@ -67,8 +67,8 @@ func differ(a, b *event.Stand) bool {
 
 // mismatch returns why the members cannot begin with the backups that they were restored from, and the remedy. It returns "" if they
 // can. The caller holds mu.
-func (a *Assembly) mismatch(p *driver.Status) string {
-	s := a.seeds(p)
+func (a *Coordinator) mismatch(p *driver.Status) string {
+	s := a.groupByBackup(p)
 	switch {
 	case slices.ContainsFunc(s.other, func(member int) bool { return !a.rules.GivenUp(member) }):
 		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup, a.name(s.same), a.name(s.other))
@@ -85,7 +85,7 @@ func (a *Assembly) mismatch(p *driver.Status) string {
 }
 
 // refuse returns why foxmq found on this node cannot start a cluster whose members were restored, or nil.
-func (a *Assembly) refuse(s *seeds) error {
+func (a *Coordinator) refuse(s *backupGroups) error {
 	switch {
 	case len(s.same) > 0 && len(s.same) < a.members.Quorum() && len(s.other)+len(s.empty) > 0:
 		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup, a.members.Quorum(), a.name(s.same))

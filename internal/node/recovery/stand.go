@@ -19,8 +19,8 @@ import (
 const maxLinks = 16 << 20
 
 // askAll exchanges recovery reports with all peers.
-func (a *Assembly) askAll(ctx context.Context, s *event.Stand) {
-	ctx, cancel := context.WithTimeout(ctx, standWithin)
+func (a *Coordinator) askAll(ctx context.Context, s *event.Stand) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	var all sync.WaitGroup
 	for peer := range a.cfg.List.Members {
@@ -32,8 +32,8 @@ func (a *Assembly) askAll(ctx context.Context, s *event.Stand) {
 }
 
 // ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to that epoch.
-func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
-	answer, old, err := a.cfg.Node.AskStand(ctx, peer, a.encode(own), maxLinks)
+func (a *Coordinator) ask(ctx context.Context, peer int, own *event.Stand) {
+	answer, old, err := a.cfg.Node.ExchangeReports(ctx, peer, a.encode(own), maxLinks)
 	var s *event.Stand
 	var links []epoch.Link
 	if err == nil {
@@ -46,26 +46,26 @@ func (a *Assembly) ask(ctx context.Context, peer int, own *event.Stand) {
 		a.rules.Old(peer)
 	case err != nil: // the peer's earlier report expires by itself
 	case epoch.Changes(links):
-		a.cfg.Node.Learn(peer, links)
+		a.cfg.Node.ReceiveLinks(peer, links)
 	case len(links) > 0:
 		if err := a.leave(links); err != nil {
 			a.cfg.Logger.Warn("cannot follow peer to a later epoch", zap.Int("member", a.cfg.List.Members[peer].Number), zap.Error(err))
 		}
 	case s != nil:
 		a.rules.Hear(s, a.cfg.Now())
-		a.heard[peer] = own.Next
-		a.bar(s, a.cfg.Now())
+		a.acknowledged[peer] = own.Next
+		a.checkNeedsCheckpoint(s, a.cfg.Now())
 	}
 }
 
 // encode encodes the node's epoch and its report. Requests and answers have this same form (docs/wire.md).
-func (a *Assembly) encode(s *event.Stand) []byte {
+func (a *Coordinator) encode(s *event.Stand) []byte {
 	return s.Append(binary.AppendUvarint(nil, a.cfg.Epoch))
 }
 
 // decode reads a peer's answer. It returns the peer's report if the peer is in the same epoch, the links to the peer's epoch if that
 // is later, and nothing if it is earlier.
-func (a *Assembly) decode(peer int, b []byte) (*event.Stand, []epoch.Link, error) {
+func (a *Coordinator) decode(peer int, b []byte) (*event.Stand, []epoch.Link, error) {
 	at, rest, err := cutEpoch(b)
 	switch {
 	case err != nil:
@@ -76,7 +76,7 @@ func (a *Assembly) decode(peer int, b []byte) (*event.Stand, []epoch.Link, error
 	case at < a.cfg.Epoch:
 		return nil, nil, nil
 	}
-	s, err := a.decodeStand(peer, rest)
+	s, err := a.decodeReport(peer, rest)
 	return s, nil, err
 }
 
@@ -88,8 +88,8 @@ func cutEpoch(b []byte) (number uint64, rest []byte, err error) {
 	return number, b[size:], nil
 }
 
-// decodeStand decodes and verifies a peer's report for the current epoch.
-func (a *Assembly) decodeStand(peer int, b []byte) (*event.Stand, error) {
+// decodeReport decodes and verifies a peer's report for the current epoch.
+func (a *Coordinator) decodeReport(peer int, b []byte) (*event.Stand, error) {
 	s, rest, err := event.DecodeStand(b)
 	if err != nil {
 		return nil, err
@@ -100,11 +100,11 @@ func (a *Assembly) decodeStand(peer int, b []byte) (*event.Stand, error) {
 	return &s, nil
 }
 
-// errNotNoted is the answer to a peer while this node cannot report, as when it cannot write its notes.
-var errNotNoted = errors.New("this node cannot report now")
+// errCannotReport is the answer to a peer while this node cannot report, as when it cannot write its notes.
+var errCannotReport = errors.New("this node cannot report now")
 
 // Answer answers a peer's report. The error may be sent to the peer.
-func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte, error) {
+func (a *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]byte, error) {
 	at, rest, err := cutEpoch(report)
 	switch {
 	case err != nil:
@@ -116,29 +116,29 @@ func (a *Assembly) Answer(ctx context.Context, peer int, report []byte) ([]byte,
 		}
 		return b, nil
 	case a.cfg.Self < 0 || peer >= len(a.cfg.List.Members):
-		return nil, errNotNoted
+		return nil, errCannotReport
 	case at > a.cfg.Epoch:
-		a.ahead(peer)
+		a.askAgain(peer)
 	default:
-		s, err := a.decodeStand(peer, rest)
+		s, err := a.decodeReport(peer, rest)
 		if err != nil {
 			return nil, err
 		}
 		a.mu.Lock()
-		if a.rules.Hear(s, a.cfg.Now()); a.rules.Link(&a.stand) != nil {
+		if a.rules.Hear(s, a.cfg.Now()); a.rules.Link(&a.report) != nil {
 			a.Wake()
 		}
 		a.mu.Unlock()
 	}
-	s, _, err := a.look(ctx)
+	s, _, err := a.updateReport(ctx)
 	if err != nil {
-		return nil, errNotNoted // Run logs the reason
+		return nil, errCannotReport // Run logs the reason
 	}
 	return a.encode(&s), nil
 }
 
-// ahead makes Run ask a peer again that has moved to a later epoch without reconnecting.
-func (a *Assembly) ahead(peer int) {
+// askAgain makes Run ask a peer again that has moved to a later epoch without reconnecting.
+func (a *Coordinator) askAgain(peer int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.rules.Outdate(peer) {

@@ -57,7 +57,7 @@ func TestPiecesReachTheMachine(t *testing.T) {
 	step := func() {
 		e := &event.Event{Payload: p.Fill(nil, boot, random.IntN(1<<20))}
 		if random.IntN(5) == 0 {
-			p.Again()
+			p.Resubmit()
 			return
 		}
 		e.EachTransaction(func(_ int, tx []byte) {

@@ -33,7 +33,7 @@ type Pool struct {
 	incarnation atomic.Uint64
 	splits      atomic.Bool // see Split
 	stopped     atomic.Bool
-	epoch       time.Time // transaction.since and transaction.flown count from here
+	start       time.Time // transaction.since and transaction.flown count from here
 	latency     histogram.Meter
 	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
@@ -69,7 +69,7 @@ func New(bytes int, wake func()) *Pool {
 	return &Pool{
 		room:    newRoom(bytes),
 		wake:    wake,
-		epoch:   time.Now(),
+		start:   time.Now(),
 		waiting: fair.NewQueue[transaction](credit),
 		flying:  container.FIFO[transaction]{Keep: 1 << 14},
 		window:  window{size: firstWindow},
@@ -126,7 +126,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	incarnation = p.incarnation.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first, size, now := p.next, len(payload), time.Since(p.epoch)
+	first, size, now := p.next, len(payload), time.Since(p.start)
 	for p.waits() {
 		again := p.next < p.flying.Len()
 		var t *transaction
@@ -176,8 +176,8 @@ func (p *Pool) launch(t *transaction, now time.Duration) {
 	}
 }
 
-// Again queues all flying transactions for another event, because an event that carried some of them went stale.
-func (p *Pool) Again() {
+// Resubmit queues all flying transactions for another event, because an event that carried some of them went stale.
+func (p *Pool) Resubmit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.next = 0
@@ -194,7 +194,7 @@ func (p *Pool) Complete(results []replica.Result, self int) {
 
 // complete does the work of Complete under the lock, and reports whether a window has opened.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
-	now, waits := time.Since(p.epoch), p.latency.Batch()
+	now, waits := time.Since(p.start), p.latency.Batch()
 	defer waits.Flush()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -108,7 +108,7 @@ func TestPoolFliesAgain(t *testing.T) {
 	mustSubmit(t, p, 4)
 	pull(t, p, 1<<20)
 	complete(p, 0)
-	p.Again()
+	p.Resubmit()
 	mustSubmit(t, p, 5)
 	if !p.Waiting() {
 		t.Error("nothing waits")
@@ -122,7 +122,7 @@ func TestPoolCompletesWhileFlyingAgain(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3, 4)
 	pull(t, p, 1<<20)
-	p.Again()
+	p.Resubmit()
 	complete(p, 0, 1)
 	want(t, "the rest", pull(t, p, 1<<20), "2:3 3:4")
 	want(t, "tokens", complete(p, 2, 3), "3 4")

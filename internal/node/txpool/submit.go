@@ -28,7 +28,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	if size := publishSize(cmd); size >= largeCost {
 		return p.submitLarge(from, cmd, token, size, acquire)
 	}
-	since := time.Since(p.epoch)
+	since := time.Since(p.start)
 	b := buffers.Get().(*buffer)
 	defer buffers.Put(b)
 	b.scratch = cmd.Append(b.scratch[:0])
@@ -47,7 +47,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 // submitLarge adds a publish of at most size bytes. It takes room before it encodes, so that a publish that waits for room is not
 // held in memory twice.
 func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
-	since := time.Since(p.epoch)
+	since := time.Since(p.start)
 	cost := size + transactionOverhead
 	if int64(cost) > p.room.size {
 		return tooLarge(size)
