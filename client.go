@@ -16,34 +16,33 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Client publishes and subscribes for the program that holds the server. It needs no login and no socket, and everything is
-// permitted to it. It lasts until Close is called or the server has stopped for good: while the server starts again by itself,
-// calls wait.
+// Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
+// works until Close is called or Run has returned. While the server restarts by itself, calls wait.
 //
 // Its methods may be called from any goroutine, and from handlers.
 type Client struct {
 	name string
 	dial func(ctx context.Context) (net.Conn, error)
 	log  *slog.Logger
-	id   string // under which it publishes
+	id   string // the client id for publishing
 
 	ctx       context.Context // ends with the client
 	cancel    context.CancelFunc
-	publisher func() *client.Publisher // the same one every time
+	publisher func() *client.Publisher // creates the publisher on the first call
 	replies   replies
-	gone      atomic.Pointer[dialError] // set once a connection was refused because the server has stopped
+	gone      atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
-	publishes     bool                       // there is a publisher; guarded by mu
+	publishes     bool                       // the publisher has been created; guarded by mu
 	closed        bool                       // guarded by mu
 	subscriptions map[*Subscription]struct{} // guarded by mu
 }
 
-// programIDs begins the client ids that are for programs which hold a server.
+// programIDs is the prefix of the client ids that are reserved for embedding programs.
 const programIDs = "$foxmq/"
 
-// newClient returns a client with that name, which need not be unique. Dial connects to the server within the process; it waits
-// while the server starts, and returns an error that wraps net.ErrClosed when it has stopped for good. Log may be nil.
+// newClient returns a client with a name, which need not be unique. Dial connects to the server within the process. It waits while the
+// server starts, and returns an error that wraps net.ErrClosed once Run has returned. Log may be nil.
 func newClient(name string, dial func(ctx context.Context) (net.Conn, error), log *slog.Logger) (*Client, error) {
 	if !topic.ValidName(name) || len(name) > 1000 {
 		return nil, fmt.Errorf("foxmq: client name %.100q: want 1 to 1,000 bytes of UTF-8 without +, # and U+0000", name)
@@ -60,12 +59,12 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	return c, nil
 }
 
-// link is how to connect under a client id.
+// link returns the parameters for connecting under a client id.
 func (c *Client) link(id string) client.Link {
 	return client.Link{Dial: c.connect, Options: client.Options{ClientID: id, Inflight: 1 << 15}, Log: c.log}
 }
 
-// connect dials the server, and remembers why it has stopped if it has.
+// connect dials the server. If the server has stopped, connect remembers the cause.
 func (c *Client) connect(ctx context.Context) (net.Conn, error) {
 	conn, err := c.dial(ctx)
 	if gone, ok := errors.AsType[*dialError](err); ok {
@@ -74,34 +73,35 @@ func (c *Client) connect(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// Pending is a message that was accepted.
+// Pending is a message that Send has accepted, and that may not be ordered yet.
 type Pending struct {
 	client *Client
 	sent   *client.Sent
 }
 
-// Send returns as soon as the message is accepted, so that many can be on their way at once; Wait tells what becomes of it. It
-// waits while there is no room, and then fails if ctx ends: the message was not sent. Messages are ordered as Send is called.
+// Send returns as soon as the message is accepted, so that many can be in flight at once. Pending.Wait returns the result. Send waits
+// while its buffer is full; if ctx ends meanwhile, it fails and the message was not sent. Messages are ordered in the order of the
+// calls.
 //
-// The program may use the payload again when Send returns.
+// The program may reuse the payload when Send returns.
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	p, err := m.packet()
 	if err != nil {
 		return nil, err
 	}
-	publisher, err := c.toPublish()
+	publisher, err := c.getPublisher()
 	if err != nil {
 		return nil, err
 	}
 	sent, err := publisher.Send(ctx, p)
 	if err != nil {
-		return nil, explain(err)
+		return nil, publicError(err)
 	}
 	return &Pending{c, sent}, nil
 }
 
-// toPublish returns the publisher, and makes it if there is none.
-func (c *Client) toPublish() (*client.Publisher, error) {
+// getPublisher returns the publisher, and creates it if there is none.
+func (c *Client) getPublisher() (*client.Publisher, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -111,29 +111,29 @@ func (c *Client) toPublish() (*client.Publisher, error) {
 	return c.publisher(), nil
 }
 
-// Wait waits until the message has its place in the order, which no failure takes from it: every subscriber on every node gets it
-// there. There are two other ends: a *ReasonError says that the message was refused, and ErrUncertain that ctx or the server ended
-// before anything was known. Wait can be called again.
+// Wait waits until the message is ordered, and returns its position. No failure changes that position, and every subscriber on every
+// node gets the message there. A *ReasonError means that the message was refused. ErrUncertain means that ctx or the server ended
+// before the result was known. Wait can be called again.
 //
-// If the server loses its connections meanwhile, as it does when it starts again by itself, a message at QoS 1 is sent again
-// until it is ordered, perhaps twice; one at QoS 0 or 2 is never ordered twice, and may end with ErrUncertain.
+// If the server loses its connections meanwhile, as in a restart, a message at QoS 1 is sent again until it is ordered, and may be
+// ordered twice. A message at QoS 0 or 2 is never ordered twice, and may fail with ErrUncertain.
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
-		// Not an ErrStopped, from which a program may conclude that its message was not sent.
+		// Do not return ErrStopped: a program may conclude from it that its message was not sent.
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
 	}
 	if err != nil {
-		return Place{}, explain(err)
+		return Place{}, publicError(err)
 	}
 	return Place(at), nil
 }
 
-// NoRecipient reports, after Wait has returned a place, whether the message went to $to/<client id> and that client was neither
-// connected nor had a session. Such a message has its place, and nobody gets it.
+// NoRecipient reports, after Wait has succeeded, whether the message went to $to/<client id> and that client was neither connected nor
+// had a session. Such a message is ordered, but nobody gets it.
 func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
 
 // Publish sends a message and waits until it is ordered: Send and Wait in one.
@@ -145,21 +145,21 @@ func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	return p.Wait(ctx)
 }
 
-// Forget deletes a durable subscription for all nodes, with the messages that wait for it. Close it first wherever it is in use,
-// or it begins anew there.
+// Forget deletes a durable subscription on all nodes, with the messages that wait for it. First close it wherever it is in use, or it
+// is created again there.
 func (c *Client) Forget(ctx context.Context, name string) error {
 	if err := checkDurable(name); err != nil {
 		return err
 	}
 	err := client.Forget(ctx, c.link(""), durableID(name), durableID(name))
 	if err != nil {
-		return fmt.Errorf("foxmq: forget %s: %w", name, explain(err))
+		return fmt.Errorf("foxmq: forget %s: %w", name, publicError(err))
 	}
 	return nil
 }
 
-// Close ends the subscriptions, waits for their handlers, and then for a few seconds for what was sent to be ordered. It must not
-// be called by a handler.
+// Close ends the subscriptions and waits for their handlers. Then it waits a few seconds at most until the messages that were sent are
+// ordered. A handler must not call it.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -180,9 +180,8 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Request publishes a message and waits for the reply to it, until ctx ends or the server stops: whether anybody replies is not known
-// before. Who replies is whoever has subscribed to the message's topic, with Delivery.Reply or as any MQTT 5 client. Of several
-// replies the first counts.
+// Request publishes a message and waits for the first reply, until ctx ends or the server stops. It cannot tell whether anybody will
+// reply. Any subscriber of the topic may reply, with Delivery.Reply or as an MQTT 5 client.
 func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	listening, err := c.replies.listen(ctx, c)
 	if err != nil {
@@ -214,8 +213,8 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	}
 }
 
-// Reply publishes the reply to a Request, or to what another MQTT 5 client has sent with a response topic, and waits until it is
-// ordered. The reply needs no topic.
+// Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. The
+// reply needs no topic.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
@@ -225,19 +224,19 @@ func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	return err
 }
 
-// replyTopic is where this client gets replies.
+// replyTopic returns the topic on which this client gets replies.
 func (c *Client) replyTopic() string { return c.id + "/reply" }
 
-// replies hands replies to who waits for them.
+// replies passes each reply to the Request that waits for it.
 type replies struct {
-	lock   chan struct{} // capacity 1: taken by who changes topic
-	active *Subscription // to the client's reply topic; nil before the first request; with lock
+	lock   chan struct{} // capacity 1: a mutex that can be waited for with a context
+	active *Subscription // to the reply topic; nil before the first request; guarded by lock
 
 	mu      sync.Mutex
 	waiting map[string]chan *Message // by correlation data; guarded by mu
 }
 
-// listen returns the subscription to the reply topic, which it makes if there is none.
+// listen returns the subscription to the reply topic, and subscribes if there is none.
 func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) {
 	select {
 	case r.lock <- struct{}{}:
@@ -253,7 +252,7 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 	return r.active, err
 }
 
-// expect sets who waits for a reply; nil: nobody does any more.
+// expect registers the channel for the reply with this correlation data. Nil removes it.
 func (r *replies) expect(key string, answer chan *Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

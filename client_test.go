@@ -1,30 +1,26 @@
 package foxmq_test
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"reflect"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
-
-// tolerance is how long the client's tests wait for what has to happen.
-const tolerance = time.Minute
-
-func soon(t testing.TB) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), tolerance)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // program is a client with shorthands.
 type program struct{ *foxmq.Client }
@@ -50,7 +46,7 @@ func (i inbox) next(t testing.TB) *foxmq.Delivery {
 	select {
 	case m := <-i:
 		return m
-	case <-soon(t).Done():
+	case <-kit.Context(t).Done():
 		t.Fatal("no message comes")
 		return nil
 	}
@@ -67,7 +63,7 @@ func (i inbox) expect(t testing.TB, payload string) *foxmq.Delivery {
 
 func (c program) mustSubscribe(t testing.TB, filter string, h foxmq.Handler, options ...foxmq.SubscribeOption) *foxmq.Subscription {
 	t.Helper()
-	s, err := c.Subscribe(soon(t), filter, h, options...)
+	s, err := c.Subscribe(kit.Context(t), filter, h, options...)
 	if err != nil {
 		t.Fatalf("subscribe to %s: %v", filter, err)
 	}
@@ -76,7 +72,7 @@ func (c program) mustSubscribe(t testing.TB, filter string, h foxmq.Handler, opt
 
 func (c program) mustPublish(t testing.TB, topic, payload string) foxmq.Place {
 	t.Helper()
-	at, err := c.Publish(soon(t), foxmq.Message{Topic: topic, Payload: []byte(payload), QoS: 1})
+	at, err := c.Publish(kit.Context(t), foxmq.Message{Topic: topic, Payload: []byte(payload), QoS: 1})
 	if err != nil {
 		t.Fatalf("publish %s: %v", payload, err)
 	}
@@ -89,11 +85,11 @@ func TestADirectMessageWithoutRecipientIsReported(t *testing.T) {
 	c := join(t, n, "dispatcher")
 	for qos := range byte(3) {
 		for topic, want := range map[string]bool{"$to/here/go": false, "$to/gone/go": true, "nobody/listens": false} {
-			p, err := c.Send(soon(t), foxmq.Message{Topic: topic, QoS: qos})
+			p, err := c.Send(kit.Context(t), foxmq.Message{Topic: topic, QoS: qos})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if at, err := p.Wait(soon(t)); err != nil || at.Index == 0 || p.NoRecipient() != want {
+			if at, err := p.Wait(kit.Context(t)); err != nil || at.Index == 0 || p.NoRecipient() != want {
 				t.Errorf("%s at QoS %d: place %v, no recipient: %v, %v", topic, qos, at, p.NoRecipient(), err)
 			}
 		}
@@ -112,12 +108,12 @@ func TestAMessageArrivesAsItWasPublished(t *testing.T) {
 			Properties: []foxmq.Property{{"a", "1"}, {"a", "2"}, {"", ""}},
 		},
 	} {
-		at, err := c.Publish(soon(t), m)
+		at, err := c.Publish(kit.Context(t), m)
 		if err != nil {
 			t.Fatal(err)
 		}
 		d := got.next(t)
-		if d.Expiry > m.Expiry || d.Expiry < m.Expiry-tolerance {
+		if d.Expiry > m.Expiry || d.Expiry < m.Expiry-kit.Patience {
 			t.Errorf("expires in %v, not %v", d.Expiry, m.Expiry)
 		}
 		if d.Expiry = m.Expiry; !reflect.DeepEqual(d.Message, m) {
@@ -153,7 +149,7 @@ func TestNoLocal(t *testing.T) {
 	c, other, got := join(t, n, "p"), join(t, n, "p"), make(inbox, 9)
 	s := c.mustSubscribe(t, "a/+", got.handle, foxmq.NoLocal())
 	c.mustSubscribe(t, "#", got.handle, foxmq.NoLocal())
-	if _, err := c.Subscribe(soon(t), "a/+", got.handle, foxmq.NoLocal()); err == nil {
+	if _, err := c.Subscribe(kit.Context(t), "a/+", got.handle, foxmq.NoLocal()); err == nil {
 		t.Error("a second one to the same filter")
 	}
 	c.mustPublish(t, "a/b", "own")
@@ -187,7 +183,7 @@ func TestSendKeepsTheOrder(t *testing.T) {
 	go func() {
 		defer close(sent)
 		for i := range count {
-			p, err := c.Send(soon(t), foxmq.Message{Topic: "a", Payload: fmt.Append(nil, i), QoS: byte(i % 3)})
+			p, err := c.Send(kit.Context(t), foxmq.Message{Topic: "a", Payload: fmt.Append(nil, i), QoS: byte(i % 3)})
 			if err != nil {
 				t.Errorf("send: %v", err)
 				return
@@ -197,7 +193,7 @@ func TestSendKeepsTheOrder(t *testing.T) {
 	}()
 	for i := range count {
 		p := <-sent
-		at, err := p.Wait(soon(t))
+		at, err := p.Wait(kit.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,7 +242,7 @@ func TestRefusals(t *testing.T) {
 		{Topic: "a", ResponseTopic: "+"},
 	} {
 		var refused *foxmq.ReasonError
-		if _, err := c.Publish(soon(t), m); !errors.As(err, &refused) || refused.Code < 0x80 {
+		if _, err := c.Publish(kit.Context(t), m); !errors.As(err, &refused) || refused.Code < 0x80 {
 			t.Errorf("%.20q: %v", m.Topic, err)
 		}
 	}
@@ -255,12 +251,12 @@ func TestRefusals(t *testing.T) {
 		{Topic: "a", Properties: []foxmq.Property{{"\x00", ""}}},
 		{Topic: "a", CorrelationData: make([]byte, 1<<16)},
 	} {
-		if _, err := c.Publish(soon(t), m); err == nil {
+		if _, err := c.Publish(kit.Context(t), m); err == nil {
 			t.Errorf("%+.100v: no error", m)
 		}
 	}
 	var refused *foxmq.ReasonError
-	if _, err := c.Subscribe(soon(t), "a/#/b", inbox(nil).handle); !errors.As(err, &refused) {
+	if _, err := c.Subscribe(kit.Context(t), "a/#/b", inbox(nil).handle); !errors.As(err, &refused) {
 		t.Errorf("subscribe: %v", err)
 	}
 	c.mustPublish(t, "a", "after all that")
@@ -296,7 +292,7 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 	}
 	s.Close()
 	<-s.Done()
-	if err := pub.Forget(soon(t), "ledger"); err != nil {
+	if err := pub.Forget(kit.Context(t), "ledger"); err != nil {
 		t.Fatal(err)
 	}
 	pub.mustPublish(t, "a", "lost")
@@ -321,7 +317,7 @@ func TestOneOfSeveralIsServed(t *testing.T) {
 		c := join(t, n, fmt.Sprint("member", i))
 		all.Go(func() {
 			var err error
-			subscriptions[i], err = c.Subscribe(soon(t), "a", func(_ context.Context, m *foxmq.Delivery) error {
+			subscriptions[i], err = c.Subscribe(kit.Context(t), "a", func(_ context.Context, m *foxmq.Delivery) error {
 				got <- receipt{i, m.Index}
 				return nil
 			}, foxmq.Durable("one"))
@@ -341,7 +337,7 @@ func TestOneOfSeveralIsServed(t *testing.T) {
 			for served.index != at.Index {
 				select {
 				case served = <-got:
-				case <-soon(t).Done():
+				case <-kit.Context(t).Done():
 					t.Fatalf("of %d, nobody is served", left)
 				}
 				if served.index > at.Index {
@@ -368,7 +364,7 @@ func TestSubscriptionsSurviveARestart(t *testing.T) {
 	if m := durable.expect(t, "2"); m.Gap {
 		t.Error("the durable subscription has a gap")
 	}
-	for end := time.Now().Add(tolerance); ; {
+	for end := time.Now().Add(kit.Patience); ; {
 		c.mustPublish(t, "a", "3") // until it is there again
 		select {
 		case m := <-plain:
@@ -393,7 +389,7 @@ func TestRequest(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 10 {
 		all.Go(func() {
-			reply, err := c.Request(soon(t), foxmq.Message{Topic: "price/get", Payload: fmt.Append(nil, i)})
+			reply, err := c.Request(kit.Context(t), foxmq.Message{Topic: "price/get", Payload: fmt.Append(nil, i)})
 			if err != nil || string(reply.Payload) != fmt.Sprint("price of ", i) {
 				t.Errorf("got %+v, %v", reply, err)
 			}
@@ -408,7 +404,7 @@ func TestRequest(t *testing.T) {
 	got := make(inbox, 1)
 	server.mustSubscribe(t, "plain", got.handle)
 	c.mustPublish(t, "plain", "")
-	if err := got.next(t).Reply(soon(t), foxmq.Message{}); err == nil {
+	if err := got.next(t).Reply(kit.Context(t), foxmq.Message{}); err == nil {
 		t.Error("a reply to what asks for none")
 	}
 }
@@ -422,14 +418,14 @@ func TestTheEndOfTheServer(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	p, err := c.Send(soon(t), foxmq.Message{Topic: "a"})
+	p, err := c.Send(kit.Context(t), foxmq.Message{Topic: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.Wait(ctx); err != nil && (!errors.Is(err, foxmq.ErrUncertain) || !errors.Is(err, context.Canceled)) {
 		t.Errorf("wait with a context that has ended: %v", err)
 	}
-	if _, err := p.Wait(soon(t)); err != nil {
+	if _, err := p.Wait(kit.Context(t)); err != nil {
 		t.Errorf("wait again: %v", err)
 	}
 	n.End()
@@ -437,16 +433,137 @@ func TestTheEndOfTheServer(t *testing.T) {
 	if !errors.Is(s.Err(), foxmq.ErrStopped) {
 		t.Errorf("the subscription ended with %v", s.Err())
 	}
-	if _, err := c.Publish(soon(t), foxmq.Message{Topic: "a"}); !errors.Is(err, foxmq.ErrStopped) {
+	if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "a"}); !errors.Is(err, foxmq.ErrStopped) {
 		t.Errorf("publish: %v", err)
 	}
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := c.Publish(soon(t), foxmq.Message{Topic: "a"}); !errors.Is(err, foxmq.ErrClosed) {
+	if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "a"}); !errors.Is(err, foxmq.ErrClosed) {
 		t.Errorf("publish after Close: %v", err)
 	}
-	if _, err := c.Subscribe(soon(t), "a", got.handle); !errors.Is(err, foxmq.ErrClosed) {
+	if _, err := c.Subscribe(kit.Context(t), "a", got.handle); !errors.Is(err, foxmq.ErrClosed) {
 		t.Errorf("subscribe after Close: %v", err)
+	}
+}
+
+// progressConn shows how far a client has been told that it has read. It passes on one packet at a time, so a client that reads again
+// has dealt with the last one.
+type progressConn struct {
+	net.Conn
+	packets *mqtt.Reader
+	unread  bytes.Buffer
+	last    mqtt.Packet
+	told    *atomic.Uint64
+}
+
+func (c *progressConn) Read(b []byte) (_ int, err error) {
+	if c.unread.Len() == 0 {
+		if p, ok := c.last.(*mqtt.Publish); ok && p.Topic == "$SYS/progress" {
+			index, _ := strconv.ParseUint(string(p.Payload), 10, 64)
+			c.told.Store(index)
+		}
+		if c.last, err = c.packets.Next(); err != nil {
+			return 0, err
+		}
+		c.unread.Write(c.last.Append(nil, mqtt.V5))
+	}
+	return c.unread.Read(b)
+}
+
+func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.KeepStream = "1MiB" })
+	var restarting sync.Mutex
+	var told atomic.Uint64
+	c, err := foxmq.NewClient("reader", func(ctx context.Context) (net.Conn, error) {
+		restarting.Lock()
+		defer restarting.Unlock()
+		conn, err := foxmq.DialAs(cluster.Server(0), ctx, "reader")
+		if err != nil {
+			return nil, err
+		}
+		return &progressConn{Conn: conn, packets: mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20), told: &told}, nil
+	}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	publish := func(topic string, size int) uint64 {
+		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: topic, QoS: 2, Payload: make([]byte, size)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return at.Index
+	}
+	got := make(chan uint64, 100)
+	note := func(_ context.Context, m *foxmq.Delivery) error {
+		got <- m.Place.Index
+		return nil
+	}
+	s, err := c.Subscribe(kit.Context(t), "alarm", note, foxmq.FromTime(time.Now()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	first := publish("camera", 1)
+	kit.Await(t, "that the subscription has caught up", func() bool { return told.Load() > first })
+	var last uint64
+	for range 30 {
+		last = publish("camera", 100<<10)
+	}
+	kit.Await(t, "progress to the end", func() bool { return told.Load() > last })
+	kit.Await(t, "that the history has dropped the start", func() bool {
+		old, err := cluster.Client(0).Subscribe(kit.Context(t), "other", note, foxmq.From(first))
+		if err == nil {
+			old.Close()
+		}
+		return errors.As(err, new(*foxmq.GapError))
+	})
+	restarting.Lock()
+	cluster.Restart(0)
+	restarting.Unlock()
+	alarm := publish("alarm", 0)
+	select {
+	case index := <-got:
+		if index != alarm {
+			t.Errorf("got message %d, want %d", index, alarm)
+		}
+	case <-s.Done():
+		t.Errorf("the subscription has ended: %v", s.Err())
+	case <-kit.Context(t).Done():
+		t.Error("no message")
+	}
+}
+
+// BenchmarkSend publishes 100 bytes as fast as a lone node orders them, with one subscriber.
+func BenchmarkSend(b *testing.B) {
+	n := lone.Start(b)
+	c, last := join(b, n, "p"), make(chan struct{})
+	count, total := 0, 0
+	c.mustSubscribe(b, "a", func(context.Context, *foxmq.Delivery) error {
+		if count++; count == total {
+			close(last)
+		}
+		return nil
+	})
+	total = b.N
+	payload := make([]byte, 100)
+	b.ResetTimer()
+	for range b.N {
+		if _, err := c.Send(b.Context(), foxmq.Message{Topic: "a", Payload: payload, QoS: 1}); err != nil {
+			b.Fatal(err)
+		}
+	}
+	<-last
+}
+
+// BenchmarkPublish waits for each message's place.
+func BenchmarkPublish(b *testing.B) {
+	n := lone.Start(b)
+	c := join(b, n, "p")
+	for b.Loop() {
+		if _, err := c.Publish(b.Context(), foxmq.Message{Topic: "a", QoS: 1}); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

@@ -38,15 +38,15 @@ func Load(dir string) (Options, error) {
 	return o, nil
 }
 
-// LocalCluster returns the Options of n nodes that make a cluster on the loopback of this machine, each to be run by a Server of its
-// own. The cluster is kept in dir: who calls it again with the same directory gets the same cluster with its data.
+// LocalCluster returns the Options of n nodes that form a cluster on this machine's loopback. Run each with its own Server. The
+// cluster is stored in dir, so another call with the same directory returns the same cluster with its data.
 func LocalCluster(dir string, n int) ([]Options, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("foxmq: a cluster of %d nodes", n)
 	}
 	book, err := addressbook.Load(filepath.Join(dir, config.AddressBookFile))
 	if errors.Is(err, os.ErrNotExist) {
-		book, err = foundLocal(dir, n)
+		book, err = createLocalBook(dir, n)
 	}
 	if err != nil {
 		return nil, err
@@ -61,15 +61,15 @@ func LocalCluster(dir string, n int) ([]Options, error) {
 	return all, nil
 }
 
-// foundLocal writes an address book with free ports, and its keys.
-func foundLocal(dir string, n int) (*addressbook.Book, error) {
+// createLocalBook writes an address book with free ports, and the members' keys.
+func createLocalBook(dir string, n int) (*addressbook.Book, error) {
 	addrs := make([]string, n)
 	for i := range addrs {
 		l, err := net.ListenPacket("udp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // when all are known, so that none comes twice
+		defer l.Close() // keep all ports open until the end, so that none is chosen twice
 		addrs[i] = l.LocalAddr().String()
 	}
 	book, keys, err := addressbook.Generate(addrs)
@@ -79,9 +79,8 @@ func foundLocal(dir string, n int) (*addressbook.Book, error) {
 	return book, addressbook.Write(dir, book, keys, false)
 }
 
-// Check reads the files that a Server with valid options would read, and returns all that is wrong with them, not only the first mistake.
-// What is merely suspicious is a warning in the log. Check opens no port and writes no file. It looks for the addresses of host names until
-// ctx ends.
+// Check reads the files that a Server with valid options would read, and returns all mistakes in them, not only the first. It logs a
+// warning for what is only suspicious. Check opens no port and writes no file. Ctx limits the lookups of host names.
 func (o *Options) Check(ctx context.Context) error {
 	i := &instance{options: o, log: logging.Zap(o.Logger)}
 	var dirErr error
@@ -101,7 +100,7 @@ func (i *instance) checkDir(ctx context.Context) error {
 	var err error
 	if i.id, err = identity.Load(cfg); err == nil {
 		i.warnAlone()
-		i.warnBook(ctx)
+		i.warnUnreachable(ctx)
 		err = store.CheckVersion(i.id.DataDir, level.Highest)
 	}
 	_, usersErr := i.openUsers()
@@ -109,8 +108,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges())
 }
 
-// warnBook warns of addresses by which the nodes will not find each other.
-func (i *instance) warnBook(ctx context.Context) {
+// warnUnreachable warns of addresses in the address book at which nodes will not reach each other.
+func (i *instance) warnUnreachable(ctx context.Context) {
 	path := filepath.Join(i.options.Dir, config.AddressBookFile)
 	lookup := func(host string) error {
 		addrs, err := net.DefaultResolver.LookupHost(ctx, host)
@@ -119,7 +118,7 @@ func (i *instance) warnBook(ctx context.Context) {
 		}
 		return err
 	}
-	if book, err := addressbook.Load(path); err == nil { // in the order of the file
+	if book, err := addressbook.Load(path); err == nil { // load it again for the order of the file
 		for _, doubt := range book.Doubts(lookup) {
 			i.log.Warn("other nodes cannot reach a member", zap.Error(addressbook.Locate(path, doubt)))
 		}

@@ -7,8 +7,11 @@ var NewClient = newClient
 
 // HoldApplier blocks the goroutine that applies the stream until release is closed.
 func (s *Server) HoldApplier(release <-chan struct{}) {
-	i, _, _ := s.now()
+	i, _, _ := s.instance()
 	held := make(chan struct{})
 	go i.node.Do(func(*replica.Machine) { close(held); <-release })
 	<-held
 }
+
+// DialAs connects a client from NewClient with a server.
+var DialAs = (*Server).dial

@@ -13,26 +13,29 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Hooks are functions of the program that decide about clients at the door, and see what happens. Each may be nil. After the order
-// nothing can be changed any more, since all nodes must do the same: so give the same Hooks to all nodes that clients may use.
+// Hooks are functions of the program that accept or refuse logins, messages and subscriptions, and observe events. Each may be nil.
+// They run on the client's own node, before ordering; an ordered message cannot be changed. So give the same Hooks to all nodes that
+// clients may use.
 //
-// A function is called for one client at a time, but for many clients at once. It has HookTimeout, then its context ends. If it does
-// not return, or panics, the server closes that client's connection, and all others go on. The program's own clients pass no hooks.
+// Calls for one client never overlap, but calls for different clients do. A call's context ends after HookTimeout. If a call does not
+// return, or panics, the server closes only that client's connection. Hooks are not called for the program's own Clients.
 type Hooks struct {
 	// Authenticate decides whether a client may log in, and what it may do from then on. A nil Grant lets it in with the
 	// permissions that the configuration has for Login.User. ErrPass leaves the decision to the next Hooks, and in the end to
 	// users.toml. Any other error refuses the client; a *ReasonError says with which code.
 	Authenticate func(ctx context.Context, l *Login) (*Grant, error)
 
-	// Publish sees each message before it is ordered, and the will of a client when that connects. It may change everything but
-	// the QoS, replacing slices and not writing into them. An error refuses the message; a *ReasonError says with which code.
-	// The message and its payload are valid until the function returns.
+	// Publish sees each message before it is ordered, and a client's will when the client connects. It may change everything but the
+	// QoS. It must replace slices, not write into them. An error refuses the message; a *ReasonError sets the code. The message and
+	// its payload are valid until the function returns.
 	Publish func(ctx context.Context, from *ClientInfo, m *Message) error
 
-	// Subscribe sees each subscription before it begins. It may change it, always in the same way, or refuse it with an error.
+	// Subscribe sees each subscription before it begins. It may refuse it with an error, or change it. It must always change the same
+	// request in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *SubscribeRequest) error
 
-	// Connected, Disconnected and Delivered only look, some time after what they tell of. Why is nil if the client said goodbye.
+	// Connected, Disconnected and Delivered only observe, and are called some time after the event. Why is nil if the client sent
+	// DISCONNECT.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m *Message)
@@ -45,18 +48,18 @@ const HookTimeout = 5 * time.Second
 type ClientInfo struct {
 	ID      string
 	User    string     // "" for an anonymous client
-	Address netip.Addr // zero if it comes from none, as through a Unix socket
+	Address netip.Addr // zero if the connection has no IP address, as on a Unix socket
 	Version byte       // of MQTT: 3 is 3.1, 4 is 3.1.1, and 5 is 5.0
 }
 
 // Login is a client's attempt to log in.
 type Login struct {
-	ClientInfo      // User is whom the client says that it is
+	ClientInfo      // User is the name that the client claims
 	Certified  bool // it has proven User with a certificate
 	Password   []byte
 }
 
-// Grant is what a client may do that was let in. It is checked locally from then on, until the connection ends.
+// Grant says what a client may do after its login. Its node enforces that until the connection ends.
 type Grant struct {
 	User    string    // who the client is, if not Login.User
 	Rules   []Rule    // the first that matches decides; nil: the configuration decides, unless Open is set
@@ -69,30 +72,31 @@ type Grant struct {
 	PublishBytes   int // bytes a second of these
 }
 
-// Rule allows or denies something. A zero field narrows nothing, but a rule that allows needs Publish or Subscribe. Placeholders of other
-// brokers, such as ${username}, are not filled in; in a rule that denies, a level that has one matches every level.
+// Rule allows or denies publishing or subscribing. A zero field does not restrict the rule, but a rule that allows needs Publish or
+// Subscribe. Placeholders of other brokers, such as ${username}, are not filled in. In a rule that denies, a topic level with such a
+// placeholder matches every level.
 type Rule struct {
 	Allow      bool
-	Publish    bool    // it is about publishing
-	Subscribe  bool    // it is about subscribing
+	Publish    bool    // the rule applies to publishing
+	Subscribe  bool    // the rule applies to subscribing
 	Filter     string  // of the topics; %u and %c stand for the client's user name and id
-	Exact      bool    // a/# is a subscription to a/#, and not one to a/b; %u and %c are no placeholders
-	QoS        [3]bool // only at these
+	Exact      bool    // compare Filter literally: a/# matches only a subscription to a/#, and %u and %c are plain text
+	QoS        [3]bool // the QoS levels that the rule applies to
 	Retained   bool    // only publishes with RETAIN
-	Unretained bool    // only publishes without
+	Unretained bool    // only publishes without RETAIN
 }
 
 // SubscribeRequest is a subscription that a client asks for.
 type SubscribeRequest struct {
 	Filter string
-	QoS    byte // at most this
+	QoS    byte // the highest QoS at which messages are delivered
 }
 
-// hooked has the broker call several sets of hooks. What no set has, the broker does not call.
-func hooked(all []Hooks) broker.Hooks {
+// brokerHooks combines several sets of hooks into one for the broker. A hook that no set has stays nil, so the broker skips it.
+func brokerHooks(all []Hooks) broker.Hooks {
 	var h Hooks
 	for i := range all {
-		h = h.and(&all[i])
+		h = h.chain(&all[i])
 	}
 	to := broker.Hooks{Timeout: HookTimeout}
 	if h.Authenticate != nil {
@@ -109,7 +113,7 @@ func hooked(all []Hooks) broker.Hooks {
 	}
 	if h.Disconnected != nil {
 		to.Disconnected = func(ctx context.Context, c *broker.ClientInfo, why error) {
-			h.Disconnected(ctx, (*ClientInfo)(c), reasonOf(why))
+			h.Disconnected(ctx, (*ClientInfo)(c), fromBrokerError(why))
 		}
 	}
 	if h.Delivered != nil {
@@ -118,44 +122,44 @@ func hooked(all []Hooks) broker.Hooks {
 	return to
 }
 
-// and returns hooks that call those of one set and then those of another.
-func (h Hooks) and(next *Hooks) Hooks {
+// chain returns hooks that call those of h, and then those of next.
+func (h Hooks) chain(next *Hooks) Hooks {
 	first := h
-	h.Authenticate = or(first.Authenticate, next.Authenticate, func(ctx context.Context, l *Login) (*Grant, error) {
+	h.Authenticate = choose(first.Authenticate, next.Authenticate, func(ctx context.Context, l *Login) (*Grant, error) {
 		if g, err := first.Authenticate(ctx, l); !errors.Is(err, ErrPass) {
 			return g, err
 		}
 		return next.Authenticate(ctx, l)
 	})
-	h.Publish = or(first.Publish, next.Publish, func(ctx context.Context, c *ClientInfo, m *Message) error {
+	h.Publish = choose(first.Publish, next.Publish, func(ctx context.Context, c *ClientInfo, m *Message) error {
 		if err := first.Publish(ctx, c, m); err != nil {
 			return err
 		}
 		return next.Publish(ctx, c, m)
 	})
-	h.Subscribe = or(first.Subscribe, next.Subscribe, func(ctx context.Context, c *ClientInfo, s *SubscribeRequest) error {
+	h.Subscribe = choose(first.Subscribe, next.Subscribe, func(ctx context.Context, c *ClientInfo, s *SubscribeRequest) error {
 		if err := first.Subscribe(ctx, c, s); err != nil {
 			return err
 		}
 		return next.Subscribe(ctx, c, s)
 	})
-	h.Connected = or(first.Connected, next.Connected, func(ctx context.Context, c *ClientInfo) {
+	h.Connected = choose(first.Connected, next.Connected, func(ctx context.Context, c *ClientInfo) {
 		first.Connected(ctx, c)
 		next.Connected(ctx, c)
 	})
-	h.Disconnected = or(first.Disconnected, next.Disconnected, func(ctx context.Context, c *ClientInfo, why error) {
+	h.Disconnected = choose(first.Disconnected, next.Disconnected, func(ctx context.Context, c *ClientInfo, why error) {
 		first.Disconnected(ctx, c, why)
 		next.Disconnected(ctx, c, why)
 	})
-	h.Delivered = or(first.Delivered, next.Delivered, func(ctx context.Context, c *ClientInfo, m *Message) {
+	h.Delivered = choose(first.Delivered, next.Delivered, func(ctx context.Context, c *ClientInfo, m *Message) {
 		first.Delivered(ctx, c, m)
 		next.Delivered(ctx, c, m)
 	})
 	return h
 }
 
-// or returns the one of two functions that is not nil, or both in turn.
-func or[F func(context.Context, *Login) (*Grant, error) | func(context.Context, *ClientInfo, *Message) error |
+// choose returns both if neither first nor next is nil. Otherwise it returns the one that is set, or nil.
+func choose[F func(context.Context, *Login) (*Grant, error) | func(context.Context, *ClientInfo, *Message) error |
 	func(context.Context, *ClientInfo, *SubscribeRequest) error | func(context.Context, *ClientInfo) |
 	func(context.Context, *ClientInfo, error) | func(context.Context, *ClientInfo, *Message)](first, next, both F) F {
 	switch {
@@ -173,7 +177,7 @@ func (h *Hooks) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Gr
 		return nil, broker.ErrPass
 	}
 	if err != nil || g == nil {
-		return nil, refusal(err)
+		return nil, toBrokerError(err)
 	}
 	granted := &broker.Grant{
 		User: g.User, Open: g.Open, Expires: g.Expires,
@@ -190,11 +194,11 @@ func (h *Hooks) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	return granted, nil
 }
 
-// messages are reused by publish, which most often needs one for a moment.
+// messages saves publish an allocation for each message.
 var messages = sync.Pool{New: func() any { return new(Message) }}
 
 func (h *Hooks) publish(ctx context.Context, from *broker.ClientInfo, r *replica.Message) error {
-	var before Message // its properties and expiry; most messages have none
+	var before Message // the original properties and expiry; most messages have none
 	if len(r.Properties) > 0 || r.HasExpiry {
 		before, _ = messageOf(&mqtt.Publish{HasExpiry: r.HasExpiry, Expiry: r.Expiry, Forward: r.Properties})
 	}
@@ -203,7 +207,7 @@ func (h *Hooks) publish(ctx context.Context, from *broker.ClientInfo, r *replica
 	*m = before
 	m.Topic, m.Payload, m.QoS, m.Retain = r.Topic, r.Payload, r.QoS, r.Retain
 	if err := h.Publish(ctx, (*ClientInfo)(from), m); err != nil {
-		return refusal(err)
+		return toBrokerError(err)
 	}
 	r.Payload, r.Topic, r.Retain = m.Payload, m.Topic, m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {
@@ -217,20 +221,20 @@ func (h *Hooks) publish(ctx context.Context, from *broker.ClientInfo, r *replica
 	return nil
 }
 
-// sameProperties reports whether nothing has changed of what MQTT calls the properties of a message.
+// sameProperties reports whether two messages have the same MQTT properties. It compares slices by identity.
 func (m *Message) sameProperties(other *Message) bool {
 	return m.Text == other.Text && m.ContentType == other.ContentType && m.ResponseTopic == other.ResponseTopic &&
 		sameSlice(m.CorrelationData, other.CorrelationData) && sameSlice(m.Properties, other.Properties)
 }
 
-// sameSlice reports whether two slices are one.
+// sameSlice reports whether two slices have the same length and the same memory.
 func sameSlice[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 func (h *Hooks) subscribe(ctx context.Context, from *broker.ClientInfo, s *mqtt.Subscription) error {
 	request := SubscribeRequest{Filter: s.Filter, QoS: s.QoS}
 	err := h.Subscribe(ctx, (*ClientInfo)(from), &request)
 	s.Filter, s.QoS = request.Filter, request.QoS
-	return refusal(err)
+	return toBrokerError(err)
 }
 
 func (h *Hooks) delivered(ctx context.Context, to *broker.ClientInfo, d broker.Delivered) {
@@ -240,16 +244,16 @@ func (h *Hooks) delivered(ctx context.Context, to *broker.ClientInfo, d broker.D
 	h.Delivered(ctx, (*ClientInfo)(to), &m)
 }
 
-// refusal turns the error of a hook into one that the broker knows.
-func refusal(err error) error {
+// toBrokerError converts a hook's *ReasonError to the broker's type. Other errors pass unchanged.
+func toBrokerError(err error) error {
 	if coded, ok := errors.AsType[*ReasonError](err); ok {
 		return &mqtt.Error{Code: mqtt.ReasonCode(coded.Code), Detail: err.Error()}
 	}
 	return err
 }
 
-// reasonOf is the other way round.
-func reasonOf(err error) error {
+// fromBrokerError converts an error with a reason code to a *ReasonError. Other errors pass unchanged.
+func fromBrokerError(err error) error {
 	if coded, ok := errors.AsType[*mqtt.Error](err); ok {
 		return &ReasonError{Code: byte(coded.Code)}
 	}

@@ -16,7 +16,7 @@ import (
 // TestHooksSeeAndChangeMessages passes messages through two sets of hooks, as the broker does.
 func TestHooksSeeAndChangeMessages(t *testing.T) {
 	var seen []Message
-	hooks := hooked([]Hooks{
+	hooks := brokerHooks([]Hooks{
 		{Publish: func(_ context.Context, _ *ClientInfo, m *Message) error { seen = append(seen, *m); return nil }},
 		{Publish: func(_ context.Context, from *ClientInfo, m *Message) error {
 			switch m.Topic {

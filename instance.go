@@ -34,43 +34,43 @@ import (
 	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
-// drainWithin is how long a node that stops waits until it has everything that was acknowledged before, and until the ends of its
-// clients' connections are ordered, so that the other nodes send their wills now and not when this one boots again.
-const drainWithin = 5 * time.Second
+// drainTimeout limits how long a stopping node waits until it has applied all that was acknowledged, and until its clients'
+// disconnections are ordered. That lets the other nodes publish the wills now, and not only when this node starts again.
+const drainTimeout = 5 * time.Second
 
-// instance is the parts of a node, put together. They start and end together; a Server may have several instances, one after the
-// other.
+// instance holds the parts of a node, which start and stop together. A Server has a new instance after each internal restart. The
+// files wire_*.go create the parts and connect them.
 type instance struct {
 	server  *Server
 	options *Options
 	log     *zap.Logger
 	id      *identity.Identity
 
-	users        *users.Store
-	clusterUsers *replicated.Store
-	sources      *sources.Sources
-	guard        *iplimit.Guard
-	store        *store.Store
-	history      *history.Store
-	kept         history.Settings
-	filler       *history.Filler
-	node         *node.Host
-	gossip       *peers
-	broker       *broker.Broker
-	bridges      *bridge.Bridges
-	listeners    *listener.Set // for MQTT clients
-	admin        *admin.Server // nil: off
-	backend      *backend.Parts
-	tokens       *tokens.Store // of admin
-	members      *rpc.Members
-	cluster      *inspect.Cluster
-	monitor      *status.Monitor
-	offload      drain.Node
-	liveness     *liveness.Monitor
-	tracer       *trace.Tracer
+	users           *users.Store
+	clusterUsers    *replicated.Store
+	sources         *sources.Sources
+	guard           *iplimit.Guard
+	store           *store.Store
+	history         *history.Store
+	historySettings history.Settings
+	filler          *history.Filler
+	node            *node.Host
+	gossip          *peers
+	broker          *broker.Broker
+	bridges         *bridge.Bridges
+	listeners       *listener.Set // for MQTT clients
+	admin           *admin.Server // nil if the admin listener is off
+	backend         *backend.Parts
+	tokens          *tokens.Store // of the admin listener
+	members         *rpc.Members
+	cluster         *inspect.Cluster
+	monitor         *status.Monitor
+	offload         drain.Node
+	liveness        *liveness.Monitor
+	tracer          *trace.Tracer
 }
 
-// open opens the data directory and makes the parts. After an error nothing is open.
+// open opens the data directory and creates the parts. After an error nothing is open.
 func (s *Server) open(id *identity.Identity) (*instance, error) {
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, sources: s.sources}
 	i.guard = iplimit.New(iplimit.Config{
@@ -86,7 +86,7 @@ func (s *Server) open(id *identity.Identity) (*instance, error) {
 	if i.store, err = openStore(i.options, id, i.log); err != nil {
 		return nil, err
 	}
-	if err = i.assemble(); err == nil {
+	if err = i.connectParts(); err == nil {
 		err = i.listen()
 	}
 	if err != nil {
@@ -101,18 +101,18 @@ func (i *instance) warnAlone() {
 	}
 }
 
-// assemble makes node, gossip and broker and shows them to each other: here alone do they meet.
-func (i *instance) assemble() error {
+// connectParts creates node, gossip and broker and connects them. Their packages do not import each other.
+func (i *instance) connectParts() error {
 	id := i.id
 	expected, proposed := id.Expected()
-	i.gossip = &peers{id: id, log: i.log, some: make(chan struct{}), lists: make(chan []*membership.List, 1)}
+	i.gossip = &peers{id: id, log: i.log, firstPeer: make(chan struct{}), lists: make(chan []*membership.List, 1)}
 	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")})
 	i.history = i.openHistory(now.Time)
 	var err error
 	i.node, err = node.NewHost(node.Config{
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
-		Disk: i.disk(), Past: i.past(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
-		RiseAfter: i.riseAfter(), Risen: i.risen, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
+		Disk: i.disk(), Past: i.lostDataDir(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
+		RiseAfter: i.levelDelay(), Risen: i.levelRaised, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
 		Syncs: i.options.Durability == "sync", Clock: now, History: i.history,
 	}, i.gossip)
 	if err != nil {
@@ -120,7 +120,7 @@ func (i *instance) assemble() error {
 	}
 	i.members = i.newMembers()
 	i.filler = history.NewFiller(i.history, i.members, i.node.Do)
-	i.tracer = trace.New(i.members, i.node.Graph(), i.pooled)
+	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {
 		listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
@@ -141,7 +141,7 @@ func (i *instance) assemble() error {
 		Node: i.node, Members: i.members, Dismiss: i.broker.Dismiss, Log: i.log.Named("node"),
 	})
 	i.server.limits.apply(i.options, i.broker)
-	i.defineQuestions()
+	i.createAdminParts()
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.backend.MemberList().Members)),
 		zap.String("version", buildinfo.Version()), zap.String("data_dir", id.DataDir))
 	return nil
@@ -163,9 +163,9 @@ func (i *instance) listen() error {
 	return err
 }
 
-// run runs the parts and stops them in order: the broker first, which tells its clients; then, when the node is drained or
-// drainWithin has passed, everything else. A node that still reads what its disk holds has nothing to drain, and its clients
-// wait for it: there everything stops at once. The first error stops all; run returns after the last goroutine has.
+// run runs the parts until ctx ends or one fails, and returns after all goroutines have. The broker stops first and disconnects its
+// clients. The other parts stop when the node is drained, or after drainTimeout. If the node is still reading its disk, it has nothing
+// to drain and its clients wait for it, so all parts stop at once.
 func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)
@@ -184,14 +184,14 @@ func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group.Go(func() error { return i.sources.Run(core, i.broker.UsersChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.tracer.Run(core) })
-	group.Go(func() error { return i.id.Watch(core, i.log, i.move) })
+	group.Go(func() error { return i.id.Watch(core, i.log, i.updateAddresses) })
 	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.liveness.Run(core); return nil })
 	group.Go(func() error { i.monitor.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
-	group.Go(func() error { return i.gossip.keepBook(core) })
+	group.Go(func() error { return i.gossip.updateBook(core) })
 	group.Go(func() error { status.TellMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
 	if i.admin != nil {
 		group.Go(func() error { defer tokens.Leave(i.id.DataDir); return i.admin.Run(core) })
@@ -202,7 +202,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 		defer stopCore()
 		err := i.broker.Run(front, append(i.listeners.All(), inside.Listen())...)
 		i.bridges.Leave()
-		drain, cancel := context.WithTimeout(core, drainWithin)
+		drain, cancel := context.WithTimeout(core, drainTimeout)
 		defer cancel()
 		i.node.Drain(drain)
 		return err
@@ -212,7 +212,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	return errors.Join(err, i.store.Close())
 }
 
-// reload reads files again.
+// reload reads the configuration files again.
 func (i *instance) reload() {
 	i.listeners.Reload()
 	i.users.Reload()
@@ -223,9 +223,9 @@ func (i *instance) reload() {
 	}
 }
 
-// move puts the addresses in force that the address book has now.
-func (i *instance) move() error {
-	if err := keepIdentity(i.store, i.id); err != nil {
+// updateAddresses applies the addresses of a changed address book.
+func (i *instance) updateAddresses() error {
+	if err := saveIdentity(i.store, i.id); err != nil {
 		return err
 	}
 	i.gossip.Move(i.id.Book())

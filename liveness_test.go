@@ -48,7 +48,9 @@ func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	}
 
 	release()
-	ready(t, c.Server(3))
+	if err := c.Server(3).Ready(kit.Context(t)); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := program.Publish(kit.Context(t), foxmq.Message{Topic: "other", QoS: 1}); err != nil {
 		t.Error(err)
 	}

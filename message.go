@@ -13,32 +13,32 @@ import (
 
 // Message is an MQTT message. Only Topic must be set.
 type Message struct {
-	Topic   string // names levels between slashes, such as "bid/7", without wildcards
+	Topic   string // levels between slashes, such as "bid/7", without wildcards
 	Payload []byte
 
-	// QoS is how the message goes to subscribers outside the program: at most once (0), at least once (1) or exactly once (2).
-	// At 0 it is dropped for those who do not keep up, or are not connected. Whatever it is, Publish waits for the order.
+	// QoS is the guarantee for subscribers outside the program: at most once (0), at least once (1) or exactly once (2). At 0 the
+	// message is dropped for subscribers that are too slow or not connected. At any QoS, Publish waits until it is ordered.
 	QoS byte
 
-	// Retain has the cluster keep the message for who subscribes later, instead of the one before; without a payload it only
-	// removes that. In a Delivery it says that the message is such an old one.
+	// Retain makes the cluster keep the message for later subscribers, in place of the topic's previous one. With an empty payload it
+	// only removes the previous one. In a Delivery it means that the message was retained before the subscription began.
 	Retain bool
 
-	// Expiry is for how long the message may wait for its subscribers, in whole seconds; 0: for ever. In a Delivery it is what
-	// is left of it.
+	// Expiry is how long the message may wait for its subscribers, in whole seconds; 0: no limit. In a Delivery it is the time that is
+	// left.
 	Expiry time.Duration
 
 	Text            bool       // the payload is UTF-8
 	ContentType     string     // such as "application/json"
 	ResponseTopic   string     // where a reply is expected; Request sets it
 	CorrelationData []byte     // comes back with the reply; Request sets it
-	Properties      []Property // whatever else there is to say, in this order
+	Properties      []Property // MQTT user properties, in this order
 }
 
 // Property is a name and a value that go with a Message. Names may repeat.
 type Property struct{ Name, Value string }
 
-// Place is where a message stands in the order that is the same on all nodes. A message with a higher Index comes later.
+// Place is the position of a message in the order, which is the same on all nodes. A message with a higher Index comes later.
 type Place struct {
 	Index uint64
 	Time  time.Time // when the cluster has ordered it; it strictly increases with Index
@@ -46,7 +46,7 @@ type Place struct {
 	Number uint32
 }
 
-// packet checks the message: the server would close the connection for what MQTT cannot express.
+// packet converts the message to a PUBLISH. It refuses what MQTT cannot express, since the server would close the connection.
 func (m *Message) packet() (p mqtt.Publish, err error) {
 	switch {
 	case !topic.ValidName(m.Topic), m.ResponseTopic != "" && !topic.ValidName(m.ResponseTopic):
@@ -78,7 +78,7 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 	}, nil
 }
 
-// messageOf returns what a packet holds, as a copy, and the message's place if the server has told it.
+// messageOf returns a copy of the message in a packet, and its position if the server has sent that.
 func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	m = Message{Topic: p.Topic, QoS: p.QoS, Retain: p.Retain}
 	if len(p.Payload) > 0 {
@@ -92,7 +92,7 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	}
 	f, err := mqtt.ParseForward(p.Forward)
 	if err != nil {
-		return m, at // cannot be: the packet was decoded
+		return m, at // impossible: the decoder has checked the properties
 	}
 	m.Text, m.ContentType, m.ResponseTopic = f.Text, f.ContentType, f.ResponseTopic
 	m.CorrelationData = slices.Clone(f.CorrelationData)

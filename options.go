@@ -15,22 +15,22 @@ import (
 // Off switches off a limit or a timer whose zero value stands for its default.
 const Off = config.Off
 
-// Options are the settings of a node. The zero Options are those of a single node that listens on a free port of the loopback
-// and forgets everything when it stops.
+// Options are the settings of a node. The zero value describes a single node that listens on a free loopback port and keeps no data
+// after it stops.
 //
-// Each field with a tag is also a flag of foxmq run, a variable and a key of foxmq.toml: --max-inflight, FOXMQ_MAX_INFLIGHT and
-// max-inflight. A field that is left zero has the default of its tag, or the value of "zero" where the two differ. Load returns
+// Each field with a tag is also a flag of foxmq run, an environment variable and a key of foxmq.toml: --max-inflight,
+// FOXMQ_MAX_INFLIGHT and max-inflight. A field that is left zero gets the value of its tag "zero", or else of "default". Load returns
 // the Options that foxmq run would use.
 type Options struct {
-	// Dir is the configuration directory. The files address-book.toml, key_N.pem, users.toml and permissions.toml in it are read
-	// again when they change. It need not exist. Without a name the node uses a temporary directory, and removes it in the end.
+	// Dir is the configuration directory. The files address-book.toml, key_N.pem, users.toml and permissions.toml in it are read again
+	// when they change. It need not exist. If Dir is empty, the node uses a temporary directory and removes it when it stops.
 	Dir string
 
 	// SourcesFile is a TOML file with the user sources that docs/users.md describes, which are asked after Hooks and users.toml.
 	// It need not exist, and is read again when it changes. For foxmq run, and from Load, it is foxmq.toml in Dir.
 	SourcesFile string
 
-	// Hooks let the program decide who comes in and what is published, and see what happens.
+	// Hooks let the program decide who may connect and what may be published, and observe events.
 	Hooks []Hooks
 
 	// Logger gets the log. Without one the node logs nothing.
@@ -62,8 +62,8 @@ type Options struct {
 	AdminTLSCertFile string `flag:"admin-tls-cert-file" is:"file" like:"admin.pem" help:"PEM file with a certificate for the admin listener alone; turns TLS on"`
 	AdminTLSKeyFile  string `flag:"admin-tls-key-file" is:"file" like:"admin-key.pem" help:"PEM file with that certificate's key"`
 
-	// A file with the token that requests to the admin listener must bear: one line of 16 to 1,024 characters. Default: the node makes
-	// one, as admin-token in its data directory, and asks for none for status, metrics and bans.
+	// A file with the token that requests to the admin listener must carry: one line of 16 to 1,024 characters. Default: the node
+	// creates admin-token in its data directory, and requires no token for status, metrics and bans.
 	AdminTokenFile string `flag:"admin-token-file" is:"file" like:"/etc/foxmq/admin-token" help:"file with the token that requests to the admin listener must bear"`
 
 	// The token itself, instead of a file. Better given as the variable FOXMQ_ADMIN_TOKEN.
@@ -73,7 +73,7 @@ type Options struct {
 	MQTTS     bool   `flag:"mqtts" help:"listen for MQTT over TLS"`
 	MQTTSAddr string `flag:"mqtts-addr" is:"host:port" default:"0.0.0.0:8883" help:"where to listen for MQTT over TLS (TCP)"`
 
-	// MQTT over WebSocket: whether, and where (TCP). Every path will do; a client offers the subprotocol "mqtt".
+	// MQTT over WebSocket: whether, and where (TCP). Any path is accepted; a client offers the subprotocol "mqtt".
 	WebSockets     bool   `flag:"websockets" help:"listen for MQTT over WebSocket"`
 	WebSocketsAddr string `flag:"websockets-addr" is:"host:port" default:"0.0.0.0:8080" help:"where to listen for MQTT over WebSocket (TCP); any path"`
 
@@ -81,34 +81,34 @@ type Options struct {
 	SecureWebSockets     bool   `flag:"secure-websockets" help:"listen for MQTT over WebSocket over TLS"`
 	SecureWebSocketsAddr string `flag:"secure-websockets-addr" is:"host:port" default:"0.0.0.0:8443" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
 
-	// MQTT over QUIC: whether, and where (UDP). The ALPN protocol is "mqtt", and one stream carries all.
+	// MQTT over QUIC: whether, and where (UDP). The ALPN protocol is "mqtt", and one stream carries all packets.
 	QUIC     bool   `flag:"quic" help:"listen for MQTT over QUIC"`
 	QUICAddr string `flag:"quic-addr" is:"host:port" default:"0.0.0.0:14567" help:"where to listen for MQTT over QUIC (UDP)"`
 
 	// A Unix socket for MQTT clients on this machine, open to the user and the group that the node runs as. Default: none.
 	UnixSocket string `flag:"unix-socket" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
 
-	// The web sites whose scripts may connect through WebSockets, between commas. Default: all of them. A client that is no
-	// browser says nothing of a site and is let in.
+	// The web sites whose scripts may connect through WebSockets, separated by commas. Default: all. Clients other than browsers name
+	// no site, and are always accepted.
 	WebSocketsOrigins []string `flag:"websockets-origins" is:"sites" like:"https://example.org,https://example.net" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
 
 	// Expect the PROXY protocol, version 1 or 2, at the head of every MQTT and MQTTS connection.
 	ProxyProtocol bool `flag:"proxy-protocol" help:"expect the PROXY protocol, version 1 or 2, from every MQTT and MQTTS client"`
 
-	// The networks of the proxies, between commas: X-Forwarded-For is believed from these only, and so is the PROXY protocol,
-	// which with none named is believed from anybody.
+	// The networks of the proxies, separated by commas. X-Forwarded-For and the PROXY protocol are trusted only from these. If the
+	// list is empty, the PROXY protocol is trusted from any address.
 	TrustedProxies []netip.Prefix `flag:"trusted-proxies" is:"networks" like:"192.0.2.0/24,2001:db8::1" help:"networks, such as 192.0.2.0/24,2001:db8::1, whose PROXY protocol and X-Forwarded-For are believed"`
 
-	// The certificate for TLS and its key, PEM files, which are read again when they change. Default: one that the
-	// node makes itself, and that clients trust by key_N.crt, phones by authority_N.crt.
+	// The certificate for TLS and its key, PEM files, which are read again when they change. Default: the node creates a certificate.
+	// Clients trust it with key_N.crt, phones with authority_N.crt.
 	TLSCertFile string `flag:"tls-cert-file" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: self-signed, in key_N.crt)"`
 	TLSKeyFile  string `flag:"tls-key-file" is:"file" like:"cert-key.pem" help:"PEM file with the certificate's key (default: the node's key)"`
 
 	// The name in the node's own certificate, beside localhost and the addresses that are listened on.
 	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"name in the self-signed certificate"`
 
-	// The authorities whose certificates clients may show, a PEM file. Default: clients are asked for none. Those who come
-	// through a WebSocket never are: browsers have none to show there, and some would give up.
+	// A PEM file with the authorities whose client certificates are accepted. Default: clients are not asked for a certificate.
+	// WebSocket clients are never asked: browsers have none to show there, and some would abort.
 	TLSClientCAFile string `flag:"tls-client-ca-file" is:"file" like:"clients.pem" help:"PEM file with the authorities whose certificates clients may show (not those of WebSockets)"`
 
 	// Take the common name of such a certificate as the user name. The client needs no password then.
@@ -131,39 +131,38 @@ type Options struct {
 	// The directory for this node's log and state. Default: data/<node> in this directory.
 	DataDir string `flag:"data-dir" is:"directory" like:"foxmq.d/data/0" help:"directory for this node's log and state (default: CONFIG_DIR/data/<node>)"`
 
-	// When an event counts as written, before which nobody hears of it and nothing is acknowledged. "flush": when the
-	// operating system has it, so that a killed process loses nothing, and all machines losing power at once 100 ms. "sync":
-	// when it is on the disk, so that nothing loses anything, at the price of waiting for the disk.
+	// When an event counts as written. Before that it is neither sent to other nodes nor acknowledged. "flush": when the operating
+	// system has it. A killed process loses nothing; if all machines lose power at once, 100 ms are lost. "sync": when it is on the
+	// disk. Nothing is lost even then, but the node waits for the disk.
 	Durability string `flag:"durability" is:"when" default:"flush" of:"flush,sync" help:"an event counts: flush, once written, and synced every 100 ms; or sync, once synced to the disk"`
 
-	// How long another node may be away, or behind the others, until this one votes to end its clients' connections: when enough
-	// nodes do, their wills go and their work moves on. A node that is itself behind for so long closes its clients. 0: it does
-	// neither, and the wills go when that node boots again.
+	// How long another node may be unreachable or behind before this one votes to end that node's client connections. When enough
+	// nodes vote so, the clients' wills are published and their work goes to other clients. A node that is itself behind for so long
+	// closes its clients. 0: it does neither, and the wills are published when that node starts again.
 	NodeTimeout time.Duration `flag:"node-timeout" default:"10s" from:"0" to:"1h" help:"how long another node may be away or behind before this one votes to end its clients' connections; 0: it never does"`
 
 	// How long this node may be without a quorum until it closes its clients and refuses new ones, so that they look for a node
 	// that has one. 0: it keeps them, and their messages wait.
 	QuorumTimeout time.Duration `flag:"quorum-timeout" from:"0" to:"1h" help:"how long this node may be without a quorum before it closes its clients and refuses new ones; 0: it keeps them"`
 
-	// Keep the cluster at its machine level, so that each node can go back to the program of before.
+	// Keep the cluster at its machine level, so that each node can be downgraded to the previous release.
 	HoldLevel bool `flag:"hold-level" help:"keep the cluster at its machine level, so that the way back to an older program stays open"`
 
-	// How long after the last node was upgraded the cluster begins to do what the new program does otherwise. Until then, each
-	// node can go back to the old program.
+	// How long after the last node was upgraded the cluster rises to the new machine level. Until then, each node can be downgraded.
 	LevelDelay time.Duration `flag:"level-delay" default:"5m" from:"1s" to:"30d" help:"time after the last node was upgraded until the cluster rises to the new machine level"`
 
-	// What becomes of messages while there is no quorum. "hold": they wait until they are ordered. "local": this node's own
-	// clients get them at once besides, unordered, at QoS 0.
+	// What happens to messages while there is no quorum. "hold": they wait until they are ordered. "local": this node's own clients
+	// also get them at once, unordered and at QoS 0.
 	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"becomes of messages without a quorum: hold, or local, which hands them to this node's clients unordered"`
 
 	// How much of the ordered stream this node keeps for subscribers to read back, and for receipts: a time, a size, or both, of which
 	// the smaller holds. "off" removes what is kept. Default: as at the last start, and off at the first.
 	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much of the ordered stream is kept to be read back, such as 24h, 10GiB, 24h,10GiB or off"`
 
-	// Topics whose payloads are left out of it. Give all nodes the same filters.
+	// Topics whose payloads are left out of the kept stream. Give all nodes the same filters.
 	KeepStreamExcept []string `flag:"keep-stream-except" is:"filters" like:"camera/#,private/#" help:"topics that are left out of it, between commas"`
 
-	// How often a node says how it is doing, to clients that subscribe to the topics below $SYS. 0: never.
+	// How often the node publishes its statistics on the topics below $SYS. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" default:"10s" from:"0" to:"1h" help:"time between two messages of each $SYS topic; 0: none"`
 
 	// The address by which MQTT 5 clients reach this node. Nodes that have one send clients to each other while they are near their
@@ -181,8 +180,8 @@ type Options struct {
 	// Clients that one user may have connected to this node. 0 is no bound. What users.toml says of a user comes first.
 	MaxConnectionsPerUser int `flag:"max-connections-per-user" live:"new" from:"0" to:"1073741824" help:"clients that one user may have connected; 0: no bound, but for what users.toml says"`
 
-	// After how many offences within a minute an address, counted in the same way, is kept out of this node, and for how
-	// long. Offences are malformed packets, other protocols, wrong passwords, and connections without CONNECT. 0 is never.
+	// After how many offences within a minute this node blocks an address (an IPv6 /64 counts as one), and for how long. Offences are
+	// malformed packets, other protocols, wrong passwords, and connections without CONNECT. 0: never.
 	BanAfter int           `flag:"ban-after" from:"0" to:"1073741824" help:"malformed packets, wrong passwords and the like within a minute for which an address is kept out; 0: never"`
 	BanTime  time.Duration `flag:"ban-time" default:"10m" from:"1s" to:"365d" help:"for how long that holds"`
 
@@ -203,7 +202,7 @@ type Options struct {
 	MaxTopicLength int `flag:"max-topic-length" live:"all" default:"65535" from:"1" to:"65535" help:"bytes of a topic name or filter"`
 	MaxTopicLevels int `flag:"max-topic-levels" live:"all" default:"65536" from:"1" to:"65536" help:"levels of a topic name or filter; a filter has at most 200 in any case"`
 
-	// Subscriptions of a client whose session ends with its connection. Of a lasting session there are at most 10,000.
+	// Subscriptions of a client whose session ends with its connection. A persistent session can have at most 10,000.
 	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"subscriptions of a client whose session ends with its connection"`
 
 	// The memory of all those subscriptions together, about 1 KiB each. One user may take seven eighths of it.
@@ -217,7 +216,7 @@ type Options struct {
 	// Unacknowledged publishes at QoS 1 and 2 of one client: the Receive Maximum that it is told.
 	MaxInflight int `flag:"max-inflight" live:"new" default:"1024" from:"1" to:"65535" help:"unacknowledged publishes of one client (Receive Maximum)"`
 
-	// Topic aliases of one client in each direction, with which it and the node shorten the topics of what they publish.
+	// Topic aliases of one client in each direction. An alias is a number that replaces a topic in a PUBLISH.
 	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"topic aliases of one client in each direction"`
 
 	// What waits for one client to read it: messages and bytes. A full queue drops messages at QoS 0 and ends the
@@ -225,18 +224,18 @@ type Options struct {
 	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"messages that wait for one client to read them"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"the same in bytes; a full queue drops QoS 0 and ends the connection at QoS 1 and 2"`
 
-	// What waits for all clients together, in bytes; a message that waits for several counts once. Near the limit only
-	// users who hold little have room, and queues that hold no more than their fair share, or 64 KiB at most.
+	// The bytes queued for all clients together; a message for several clients counts once. Near the limit, only users with little
+	// queued get more, and queues that hold no more than their fair share, or 64 KiB at most.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"bytes that wait for all clients together; near that only queues with a fair share or less have room"`
 
 	// What this node's clients have published and is not ordered yet, in bytes, each message counting 256 more. At the
 	// limit clients wait.
 	MaxPendingBytes int `flag:"max-pending-bytes" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"bytes of messages that wait to be ordered, each counting 256 more; clients are made to wait at this limit"`
 
-	disk func(*store.Store) node.Disk // that of a benchmark; nil: the store itself
+	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
 }
 
-// messageOverhead in bytes is the most that a message counts in a queue, or while it waits to be ordered, beside its own.
+// messageOverhead is the most bytes that a queued or pending message counts beyond its own size.
 const messageOverhead = 320
 
 // Validate says what is wrong with the options, as New does.
@@ -245,7 +244,7 @@ func (o *Options) Validate() error {
 	return resolved.resolve()
 }
 
-// resolve puts defaults in the place of zeros, and checks the values.
+// resolve replaces zero values by their defaults, and checks all values.
 func (o *Options) resolve() error {
 	if err := config.Resolve(o); err != nil {
 		return err
@@ -254,7 +253,7 @@ func (o *Options) resolve() error {
 	return o.checkConsistency()
 }
 
-// checkConsistency checks what no single field can tell.
+// checkConsistency checks the rules that involve several fields, or that a tag cannot express.
 func (o *Options) checkConsistency() error {
 	longest := o.MaxPacketSize + messageOverhead
 	switch {

@@ -12,23 +12,23 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Receipt is what a valid receipt proves: a supermajority of the members signed that the message has this place.
+// Receipt is what a valid receipt proves: a supermajority of the members signed that the message has this position.
 type Receipt struct {
 	Message
 	Place
 	ClientID string // the publisher, as the member Node reported it
-	User     string // likewise; empty for anonymous clients and for programs
+	User     string // as that member reported it; empty for anonymous clients and embedding programs
 	Node     int
 	Signers  []int // numbers of the members
 }
 
-// Receipt returns a proof of the message at a place, for VerifyReceipt. The place's Time is not used. The node must keep the
-// stream (Options.KeepStream). For a recent message Receipt waits for the members' next vote.
+// Receipt returns a proof of the message at a position, for VerifyReceipt. The Time of at is not used. The node must keep the stream
+// (Options.KeepStream). For a recent message Receipt waits for the members' next vote.
 func (c *Client) Receipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, false)
 }
 
-// DetachedReceipt is like Receipt, but leaves the payload out. VerifyReceipt must then be given it.
+// DetachedReceipt returns a receipt without the payload. VerifyReceipt then needs the payload as an argument.
 func (c *Client) DetachedReceipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, true)
 }
@@ -39,7 +39,7 @@ func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, 
 	}
 	q := receipt.Request{Index: at.Index, Number: at.Number, Detached: detached}
 	encoded, err := client.Fetch(ctx, c.link(c.id+"/receipt/"+rand.Text()), q.Topic())
-	return encoded, explain(err)
+	return encoded, publicError(err)
 }
 
 // VerifyReceipt checks a receipt without asking any node. AddressBook is the text of the cluster's address-book.toml, from a

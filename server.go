@@ -26,27 +26,27 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Server is one node: an MQTT broker, alone or as a member of a cluster. New makes it, Run runs it. Its methods may be called from
-// any goroutine.
+// Server is one node: an MQTT broker, alone or as a member of a cluster. Create it with New and start it with Run. Its methods may be
+// called from any goroutine.
 type Server struct {
-	options Options // resolved; fixed once Run has been called, but for ports that were chosen
-	log     *zap.Logger
-	inside  *listener.Inside // the program's own connections
-	sources *sources.Sources
-	made    time.Time
+	options   Options // with defaults filled in; once running, only ports that the system has chosen change
+	log       *zap.Logger
+	inside    *listener.Inside // the program's own connections
+	sources   *sources.Sources
+	createdAt time.Time
 
-	// What operators have done outlives the instances.
-	token     string // that the node has made itself; only Run uses it
+	// These fields outlive the instances, so that an internal restart keeps operators' changes and logins.
+	token     string // the admin token that the node has generated; only Run uses it
 	limits    limits
 	offloader drain.Offloader
 	sessions  web.Sessions
 
-	mu      sync.Mutex
-	ran     bool
-	current *instance     // nil: it is being started, or has ended; guarded by mu
-	changed chan struct{} // closed when current or ended changes; guarded by mu
-	ended   error         // of Run; guarded by mu
-	over    bool          // Run has returned; guarded by mu
+	mu       sync.Mutex
+	ran      bool
+	current  *instance     // nil while an instance starts, and after it has ended; guarded by mu
+	changed  chan struct{} // closed when current or ended changes; guarded by mu
+	runErr   error         // the error of Run; guarded by mu
+	finished bool          // Run has returned; guarded by mu
 }
 
 // New checks the options and makes a Server. It opens no connection and no listener.
@@ -54,7 +54,7 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewInside(), made: time.Now(), changed: make(chan struct{})}
+	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewInside(), createdAt: time.Now(), changed: make(chan struct{})}
 	if o.SourcesFile != "" {
 		var err error
 		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
@@ -64,8 +64,8 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the node until ctx ends, and returns nil after a clean stop: clients have been told, and the other nodes have what was
-// acknowledged. It can be called once.
+// Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are disconnected and the other nodes receive
+// all that was acknowledged. It can be called once.
 func (s *Server) Run(ctx context.Context) error {
 	s.mu.Lock()
 	again := s.ran
@@ -81,13 +81,13 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.over, s.ended = true, err
+	s.finished, s.runErr = true, err
 	s.inside.Close()
-	s.announce()
+	s.notifyChange()
 	return err
 }
 
-// run gives the node a directory if it has none.
+// run runs the node, in a temporary directory if the options name none.
 func (s *Server) run(ctx context.Context) (err error) {
 	if s.options.Dir == "" {
 		if s.options.Dir, err = os.MkdirTemp("", "foxmq-"); err != nil {
@@ -95,29 +95,30 @@ func (s *Server) run(ctx context.Context) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(s.options.Dir)) }()
 	}
-	return s.live(ctx)
+	return s.runInstances(ctx)
 }
 
-// become says which instance is the current one.
-func (s *Server) become(i *instance) {
+// setInstance makes i the current instance. Nil means that there is none.
+func (s *Server) setInstance(i *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.current = i
-	s.announce()
+	s.notifyChange()
 }
 
-// announce wakes whoever waits for a change. The caller holds mu.
-func (s *Server) announce() {
+// notifyChange wakes the goroutines that wait for a change of the instance. The caller holds mu.
+func (s *Server) notifyChange() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// now returns the current instance, which may be nil, and what is closed when there is another one.
-func (s *Server) now() (i *instance, changed <-chan struct{}, err error) {
+// instance returns the current instance, which may be nil, and a channel that is closed when it changes. It fails after Run has
+// returned.
+func (s *Server) instance() (i *instance, changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over {
-		return nil, nil, stopped(s.ended)
+	if s.finished {
+		return nil, nil, stoppedError(s.runErr)
 	}
 	return s.current, s.changed, nil
 }
@@ -126,13 +127,13 @@ func (s *Server) now() (i *instance, changed <-chan struct{}, err error) {
 func (s *Server) failure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ended
+	return s.runErr
 }
 
-// Listening waits until the node listens. It may not be ready yet, since that can take other nodes.
+// Listening waits until the node listens. It may not be ready yet, since that can depend on other nodes.
 func (s *Server) Listening(ctx context.Context) error {
 	for {
-		i, changed, err := s.now()
+		i, changed, err := s.instance()
 		if i != nil || err != nil {
 			return err
 		}
@@ -144,14 +145,14 @@ func (s *Server) Listening(ctx context.Context) error {
 	}
 }
 
-// askEvery is how often Ready looks.
-const askEvery = 5 * time.Millisecond
+// readyPoll is how often Ready checks.
+const readyPoll = 5 * time.Millisecond
 
-// Ready waits until the node serves clients in full. It fails if ctx ends before, and then says what the node waits for, or if Run
-// has returned.
+// Ready waits until the node serves clients in full. It fails if Run has returned, or if ctx ends first; that error says what the node
+// waits for.
 func (s *Server) Ready(ctx context.Context) error {
 	for {
-		i, _, err := s.now()
+		i, _, err := s.instance()
 		if err != nil {
 			return err
 		}
@@ -163,23 +164,23 @@ func (s *Server) Ready(ctx context.Context) error {
 			}
 			reason = why
 		}
-		if !pace.Sleep(ctx, askEvery) {
+		if !pace.Sleep(ctx, readyPoll) {
 			return fmt.Errorf("foxmq: not ready: %s: %w", reason, ctx.Err())
 		}
 	}
 }
 
-// Reload reads the files again that the node reads when they change: users, permissions, user sources, certificates and the address book.
+// Reload reads users, permissions, user sources, certificates and the address book now, without waiting to notice a change.
 func (s *Server) Reload() {
-	if i, _, _ := s.now(); i != nil {
+	if i, _, _ := s.instance(); i != nil {
 		i.reload()
 	}
 }
 
-// Addr returns where the node listens: for "mqtt", "mqtts", "ws", "wss", "quic" or "unix" clients, or for "admin" requests. It is
-// nil for what is off, and before the node listens; Listening waits for that.
+// Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix" or "admin". It returns nil if that listener is
+// off, or the node does not listen yet; Listening waits for that.
 func (s *Server) Addr(listener string) net.Addr {
-	i, _, _ := s.now()
+	i, _, _ := s.instance()
 	switch {
 	case i == nil:
 		return nil
@@ -191,10 +192,10 @@ func (s *Server) Addr(listener string) net.Addr {
 	return i.listeners.Addr(listener)
 }
 
-// Dial returns a connection to the node within the process, for any MQTT client library. The client logs in as every other one.
+// Dial returns a connection to the node within the process, for any MQTT client library. Such a client must log in like any other.
 func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx, "") }
 
-// dial connects a program that is to be trusted, if it has a name.
+// dial connects within the process. If program is not empty, the connection is trusted and needs no login.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	switch err := s.inside.Take(ctx, theirs); {
@@ -206,26 +207,26 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	return ours, nil
 }
 
-// Client returns a client for the program itself: trusted, and without a socket. Its name is for logs, and for No Local. It need not
-// wait for Run, nor for Ready.
+// Client returns a client for the program itself, which is trusted and needs no socket. Its name is for logs, and for No Local. It can
+// be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
 	return newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
 }
 
-// Serve takes MQTT clients from a listener of the program's own, until that fails or the node stops, which closes it. It returns nil
+// Serve accepts MQTT clients from the program's own listener, until the listener fails or the node stops and closes it. It returns nil
 // after a clean stop.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.inside.Serve(l); err != nil || s.failure() == nil {
 		return err
 	}
-	return stopped(s.failure())
+	return stoppedError(s.failure())
 }
 
 // Disconnect closes the connection of a client, whichever node of the cluster it is connected to. Its session stays, and it may
 // connect again.
 func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 	for {
-		i, changed, err := s.now()
+		i, changed, err := s.instance()
 		if err != nil {
 			return err
 		}
@@ -249,10 +250,10 @@ func disconnectError(err error) error {
 	return err
 }
 
-// live runs one instance after the other until ctx ends or one of them fails. A node that has fetched a checkpoint starts again
-// from its disk; one whose state turns out to be wrong starts again without it, and fetches one. So does one that has no data, and
-// has learned from its peers that the cluster was founded with another address book.
-func (s *Server) live(ctx context.Context) error {
+// runInstances runs one instance after the other until ctx ends or one fails for good. A node that has fetched a checkpoint restarts
+// from its disk. A node whose state is wrong sets it aside, restarts and fetches a checkpoint. A node without data restarts when its
+// peers tell it that the cluster was founded with another address book.
+func (s *Server) runInstances(ctx context.Context) error {
 	o := &s.options
 	id, err := identity.Load(o.identity())
 	if err != nil {
@@ -262,24 +263,24 @@ func (s *Server) live(ctx context.Context) error {
 	for {
 		i, err := s.open(id)
 		if err == nil {
-			s.pin(i)
-			s.become(i)
+			s.pinPorts(i)
+			s.setInstance(i)
 			err = i.run(ctx, s.inside)
-			s.become(nil)
+			s.setInstance(nil)
 		}
-		if again, err := s.prepare(id, err); !again {
+		if again, err := s.prepareRestart(id, err); !again {
 			return err
 		}
 	}
 }
 
-// identity returns where the node finds out who it is.
+// identity returns the settings from which the node loads its key and its member number.
 func (o *Options) identity() *identity.Config {
 	return &identity.Config{Dir: o.Dir, DataDir: o.DataDir, SecretKeyFile: o.SecretKeyFile, SecretKey: o.SecretKey}
 }
 
-// prepare does what an instance that ended with the error has left to do, and reports whether there is to be another one.
-func (s *Server) prepare(id *identity.Identity, err error) (again bool, _ error) {
+// prepareRestart handles the error with which an instance has ended, and reports whether to start another one.
+func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _ error) {
 	var corrupt *store.CorruptError
 	var founded *gossip.FoundedError
 	switch {
@@ -310,7 +311,7 @@ func (s *Server) prepare(id *identity.Identity, err error) (again bool, _ error)
 	return true, nil
 }
 
-// setAside keeps a data directory that is of no use to the cluster for somebody to look at.
+// setAside moves away a data directory that the cluster cannot use, and keeps it for inspection.
 func setAside(dir string, log *zap.Logger, why error) error {
 	aside, err := store.SetAside(dir, time.Now().UTC().Format("20060102T150405.000"))
 	if err != nil {
@@ -325,23 +326,23 @@ func setAside(dir string, log *zap.Logger, why error) error {
 	return nil
 }
 
-// pin keeps the ports that the system has chosen for the instances to come.
-func (s *Server) pin(i *instance) {
+// pinPorts writes the ports that the system has chosen into the options, so that later instances listen on the same ones.
+func (s *Server) pinPorts(i *instance) {
 	o := &s.options
 	for name, addr := range map[string]*string{
 		"mqtt": &o.MQTTAddr, "mqtts": &o.MQTTSAddr, "ws": &o.WebSocketsAddr, "wss": &o.SecureWebSocketsAddr, "quic": &o.QUICAddr,
 	} {
 		if at := i.listeners.Addr(name); at != nil {
-			*addr = pinned(*addr, at)
+			*addr = withPortOf(*addr, at)
 		}
 	}
 	if i.admin != nil {
-		o.AdminAddr = pinned(o.AdminAddr, i.admin.Addr())
+		o.AdminAddr = withPortOf(o.AdminAddr, i.admin.Addr())
 	}
 }
 
-// pinned returns the address to listen on with the port that is listened on.
-func pinned(addr string, at net.Addr) string {
+// withPortOf returns addr with the port of at.
+func withPortOf(addr string, at net.Addr) string {
 	host, _, err := net.SplitHostPort(addr)
 	_, port, errAt := net.SplitHostPort(at.String())
 	if err != nil || errAt != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener"
 )
 
-// limits are the options with what operators have changed while the server runs. They outlive its instances.
+// limits holds the options, including the changes that operators make while the server runs. It outlives the instances.
 type limits struct {
 	mu      sync.Mutex
 	started Options        // guarded by mu
@@ -20,7 +20,7 @@ type limits struct {
 	broker  *broker.Broker // of the latest instance; guarded by mu
 }
 
-// apply puts the limits in force in the broker of a new instance.
+// apply sets the current limits in the broker of a new instance.
 func (l *limits) apply(started *Options, b *broker.Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

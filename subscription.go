@@ -16,33 +16,33 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Handler takes the messages of a subscription, one at a time and in their order. If it returns an error or panics, which is
-// logged, the same message comes again after a pause, and the others wait. Its context ends when the subscription does.
-// A message from a queue ("$queue/name/filter") goes back there after the pause, and becomes a dead letter if it keeps failing.
+// Handler receives the messages of a subscription, one at a time and in order. If it returns an error or panics, that is logged and
+// the same message comes again after a pause, while later ones wait. Its context ends when the subscription does. A failed message
+// from a queue ("$queue/name/filter") returns to the queue after the pause, and becomes a dead letter if it keeps failing.
 type Handler func(ctx context.Context, m *Delivery) error
 
 // Delivery is a message for a Handler, which may keep and change it: it is a copy.
 type Delivery struct {
 	Message
 
-	// Place is where the message stands in the order, the same on all nodes. It is zero for what no client has published, such as
-	// the topics below $SYS, and where the server does not tell it.
+	// Place is the message's position in the order, the same on all nodes. It is zero for messages that no client has published, such
+	// as those below $SYS, and if the server does not send it.
 	Place
 
 	// Gap says that messages may be missing before this one: the subscription was interrupted, or a durable one was deleted or
 	// has expired.
 	Gap bool
 
-	// Again says that the message may have been handled before, by this program or another one. With the Index of the last one
-	// that it has dealt with, kept in the same place as the result, a program deals with each message once.
+	// Again says that the message may have been handled before, by this program or another one. To handle each message exactly once,
+	// store the Index of the last handled message together with its result, and skip messages up to that Index.
 	Again bool
 
 	client   *Client
 	received *client.Received
 }
 
-// Ack acknowledges the message, so that it does not come again. It is for subscriptions with ManualAck; else it happens when the
-// handler returns nil.
+// Ack acknowledges the message, so that it does not come again. Only subscriptions with ManualAck need it. The others acknowledge a
+// message when the handler returns nil.
 func (m *Delivery) Ack() { m.received.Ack() }
 
 // Subscription is a subscription of a Client.
@@ -70,18 +70,18 @@ type subscribeOptions struct {
 	from    string
 }
 
-// Durable gives the subscription a name under which the cluster keeps it: messages above QoS 0 wait for it while nobody has it
-// open, for as long as sessions may last, and it goes on where it was, on any node and after any restart. Of several that are open
-// under one name, one is served and the others stand by. A name belongs to one filter. Client.Forget deletes it.
+// Durable gives the subscription a name under which the cluster keeps it. While no program has it open, messages at QoS 1 and 2 wait
+// for it, up to the maximum session expiry. It resumes where it stopped, on any node and after any restart. If several programs open
+// the same name, one gets the messages and the others stand by. A name belongs to one filter. Client.Forget deletes it.
 func Durable(name string) SubscribeOption {
 	return func(o *subscribeOptions) { o.durable = name }
 }
 
-// ManualAck leaves it to the program to call Delivery.Ack, at any time after the handler has returned nil. So it can, say, write many
-// messages down at once. After 1,024 messages that are not acknowledged no more come.
+// ManualAck leaves it to the program to call Delivery.Ack, at any time after the handler has returned nil. This lets a program store
+// many messages in one batch. Delivery pauses while 1,024 messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
 
-// MaxQoS has messages come at most at this QoS. The default is 2: they come as they were published.
+// MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS that they were published with.
 func MaxQoS(qos byte) SubscribeOption { return func(o *subscribeOptions) { o.QoS = qos } }
 
 // SkipRetained leaves out the messages that were retained before the subscription.
@@ -91,17 +91,16 @@ func SkipRetained() SubscribeOption { return func(o *subscribeOptions) { o.Retai
 // durable or shared. If its handler falls far behind, messages are dropped, and Delivery.Gap says so.
 func NoLocal() SubscribeOption { return func(o *subscribeOptions) { o.NoLocal = true } }
 
-// RetainAsPublished has Message.Retain say of new messages whether they are to be retained, for who passes them on elsewhere.
+// RetainAsPublished keeps Message.Retain as the publisher has set it, for programs that forward messages to another system.
 func RetainAsPublished() SubscribeOption {
 	return func(o *subscribeOptions) { o.RetainAsPublished = true }
 }
 
-// Subscribe has the handler called with every message on the topics that the filter matches: "bid/7" is one topic, "bid/+" any one
-// level below bid, "bid/#" all levels. Of the subscriptions to "$share/workers/bid/#", wherever they are, one gets each message.
+// Subscribe calls the handler for every message whose topic matches the filter: "bid/7" is one topic, "bid/+" any one level below bid,
+// "bid/#" all levels. Each message goes to only one of the cluster's subscriptions to "$share/workers/bid/#".
 //
-// It returns when the subscription is in force, and a handler may have been called by then. Ctx bounds only the call: the
-// subscription lasts until Close is called on it or the client, or the server has stopped. Messages that were retained come
-// first.
+// Subscribe returns when the subscription is active, and the handler may have been called by then. Ctx limits only the call: the
+// subscription lasts until it or the client is closed, or the server stops. Retained messages come first.
 func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, options ...SubscribeOption) (*Subscription, error) {
 	o := subscribeOptions{Subscription: mqtt.Subscription{Filter: filter, QoS: 2}}
 	for _, change := range options {
@@ -118,9 +117,9 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 		return nil, err
 	}
 	if o.NoLocal {
-		if s.feed, err = c.subscribeHere(ctx, feed); err != nil {
+		if s.feed, err = c.subscribeOnPublisher(ctx, feed); err != nil {
 			s.end(err)
-			return nil, fmt.Errorf("foxmq: subscribe to %.100q: %w", filter, explain(err))
+			return nil, fmt.Errorf("foxmq: subscribe to %.100q: %w", filter, publicError(err))
 		}
 		go s.run()
 		return s, nil
@@ -138,16 +137,16 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 	}
 }
 
-// subscribeHere subscribes on the connection that the client publishes on.
-func (c *Client) subscribeHere(ctx context.Context, feed client.Feed) (*client.Subscriber, error) {
-	publisher, err := c.toPublish()
+// subscribeOnPublisher subscribes on the connection that the client publishes on, as No Local requires.
+func (c *Client) subscribeOnPublisher(ctx context.Context, feed client.Feed) (*client.Subscriber, error) {
+	publisher, err := c.getPublisher()
 	if err != nil {
 		return nil, err
 	}
 	return publisher.Subscribe(ctx, feed)
 }
 
-// feed turns the options into what the MQTT client is to do.
+// feed checks the options, and returns the connection parameters and the subscription for the MQTT client.
 func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	group, _, valid := topic.Parse(o.Filter)
 	switch {
@@ -160,7 +159,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	case o.NoLocal && o.from != "":
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
 	}
-	feed := client.Feed{ID: idOf(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true, From: o.from}
+	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true, From: o.from}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -168,16 +167,16 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 		return client.Link{}, client.Feed{}, err
 	}
 	link := c.link(durableID(o.durable))
-	link.Options.SessionExpiry = forEver
+	link.Options.SessionExpiry = neverExpires
 	feed.Claim = client.NewClaim(durableID(o.durable))
 	return link, feed, nil
 }
 
-// forEver is a session expiry interval that never ends. The server bounds it.
-const forEver = 0xFFFFFFFF
+// neverExpires is the session expiry interval that means "never". The server caps it at max-session-expiry.
+const neverExpires = 0xFFFFFFFF
 
-// idOf returns a subscription identifier that is the same whenever the program runs: from 1 to 268,435,455.
-func idOf(filter string) uint32 {
+// subscriptionID returns a subscription identifier from 1 to 268,435,455 that is the same in every run of the program.
+func subscriptionID(filter string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(filter))
 	return h.Sum32()%(1<<28-1) + 1
@@ -209,8 +208,8 @@ func (c *Client) remove(s *Subscription) {
 	delete(c.subscriptions, s)
 }
 
-// Close ends the subscription: the handler is not called again. Done tells when one that runs has returned. A durable subscription
-// waits for the next time.
+// Close ends the subscription: the handler is not called again. Done tells when a running call has returned. A durable subscription
+// stays in the cluster and can be opened again.
 func (s *Subscription) Close() { s.cancel() }
 
 // Done is closed when the subscription has ended, and its handler has returned.
@@ -242,14 +241,14 @@ func (s *Subscription) run() {
 
 func (s *Subscription) end(err error) {
 	s.mu.Lock()
-	s.err = explain(err)
+	s.err = publicError(err)
 	s.mu.Unlock()
 	s.cancel()
 	s.client.remove(s)
 	close(s.done)
 }
 
-// deliver has the handler called with a message until that goes well.
+// deliver calls the handler with a message until it succeeds, the subscription ends or the message returns to its queue.
 func (s *Subscription) deliver(r *client.Received) {
 	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
 	for again := r.Dup; ; again = true {
@@ -270,14 +269,14 @@ func (s *Subscription) deliver(r *client.Received) {
 		if !pace.Sleep(s.ctx, pause) || !r.Stands() {
 			return
 		}
-		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // the latter is so below machine level 6
+		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // below machine level 6, $queue/ is an ordinary topic
 			r.Refuse()
 			return
 		}
 	}
 }
 
-// call calls the handler, and makes an error of a panic.
+// call calls the handler, and turns a panic into an error.
 func (s *Subscription) call(m *Delivery) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -287,23 +286,23 @@ func (s *Subscription) call(m *Delivery) (err error) {
 	return s.handle(s.ctx, m)
 }
 
-// From begins the subscription in the past: it gets every matching message from this index on, in order, and then the new ones.
-// Index 0 is the oldest that is kept. The node must keep its stream (Options.KeepStream). Retained messages are not sent beforehand.
+// From begins the subscription in the past: it gets every matching message from this index on, in order, and then the new ones. Index
+// 0 means the oldest message that is kept. The node must keep its stream (Options.KeepStream). Retained messages are not sent first.
 //
-// After a lost connection the subscription goes on where it had read to, however old its last message is. If the stream is no longer
-// kept from there on, it fails or ends with a *GapError. A Durable subscription that exists goes on where it was.
+// After a lost connection the subscription resumes where it had read to, however old its last message is. If that part of the stream
+// is no longer kept, it fails or ends with a *GapError. An existing Durable subscription ignores From and resumes where it stopped.
 func From(index uint64) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = client.Place{Index: index}.String() }
 }
 
-// After is like From, and begins behind the message at a place, such as the last one that the program has dealt with. The zero Place
-// is before the oldest that is kept.
+// After begins the subscription in the past, after the message at a position, such as the last one that the program has handled. The
+// zero Place is before the oldest message that is kept. See From for the details.
 func After(p Place) SubscribeOption {
 	p.Number++
 	return func(o *subscribeOptions) { o.from = client.Place(p).String() }
 }
 
-// FromTime is like From, and begins with the first message that was ordered at this time or later.
+// FromTime begins the subscription with the first message that was ordered at this time or later. See From for the details.
 func FromTime(t time.Time) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = t.UTC().Format(time.RFC3339Nano) }
 }

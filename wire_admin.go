@@ -28,7 +28,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// openAdmin opens the listener for operators.
+// openAdmin configures the admin API and opens its listener.
 func (i *instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
 		Addr: i.options.AdminAddr, Node: i, Logger: i.log.Named("admin"),
@@ -47,7 +47,8 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 	return i.listenAdmin(cfg)
 }
 
-// listenAdmin opens the admin listener with its tokens and its certificate. If nobody has chosen its port, a free one will do.
+// listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes a free port if the default is in
+// use.
 func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	if err := i.openTokens(&cfg); err != nil {
 		return nil, err
@@ -67,17 +68,18 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
 	if cfg.Open {
-		i.keepToken(s)
+		i.saveToken(s)
 	}
-	if err := i.noteFallback(s.Addr().String()); err != nil {
+	if err := i.saveFallbackAddr(s.Addr().String()); err != nil {
 		cfg.Logger.Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
 	}
 	return s, nil
 }
 
-// noteFallback tells commands where the admin listener is, if it has taken a free port. The note stays when the node stops: a
-// command that is meant for this node must fail then, and not reach the node that has the default port.
-func (i *instance) noteFallback(addr string) error {
+// saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has taken a free port, and removes the
+// file otherwise. The file stays when the node stops: a command for this node must then fail, and not reach the node on the default
+// port.
+func (i *instance) saveFallbackAddr(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
 		return files.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
@@ -88,7 +90,7 @@ func (i *instance) noteFallback(addr string) error {
 	return nil
 }
 
-// adminToken returns the token that the operator has set, if the address may do with that.
+// adminToken returns the token that the operator has set, or "". It fails if there is none and the admin address is not loopback.
 func (o *Options) adminToken() (string, error) {
 	token, err := config.Token(o.AdminToken, o.AdminTokenFile)
 	if err != nil || o.AdminAddr == "" {
@@ -101,7 +103,7 @@ func (o *Options) adminToken() (string, error) {
 	return token, err
 }
 
-// openTokens tells the admin listener who may use it. A node that was given no token makes its own.
+// openTokens loads the tokens of the admin listener into cfg. If the operator has set none, the node generates its own.
 func (i *instance) openTokens(cfg *admin.Config) error {
 	token, err := i.options.adminToken()
 	if err != nil {
@@ -121,17 +123,19 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 	return err
 }
 
-// keepToken writes the token that the node has made to where the commands find it. A full disk keeps no node from its work.
-func (i *instance) keepToken(s *admin.Server) {
+// saveToken writes the generated token to the data directory, where the foxmq commands find it. A failure, as on a full disk, is only
+// logged.
+func (i *instance) saveToken(s *admin.Server) {
 	if err := tokens.Keep(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
 		i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
 	}
 }
 
-// defineQuestions makes the parts that ask the members and answer them.
-func (i *instance) defineQuestions() {
+// createAdminParts creates what the admin API reads from. Other members query these parts, so they exist even without an admin
+// listener.
+func (i *instance) createAdminParts() {
 	i.backend = &backend.Parts{
-		ID: i.id, Node: i.node, Broker: i.broker, History: i.history, HistorySettings: i.kept, Log: i.log,
+		ID: i.id, Node: i.node, Broker: i.broker, History: i.history, HistorySettings: i.historySettings, Log: i.log,
 		Users: i.users, ClusterUsers: i.clusterUsers, Sources: i.sources,
 		AllowAnonymous: i.allowAnonymous, IgnoresNames: i.ignoresNames, CertifiesUsers: i.certifiesUsers(),
 	}
@@ -142,8 +146,8 @@ func (i *instance) defineQuestions() {
 	}
 }
 
-// pooled is a trace.Pool.
-func (i *instance) pooled() (waiting int, applied uint64) {
+// poolCounts returns how many of this node's transactions wait to be ordered, and how many were applied. It is a trace.Pool.
+func (i *instance) poolCounts() (waiting int, applied uint64) {
 	s := i.node.Status()
 	return s.PoolCount, s.OrderLatency.Count()
 }
@@ -159,10 +163,10 @@ func (i *instance) Ready() (ready bool, reason string) {
 // Index implements admin.Node.
 func (i *instance) Index() uint64 { return i.node.Index() }
 
-// status returns all that the node says about itself.
+// status returns the node's status with its problems.
 func (i *instance) status() status.Status { return i.monitor.Status() }
 
-// readStatus returns the status without the problems, which the monitor finds in it.
+// readStatus returns the status without problems. The monitor derives those from it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
@@ -174,7 +178,7 @@ func (i *instance) readStatus() status.Status {
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}
-	if i.gossip.any() {
+	if i.gossip.hasPeers() {
 		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
 	}
 	s.SetLimits(new(i.server.limits.options()).statusLimits())
@@ -187,7 +191,7 @@ func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.
 }
 
 func (i *instance) reading() inspect.Reading {
-	return new(i.status()).Reading(i.kept.Keep, time.Since(i.server.made))
+	return new(i.status()).Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
 }
 
 func (i *instance) memberList() admin.MemberList {
@@ -199,7 +203,7 @@ func (i *instance) load() drain.Load {
 	ready, _ := i.Ready()
 	return drain.Load{
 		Reference: o.ServerReference, Ready: ready,
-		// Connections without a login do not count: whoever opens many must not drive out those who have one.
+		// Count only clients that have logged in. Otherwise anybody could drive them away by opening many connections.
 		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
 		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
 	}

@@ -12,24 +12,24 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
-// brokerConfig is what the settings make of the broker. It works on the node.
+// brokerConfig returns the configuration of the broker. The node must exist.
 func (i *instance) brokerConfig() broker.Config {
 	o := i.options
 	c := broker.Config{
-		Stream: i.node.Pool(), State: i.node, Users: gate{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
-		SystemTime: i.node.SystemTime, Hooks: hooked(o.Hooks), Accounts: i.askSources, Entries: i.entry,
-		Alone: func() bool { return !i.gossip.any() }, NamesUsers: func() bool { return i.node.Node().Level() >= leaf.Level },
+		Stream: i.node.Pool(), State: i.node, Users: fileUsers{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
+		SystemTime: i.node.SystemTime, Hooks: brokerHooks(o.Hooks), Accounts: i.askSources, Entries: i.keyValueChanged,
+		Alone: func() bool { return !i.gossip.hasPeers() }, NamesUsers: func() bool { return i.node.Node().Level() >= level.Queues },
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
@@ -42,9 +42,9 @@ func (i *instance) brokerConfig() broker.Config {
 		Admits:             i.node.Admits,
 		Admit:              i.admit,
 		Greet:              i.greet,
-		System:             i.system,
+		System:             i.systemValues,
 		Tracer:             i.tracer,
-		Receipts:           i.issuer(),
+		Receipts:           i.receiptIssuer(),
 		History:            i.history,
 	}
 	o.configureBroker(&c)
@@ -55,7 +55,7 @@ func (i *instance) allowAnonymous() bool {
 	return i.options.AllowAnonymousLogin || i.users.AllowAnonymous()
 }
 
-// ignoresNames reports whether who names a user is taken for anonymous, since there are no users.
+// ignoresNames reports whether every client counts as anonymous, whatever user name it gives, because no users are configured.
 func (i *instance) ignoresNames() bool {
 	return i.users.Users()+i.clusterUsers.Len() == 0 && i.sources.Len() == 0 && i.allowAnonymous()
 }
@@ -68,13 +68,13 @@ func (i *instance) userLimits(user string) broker.UserLimits {
 	return broker.UserLimits(i.clusterUsers.Limits(user))
 }
 
-// silent tells whether who is refused is told nothing.
+// silent reports whether refused connections are closed without a CONNACK.
 func (i *instance) silent() bool {
 	return i.options.SilentConnectErrors || i.users.SilentConnectErrors()
 }
 
-// system is what the $SYS topics say beside what the broker counts.
-func (i *instance) system() []broker.SystemValue {
+// systemValues returns the values of the $SYS topics that the broker does not count itself.
+func (i *instance) systemValues() []broker.SystemValue {
 	s := i.node.Status()
 	quorum := "0"
 	if s.Quorum {
@@ -96,8 +96,8 @@ func (i *instance) system() []broker.SystemValue {
 	}
 }
 
-// issuer returns what makes this node's receipts, or nil if it keeps no history.
-func (i *instance) issuer() *receipt.Issuer {
+// receiptIssuer returns the issuer of this node's receipts, or nil if the node keeps no history.
+func (i *instance) receiptIssuer() *receipt.Issuer {
 	if !i.history.Keeps() {
 		return nil
 	}
@@ -115,16 +115,16 @@ func (i *instance) openUsers() (*users.Store, error) {
 	})
 }
 
-// certifiesUsers reports whether clients may come in on a certificate instead of a password.
+// certifiesUsers reports whether clients may log in with a certificate instead of a password.
 func (i *instance) certifiesUsers() bool {
 	return i.options.TLSUsernameFromCert && (i.options.MQTTS || i.options.QUIC)
 }
 
-// gate shows the users to the broker.
-type gate struct{ store *users.Store }
+// fileUsers lets the broker authenticate the users of users.toml.
+type fileUsers struct{ store *users.Store }
 
 // Authenticate implements broker.Authenticator.
-func (g gate) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (broker.Login, error) {
+func (g fileUsers) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (broker.Login, error) {
 	login, err := g.store.Authenticate(ctx, from, user, password)
 	switch {
 	case errors.Is(err, users.ErrBusy):
@@ -135,9 +135,10 @@ func (g gate) Authenticate(ctx context.Context, from netip.Addr, user string, pa
 	return login, nil
 }
 
-// askSources leaves the users of users.toml, and those whom no source knows, to users.toml.
+// askSources authenticates a login with the user sources and the cluster's users. It returns broker.ErrPass for a user who is in
+// users.toml, or whom no source knows.
 func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	if !i.clusterUsers.Knows(a.User) { // only users of the cluster may wait long, for their password check
+	if !i.clusterUsers.Knows(a.User) { // the password check of a cluster user may queue for longer
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
 		defer cancel()
@@ -165,7 +166,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	return grant, nil
 }
 
-// newClusterUsers returns the users whom the cluster keeps in its state. The broker must exist when they are changed.
+// newClusterUsers returns the store of the users that are kept in the replicated state. Changing them needs the broker.
 func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
 		Passwords: i.users, Open: i.sources.ClusterOpen, Log: i.log.Named("users"),
@@ -173,8 +174,9 @@ func (i *instance) newClusterUsers() *replicated.Store {
 	})
 }
 
-// entry passes an entry of the cluster's state to the part that it is for, and reports whether that concerns connected clients.
-func (i *instance) entry(e *replica.Entry) (usersChanged bool) {
+// keyValueChanged passes a changed key-value pair of the replicated state to the store of cluster users if it belongs there. It
+// reports whether the rights of connected clients may have changed.
+func (i *instance) keyValueChanged(e *replica.Entry) (usersChanged bool) {
 	if !strings.HasPrefix(e.Key, replicated.Space) {
 		return false
 	}
@@ -193,7 +195,7 @@ func (i *instance) newBridges() *bridge.Bridges {
 
 func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, spec.SecretsDir) }
 
-// admit, greet and held are for the parts that are made before the bridges.
+// These three methods forward to the bridges. The broker and the history need them before the bridges are created.
 func (i *instance) admit(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
 func (i *instance) greet(clientID string) mqtt.UserProperties        { return i.bridges.Greet(clientID) }
-func (i *instance) held(m *replica.Machine) uint64                   { return i.bridges.Observe(m) }
+func (i *instance) bridgeBacklogStart(m *replica.Machine) uint64     { return i.bridges.Observe(m) }

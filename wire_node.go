@@ -24,20 +24,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// openHistory opens the store of the ordered stream. Now tells the cluster's time.
+// openHistory opens the store of the ordered stream. The function now returns the cluster's time.
 func (i *instance) openHistory(now func() int64) *history.Store {
 	dir, log := filepath.Join(i.id.DataDir, store.HistoryDir), i.log.Named("history")
-	i.kept = historySettings(i.options, dir, log)
-	age, size, _ := config.ParseRetention(i.kept.Keep) // it has been checked
+	i.historySettings = historySettings(i.options, dir, log)
+	age, size, _ := config.ParseRetention(i.historySettings.Keep) // already validated
 	if age == 0 && size == 0 {
-		i.kept = history.Settings{}
+		i.historySettings = history.Settings{}
 	}
-	if err := i.kept.Save(dir); err != nil {
+	if err := i.historySettings.Save(dir); err != nil {
 		log.Warn("cannot save keep-stream; set it at the next start, too", zap.Error(err))
 	}
 	return history.Open(history.Config{
-		Dir: dir, Age: age, Size: size, Except: i.kept.Except,
-		Held: i.held, Bridged: (*replica.Machine).Bridged,
+		Dir: dir, Age: age, Size: size, Except: i.historySettings.Except,
+		Held: i.bridgeBacklogStart, Bridged: (*replica.Machine).Bridged,
 		Now: now, Free: i.store.Free, Log: log,
 	})
 }
@@ -86,7 +86,7 @@ func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store
 		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"),
 		Replicated: id.Peers(), StopOnDamage: id.Spare(), Ours: id.Ours, First: id.First, Level: level.Highest,
 		Used: func() {
-			if err := id.Remember(); err != nil { // the directory may be read-only; then the others' memory has to do
+			if err := id.Remember(); err != nil { // the directory may be read-only; then only the peers know that this node had data
 				log.Info("cannot note beside the key that this node has data", zap.Error(err))
 			}
 		},
@@ -94,21 +94,22 @@ func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store
 	if err != nil {
 		return nil, err
 	}
-	switch err := keepIdentity(s, id); {
+	switch err := saveIdentity(s, id); {
 	case err != nil && id.Moved():
 		return nil, errors.Join(err, s.Close())
-	case err != nil: // a full disk keeps no node from its work
+	case err != nil: // keep running, since the disk may only be full
 		log.Error("this node's identity is not saved; do not change the address book before it is", zap.Error(err))
 	}
 	return s, nil
 }
 
-// keepIdentity notes in the data directory whose it is, and keeps the first release out if that would not know it.
-func keepIdentity(s *store.Store, id *identity.Identity) error {
+// saveIdentity records in the data directory which node owns it. If addresses have changed, it also marks the directory so that the
+// first release refuses it, since that release would not recognize it.
+func saveIdentity(s *store.Store, id *identity.Identity) error {
 	return errors.Join(s.SetMoved(id.Moved()), id.Save())
 }
 
-// disk returns what the node writes to.
+// disk returns the store, or a benchmark's wrapper of it.
 func (i *instance) disk() node.Disk {
 	if i.options.disk != nil {
 		return i.options.disk(i.store)
@@ -116,8 +117,9 @@ func (i *instance) disk() node.Disk {
 	return i.store
 }
 
-// past returns where this node had data before, as its key's directory or what was set aside tells, if it has none.
-func (i *instance) past() string {
+// lostDataDir returns where this node had data before, if its data directory is empty now. It knows that from data that was set aside,
+// or from a note beside the key. Otherwise it returns "".
+func (i *instance) lostDataDir() string {
 	r := i.store.Recovered()
 	if !r.Empty || i.id.Book() == nil {
 		return ""
@@ -125,29 +127,29 @@ func (i *instance) past() string {
 	return cmp.Or(r.Lost, i.id.Past())
 }
 
-// risen keeps peers away whose programs do not speak the machine's level.
-func (i *instance) risen(uint64) { i.gossip.Raise() }
+// levelRaised makes gossip refuse peers that do not support the new machine level.
+func (i *instance) levelRaised(uint64) { i.gossip.Raise() }
 
 // keyInUse reports whether another process uses this node's key.
 func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
 
-// riseAfter returns how long after the last member speaks a higher machine level the cluster may rise to it; 0: never.
-func (i *instance) riseAfter() time.Duration {
+// levelDelay returns how long the cluster waits before it rises to a machine level that all members support; 0: it never rises.
+func (i *instance) levelDelay() time.Duration {
 	if i.options.HoldLevel {
 		return 0
 	}
 	return i.options.LevelDelay
 }
 
-// peers connects the node with whoever its lists name.
+// peers connects the node, through gossip, to the nodes on its member lists.
 type peers struct {
 	*gossip.Transport
 	id  *identity.Identity
 	log *zap.Logger
 
-	some  chan struct{}           // closed when there is anybody to talk to
-	lists chan []*membership.List // capacity 1: those of the latest node, for keepBook
-	node  *node.Node              // of the last roster; Seat's own
+	firstPeer chan struct{}           // closed once the node has a peer
+	lists     chan []*membership.List // capacity 1: the latest member lists, for updateBook
+	node      *node.Node              // from the last call of Seat; only Seat uses it
 }
 
 // Seat implements node.Network.
@@ -160,8 +162,8 @@ func (p *peers) Seat(r *node.Roster) node.Transport {
 		}
 	}
 	view := p.Transport.Seat(roster)
-	if len(r.Peers) > 1 && !p.any() {
-		close(p.some)
+	if len(r.Peers) > 1 && !p.hasPeers() {
+		close(p.firstPeer)
 	}
 	if r.Node != p.node {
 		select {
@@ -174,25 +176,25 @@ func (p *peers) Seat(r *node.Roster) node.Transport {
 	return view
 }
 
-// any reports whether the node has had a peer since its start.
-func (p *peers) any() bool {
+// hasPeers reports whether the node has had a peer since its start.
+func (p *peers) hasPeers() bool {
 	select {
-	case <-p.some:
+	case <-p.firstPeer:
 		return true
 	default:
 		return false
 	}
 }
 
-// listenAgain is the pause between two attempts of a cluster of one to listen for newcomers.
-const listenAgain = 5 * time.Second
+// listenRetry is the pause between the attempts of a single node to open its port for new members.
+const listenRetry = 5 * time.Second
 
-// run exchanges messages as soon as there is a peer. A cluster of one goes on if it cannot listen: it has never needed the port.
+// run starts gossip as soon as there is a peer. If a node that has been alone cannot open its port, it keeps running and retries.
 func (p *peers) run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-p.some:
+	case <-p.firstPeer:
 	}
 	for {
 		err := p.Run(ctx)
@@ -200,14 +202,15 @@ func (p *peers) run(ctx context.Context) error {
 			return err
 		}
 		p.log.Error("cannot listen for newcomers; retrying", zap.Error(err), zap.String("hint", "--cluster-addr says where"))
-		if !pace.Sleep(ctx, listenAgain) {
+		if !pace.Sleep(ctx, listenRetry) {
 			return nil
 		}
 	}
 }
 
-// keepBook keeps the address book up to date, beside the switch and not in its way.
-func (p *peers) keepBook(ctx context.Context) error {
+// updateBook writes each new member list to the address book. It has its own goroutine, so that the disk does not delay a change of
+// members.
+func (p *peers) updateBook(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -220,15 +223,15 @@ func (p *peers) keepBook(ctx context.Context) error {
 	}
 }
 
-// newMembers returns the way to ask the members, who ask this node too whether it has an admin listener or not.
+// newMembers returns the client and server for queries between members.
 func (i *instance) newMembers() *rpc.Members {
 	return rpc.New(rpc.Config{
-		Self: i.id.Self, Numbers: i.numbers,
+		Self: i.id.Self, Numbers: i.memberNumbers,
 		Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 			return i.node.Node().Request(ctx, peer, request)
 		},
 	})
 }
 
-// numbers returns the numbers of the members.
-func (i *instance) numbers() []int { return membership.Numbers(i.node.Node().List().Members) }
+// memberNumbers returns the member numbers of the present list.
+func (i *instance) memberNumbers() []int { return membership.Numbers(i.node.Node().List().Members) }

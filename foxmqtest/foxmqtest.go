@@ -18,10 +18,10 @@ import (
 	"github.com/foxmq/foxmq"
 )
 
-// patience is how long a node may take to be ready.
-const patience = time.Minute
+// readyTimeout is how long a node may take to become ready.
+const readyTimeout = time.Minute
 
-// Cluster is the nodes of a test. It belongs to the test's goroutine.
+// Cluster holds the nodes of a test. Use it only on the test's goroutine.
 type Cluster struct {
 	t     testing.TB
 	nodes []node
@@ -34,8 +34,8 @@ type node struct {
 	stop    func()
 }
 
-// Start starts a cluster of n nodes on the loopback, and waits until all are ready. Everybody may log in without a name. The options
-// of each node can be changed before it starts. What goes wrong in a node is in the test's log.
+// Start starts a cluster of n nodes on the loopback, and waits until all are ready. Anonymous clients may log in. The change functions
+// can edit each node's options before it starts. The nodes' warnings and errors go to the test's log.
 func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 	t.Helper()
 	all, err := foxmq.LocalCluster(t.TempDir(), n)
@@ -89,7 +89,7 @@ func (c *Cluster) run(i int) {
 
 func (c *Cluster) await(i int) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
 	if err := c.nodes[i].server.Ready(ctx); err != nil {
 		c.t.Fatalf("node %d: %v", i, err)
@@ -99,7 +99,7 @@ func (c *Cluster) await(i int) {
 // Server returns a node.
 func (c *Cluster) Server(i int) *foxmq.Server { return c.nodes[i].server }
 
-// Client returns the test's own client of a node, until that is stopped.
+// Client returns the test's own client of a node. It works until that node is stopped.
 func (c *Cluster) Client(i int) *foxmq.Client { return c.nodes[i].client }
 
 // Addr returns where a node listens for MQTT clients: host:port. It stays the same when the node is restarted.
@@ -112,8 +112,8 @@ func (c *Cluster) Stop(i int) {
 	c.nodes[i].stop()
 }
 
-// Restart stops a node if it runs, starts it with the data that it had, and waits until it is ready. It has another Server and Client
-// then.
+// Restart stops a node if it runs, starts it with its old data, and waits until it is ready. The node then has a new Server and a new
+// Client.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	if c.nodes[i].server.Addr("mqtt") != nil {

@@ -24,7 +24,7 @@ func main() {
 	check(os.RemoveAll(dir))
 
 	forged := bytes.Replace(receipts[1], []byte("bids 100"), []byte("bids 900"), 1)
-	settle(book, append(receipts, forged))
+	findWinner(book, append(receipts, forged))
 }
 
 // auction runs four nodes, publishes the bids at once on different ones, and returns their receipts.
@@ -64,8 +64,8 @@ func awaitReceipts(ctx context.Context, c *foxmq.Client) {
 	}
 }
 
-// settle names the earliest bid on the lot that has a valid receipt.
-func settle(book []byte, receipts [][]byte) {
+// findWinner names the earliest bid on the lot that has a valid receipt.
+func findWinner(book []byte, receipts [][]byte) {
 	var first *foxmq.Receipt
 	for _, encoded := range receipts {
 		r, err := foxmq.VerifyReceipt(encoded, book, nil)

@@ -1,7 +1,6 @@
-// Package config gives settings their values: by a flag, a variable of the environment or a line of foxmq.toml, in that order
-// of precedence.
+// Package config reads settings from flags, environment variables and foxmq.toml, in that order of precedence.
 //
-// A setting is a field of a struct with a tag `flag:"max-inflight"`. Other tags say the rest of it:
+// A setting is a struct field with a tag such as `flag:"max-inflight"`. Further tags describe it:
 //
 //	short    the flag's one-letter form
 //	default  its value if nobody says otherwise
@@ -13,19 +12,20 @@
 //	live     it can be changed while the node runs, for "all" connections or for "new" ones
 //	help     what the command line says about it
 //
-// The zero value of a field stands for its default. Where the value 0 means something else than the default, the field has Off
-// for it.
+// The zero value of a field means its default. To get the value 0 where the default is not 0, a program sets the field to Off.
 package config
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
 	"github.com/spf13/pflag"
 )
 
-// DefaultDir is the configuration directory of who names none.
+// DefaultDir is the default configuration directory.
 const DefaultDir = "foxmq.d"
 
 // The names of the files in a configuration directory.
@@ -37,14 +37,14 @@ const (
 	PermissionsFile = "permissions.toml"
 )
 
-// SourcesKey is the key of the tables in SettingsFile that are no settings: internal/users/sources reads them.
+// SourcesKey is the key of the tables in SettingsFile that describe user sources. This package skips them; users/sources reads them.
 const SourcesKey = "source"
 
-// Off is the number, size or time 0 in a field whose zero value stands for another default.
+// Off stands for the number, size or time 0 in a field whose zero value means a default other than 0.
 const Off = -1
 
-// Bind gives each setting of the struct that into points to its default, and adds a flag for it to flags: all of them, or those
-// that are named.
+// Bind gives each setting of the struct *into its default. It adds a flag for each named setting, or for all if no
+// names are given.
 func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	flags.SortFlags = false
 	for _, f := range fields(into) {
@@ -59,8 +59,7 @@ func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	}
 }
 
-// Resolve puts the default in the place of each setting that is zero, and 0 in that of Off. An error names the field whose value
-// is out of its bounds.
+// Resolve replaces each zero setting by its default, and Off by 0. An error names the field whose value is invalid.
 func Resolve(settings any) error {
 	for _, f := range fields(settings) {
 		if f.value.IsZero() {
@@ -69,7 +68,7 @@ func Resolve(settings any) error {
 				def = f.tag.Get("default")
 			}
 			f.reset(def)
-		} else if _, err := f.parse(f.String()); err != nil { // a program may have put anything there
+		} else if _, err := f.parse(f.String()); err != nil { // a program's values have not been checked yet
 			return fmt.Errorf("%s: %w", f.field, err)
 		}
 		if f.isOff() {
@@ -88,4 +87,47 @@ func fields(of any) (all []*field) {
 		}
 	}
 	return all
+}
+
+// Live is a setting that can be changed while the node runs.
+type Live struct {
+	Value           string `json:"value"`
+	OutlivesRestart bool   `json:"outlives_restart" jsonschema:"it is the value that the node was started with"`
+	AppliesTo       string `json:"applies_to" jsonschema:"a change: to all connections, or to new ones"`
+	Help            string `json:"help"`
+}
+
+// ListLive returns the live settings by name. Settings is a resolved struct with the current values, and started has those at the
+// start.
+func ListLive(settings, started any) map[string]Live {
+	all, before := map[string]Live{}, fields(started)
+	for i, f := range fields(settings) {
+		if to := f.tag.Get("live"); to != "" {
+			all[f.name()] = Live{f.String(), f.String() == before[i].String(), to, f.tag.Get("help")}
+		}
+	}
+	return all
+}
+
+// ChangeLive changes live settings of a resolved struct, and reports every one that it cannot change. Errors never quote a value,
+// which may be a secret.
+func ChangeLive(settings any, values map[string]string) error {
+	var errs []error
+	all := fields(settings)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		i := slices.IndexFunc(all, func(f *field) bool { return f.name() == name })
+		switch {
+		case i < 0:
+			errs = append(errs, fmt.Errorf("unknown setting %.80q: GET /v1/settings lists the names", name))
+		case all[i].tag.Get("live") == "":
+			errs = append(errs, fmt.Errorf("%s cannot be changed while the node runs: set it in %s, and restart", name, SettingsFile))
+		default:
+			if err := all[i].Set(values[name]); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", name, err))
+			} else if all[i].isOff() {
+				all[i].value.SetZero()
+			}
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -9,13 +9,13 @@ import (
 // field is a setting as a flag. It implements pflag.Value.
 type field struct {
 	value reflect.Value
-	field string // its name in the program
+	field string // the Go name of the field
 	tag   reflect.StructTag
 }
 
 func (f *field) name() string { return f.tag.Get("flag") }
 
-// Set takes what somebody has typed, if the setting can be that.
+// Set parses and checks a value as a user types it, and stores it.
 func (f *field) Set(s string) error {
 	v, err := f.parse(s)
 	if err != nil {
@@ -28,7 +28,7 @@ func (f *field) Set(s string) error {
 	return nil
 }
 
-// reset gives the setting what one of its tags says; empty is the zero value.
+// reset sets the field to the value of one of its tags. An empty text means the zero value.
 func (f *field) reset(s string) {
 	f.value.SetZero()
 	if s == "" {
@@ -48,12 +48,12 @@ func (f *field) parse(s string) (any, error) {
 		return parseTime(s, f.bound("from", parseDuration), f.bound("to", parseDuration))
 	case int:
 		if f.Type() == "bytes" {
-			return parseBytes(s, f.bound("from", parseSize), f.bound("to", parseSize))
+			return parseBytes(s, f.bound("from", ParseSize), f.bound("to", ParseSize))
 		}
-		return parseNumber(s, f.bound("from", parseSize), f.bound("to", parseSize))
+		return parseNumber(s, f.bound("from", ParseSize), f.bound("to", ParseSize))
 	}
 	if choices := f.tag.Get("of"); choices != "" {
-		return parseChoice(s, list(choices))
+		return parseChoice(s, splitList(choices))
 	}
 	parse, known := kinds[f.Type()]
 	if !known {
@@ -64,7 +64,7 @@ func (f *field) parse(s string) (any, error) {
 
 // String returns the value in the form that Set takes.
 func (f *field) String() string {
-	if !f.value.IsValid() { // of the zero field, which pflag asks
+	if !f.value.IsValid() { // pflag calls String on a zero field
 		return ""
 	}
 	if f.isOff() {
@@ -84,7 +84,7 @@ func (f *field) String() string {
 	return formatList(f.value)
 }
 
-// Type returns what stands for a value in the list of flags.
+// Type returns the placeholder for the value in the help text.
 func (f *field) Type() string {
 	if kind := f.tag.Get("is"); kind != "" {
 		return kind
@@ -100,7 +100,7 @@ func (f *field) Type() string {
 	return "text"
 }
 
-// hasOff reports whether the value 0 means something else than the zero field does.
+// hasOff reports whether the field is a number with a default other than 0, so that 0 must be stored as Off.
 func (f *field) hasOff() bool {
 	def := f.tag.Get("default")
 	return f.value.CanInt() && def != "" && def != "0"

@@ -8,9 +8,13 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// kinds are the texts that are checked, by the tag "is". Others, such as a file, are taken as they are.
+// kinds has the parser for each value of the tag "is". Kinds without a parser, such as "file", accept any text.
 var kinds = map[string]func(string) (any, error){
 	"host:port": parseAddr,
 	"name":      parseName,
@@ -22,7 +26,7 @@ var kinds = map[string]func(string) (any, error){
 	"time,size": parseRetention,
 }
 
-// parseAddr reads where to listen; the host may be empty, and port 0 means any free one.
+// parseAddr reads a listening address. The host may be empty, and port 0 means any free port.
 func parseAddr(s string) (any, error) {
 	_, port, err := net.SplitHostPort(s)
 	if err == nil {
@@ -42,7 +46,7 @@ func parseName(s string) (any, error) {
 	return s, nil
 }
 
-// ValidReference reports whether a text can be a Server Reference (MQTT 5, section 4.11): servers between spaces.
+// ValidReference reports whether a text can be a Server Reference (MQTT 5, section 4.11): a list of servers separated by spaces.
 func ValidReference(s string) bool {
 	return s != "" && len(s) <= 1024 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
@@ -54,10 +58,10 @@ func parseReference(s string) (any, error) {
 	return s, nil
 }
 
-// parseNetworks reads networks in CIDR notation; an address is a network of one.
+// parseNetworks reads networks in CIDR notation. A plain address is a network with only that address.
 func parseNetworks(s string) (any, error) {
 	var all []netip.Prefix
-	for _, part := range list(s) {
+	for _, part := range splitList(s) {
 		p, err := parseNetwork(part)
 		if err != nil {
 			return nil, err
@@ -80,7 +84,7 @@ func parseNetwork(s string) (netip.Prefix, error) {
 
 // parseOrigins reads web sites as browsers name them [RFC 6454, section 6.2]: scheme, host and port, and nothing more.
 func parseOrigins(s string) (any, error) {
-	all := list(s)
+	all := splitList(s)
 	for _, part := range all {
 		u, err := url.Parse(part)
 		if err != nil || u.Scheme == "" || u.Host == "" || part != u.Scheme+"://"+u.Host {
@@ -88,4 +92,88 @@ func parseOrigins(s string) (any, error) {
 		}
 	}
 	return all, nil
+}
+
+// ParseRetention reads a retention limit: a time, a size, or both separated by a comma. A part that is not given is 0.
+func ParseRetention(s string) (age time.Duration, size int64, err error) {
+	if s == "0" || s == "off" {
+		return 0, 0, nil
+	}
+	for _, part := range splitList(s) {
+		var ok bool
+		if strings.HasSuffix(part, "B") && size == 0 {
+			size, err = ParseSize(part)
+			ok = size >= 1<<20
+		} else if strings.ContainsAny(part, "smhd") && age == 0 {
+			age, err = ParseTime(part, time.Second, 36500*day)
+			ok = true
+		}
+		if !ok || err != nil {
+			return 0, 0, errors.New("want a time from 1s, a size from 1MiB, or both, with units: 24h, 10GiB or 7d,500MiB; or off")
+		}
+	}
+	return age, size, nil
+}
+
+func parseRetention(s string) (any, error) {
+	_, _, err := ParseRetention(s)
+	return s, err
+}
+
+// parseFilters reads topic filters.
+func parseFilters(s string) (any, error) {
+	all := splitList(s)
+	for _, part := range all {
+		if !topic.ValidFilter(part) {
+			return nil, fmt.Errorf("%q is not a topic filter such as camera/+/frames or private/#", part)
+		}
+	}
+	return all, nil
+}
+
+// Bounds on the token of the admin listener, in bytes. A shorter one could be guessed.
+const (
+	minToken = 16
+	maxToken = 1024
+)
+
+// Token returns the token that was given directly or in a file, or "" if there is none.
+func Token(token, file string) (string, error) {
+	if token != "" && file != "" {
+		return "", errors.New("both admin-token and admin-token-file are set")
+	}
+	if file == "" {
+		return token, nil
+	}
+	token, err := files.ReadSecret(file)
+	if err != nil {
+		return "", fmt.Errorf("admin-token-file: %w", err)
+	}
+	if token == "" {
+		err = errNoToken
+	} else {
+		_, err = parseToken(token)
+	}
+	if err != nil {
+		return "", fmt.Errorf("admin-token-file: %s: %w", file, err)
+	}
+	return token, nil
+}
+
+var errNoToken = fmt.Errorf("want a token of %d to %d characters, such as openssl rand -hex 32 writes", minToken, maxToken)
+
+// parseToken accepts an empty text, or a token that fits into an HTTP header as one word.
+func parseToken(s string) (any, error) {
+	if s == "" {
+		return "", nil
+	}
+	if len(s) < minToken || len(s) > maxToken {
+		return "", errNoToken
+	}
+	for _, c := range []byte(s) {
+		if c <= ' ' || c > '~' {
+			return "", errors.New("want a token of ASCII characters without spaces, on one line")
+		}
+	}
+	return s, nil
 }

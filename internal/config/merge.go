@@ -1,10 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// envNames are the variables that set a flag, the first one that is set wins. FOXMQ_LOG is the level of the log, as
-// it is with RUST_LOG, so the log's format needs another name.
+// envNames returns the variables that set a flag; the first that is set wins. FOXMQ_LOG is the log level, like RUST_LOG, so the flag
+// --log, which is the format, needs another name.
 func envNames(flag string) []string {
 	switch flag {
 	case "log":
@@ -31,14 +34,13 @@ func envNames(flag string) []string {
 // Variable returns the name of the variable that sets a flag.
 func Variable(flag string) string { return envNames(flag)[0] }
 
-// Merge gives each flag of flags that was not on the command line its value from the environment, or else from
-// the settings file, which need not exist. The error has a line for each mistake, which names the
-// variable, or the file and the line; getenv returns "" for a variable that is not set.
+// Merge sets each flag that was not on the command line from the environment, or else from the settings file, which need not exist.
+// The error has a line for each mistake, which names the variable, or the file and the line. Getenv returns "" for an unset variable.
 func Merge(flags *pflag.FlagSet, getenv func(string) string, settingsFile string) error {
 	return errors.Join(MergeEnv(flags, getenv), mergeFile(flags, settingsFile))
 }
 
-// MergeEnv is the part of Merge that is about the environment.
+// MergeEnv sets each flag that was not on the command line from the environment.
 func MergeEnv(flags *pflag.FlagSet, getenv func(string) string) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -66,7 +68,7 @@ func set(flags *pflag.FlagSet, name, value string) error {
 	return err
 }
 
-// cause says what a flag takes; that of a bool is the one value that pflag checks itself.
+// cause returns what is wrong with a flag's value. Pflag checks booleans itself, so their message is replaced here.
 func cause(invalid *pflag.InvalidValueError) error {
 	if invalid.GetFlag().Value.Type() == "bool" {
 		return errors.New("want true or false")
@@ -85,7 +87,7 @@ func mergeFile(flags *pflag.FlagSet, path string) error {
 	return mergeSettings(flags, path, data)
 }
 
-// mergeSettings takes its keys in the order of the lines, and so are its errors.
+// mergeSettings sets flags from the text of a settings file. It reports errors in the order of the lines.
 func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	var settings map[string]any
 	if err := tomlfile.Decode(path, data, &settings); err != nil {
@@ -94,26 +96,13 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	lines := tomlfile.Lines(data)
 	delete(settings, SourcesKey)
 	var errs []error
-	for _, key := range sortedByLine(settings, lines) {
+	byLine := func(a, b string) int { return cmp.Or(lines[a]-lines[b], strings.Compare(a, b)) }
+	for _, key := range slices.SortedFunc(maps.Keys(settings), byLine) {
 		if err := mergeSetting(flags, key, settings[key]); err != nil {
 			errs = append(errs, &tomlfile.Error{File: path, Line: lines[key], Err: err})
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func sortedByLine(settings map[string]any, lines map[string]int) []string {
-	keys := make([]string, 0, len(settings))
-	for key := range settings {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, func(a, b string) int {
-		if d := lines[a] - lines[b]; d != 0 {
-			return d
-		}
-		return strings.Compare(a, b)
-	})
-	return keys
 }
 
 func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
@@ -135,8 +124,9 @@ func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
 	return nil
 }
 
-// Lookup returns a setting of the node with that configuration directory, for commands that ask it: from the environment or the
-// settings file, "" if neither says it. A file that cannot be read says nothing; the node reads it only at its start.
+// Lookup returns a setting of the node with that configuration directory, for commands that contact the node. It reads the
+// environment, then the settings file, and returns "" if neither has it. It ignores an unreadable file, since the node may have read
+// it before it broke.
 func Lookup(getenv func(string) string, dir, flag string) string {
 	for _, name := range envNames(flag) {
 		if v := getenv(name); v != "" {
@@ -154,4 +144,36 @@ func Lookup(getenv func(string) string, dir, flag string) string {
 	}
 	set, _ := settings[flag].(string)
 	return set
+}
+
+const variablePrefix = "FOXMQ_"
+
+// injected matches the variables that Kubernetes derives from the name of a service. For a service called foxmq these include
+// FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR and FOXMQ_PORT=tcp://10.0.0.1:1883.
+var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(TCP|UDP|SCTP)|=(tcp|udp|sctp)://`)
+
+// Unread returns an error for each environment variable that looks like a setting but belongs neither to one of the flags nor to one
+// of the other names.
+func Unread(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
+	read := []string{"LOG"} // package logging reads it
+	for _, flag := range append(names(flags), others...) {
+		read = append(read, strings.TrimPrefix(Variable(flag), variablePrefix))
+	}
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		typed, ours := strings.CutPrefix(name, variablePrefix)
+		if ours && value != "" && !slices.Contains(read, typed) && !injected.MatchString(entry) {
+			err := hint.With(errors.New(name+": nothing reads this variable"), helpHint)
+			errs = append(errs, hint.OnTypo(err, variablePrefix, typed, read))
+		}
+	}
+	return errs
+}
+
+const helpHint = "foxmq run --help lists the settings"
+
+// names returns the names of all flags.
+func names(flags *pflag.FlagSet) (all []string) {
+	flags.VisitAll(func(f *pflag.Flag) { all = append(all, f.Name) })
+	return all
 }

@@ -31,7 +31,7 @@ func TestTokenIsThatOfTheFlagOrTheFile(t *testing.T) {
 		"text":               {given{token: goodToken}, goodToken},
 		"file":               {given{file: write(t, goodToken)}, goodToken},
 		"file with line end": {given{file: write(t, goodToken+"\r\n")}, goodToken},
-		"longest":            {given{file: write(t, strings.Repeat("x", mostToken)+"\r\n")}, strings.Repeat("x", mostToken)},
+		"longest":            {given{file: write(t, strings.Repeat("x", maxToken)+"\r\n")}, strings.Repeat("x", maxToken)},
 	} {
 		if got, err := Token(test.admin.token, test.admin.file); got != test.want || err != nil {
 			t.Errorf("%s: got %q, %v", name, got, err)
@@ -48,7 +48,7 @@ func TestBadTokenIsAnError(t *testing.T) {
 		"no file":   {given{file: filepath.Join(t.TempDir(), "gone")}, "no such file"},
 		"empty":     {given{file: write(t, "\n")}, "16 to 1024"},
 		"short":     {given{file: write(t, goodToken[1:])}, "16 to 1024"},
-		"long":      {given{file: write(t, strings.Repeat("x", mostToken+1))}, "16 to 1024"},
+		"long":      {given{file: write(t, strings.Repeat("x", maxToken+1))}, "16 to 1024"},
 		"two lines": {given{file: write(t, goodToken+"\n"+goodToken)}, "on one line"},
 		"space":     {given{file: write(t, goodToken+" "+goodToken)}, "without spaces"},
 	} {

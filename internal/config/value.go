@@ -42,18 +42,16 @@ var units = []struct {
 
 // parseBytes reads a number of bytes, plain or with a unit: 8388608 or 8MiB.
 func parseBytes(s string, least, most int64) (int64, error) {
-	most = min(most, math.MaxInt) // what a small machine can count
-	n, err := parseSize(s)
+	most = min(most, math.MaxInt) // int may have only 32 bits
+	n, err := ParseSize(s)
 	if err != nil || n < least || n > most {
 		return 0, fmt.Errorf("want a size from %s to %s, such as 65536 or 64KiB", formatSize(int(least)), formatSize(int(most)))
 	}
 	return n, nil
 }
 
-// ParseSize reads a number of bytes as settings have it.
-func ParseSize(s string) (int64, error) { return parseSize(s) }
-
-func parseSize(s string) (int64, error) {
+// ParseSize reads a number of bytes such as 65536 or 64KiB, without checking bounds.
+func ParseSize(s string) (int64, error) {
 	unit := int64(1)
 	for _, u := range units {
 		if digits, ok := strings.CutSuffix(s, u.name); ok {
@@ -89,7 +87,7 @@ func parseTime(s string, least, most int64) (int64, error) {
 	return d, nil
 }
 
-// ParseTime reads a duration as settings have it.
+// ParseTime reads a duration such as 90, 90s or 7d, and checks its bounds.
 func ParseTime(s string, least, most time.Duration) (time.Duration, error) {
 	d, err := parseTime(s, int64(least), int64(most))
 	return time.Duration(d), err
@@ -114,8 +112,8 @@ func formatDuration(d time.Duration) string {
 	return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "s"
 }
 
-// list takes a list at its commas apart.
-func list(s string) []string {
+// splitList splits a text at its commas, and drops blanks and empty parts.
+func splitList(s string) []string {
 	var all []string
 	for part := range strings.SplitSeq(s, ",") {
 		if part = strings.TrimSpace(part); part != "" {
@@ -125,7 +123,7 @@ func list(s string) []string {
 	return all
 }
 
-// formatList puts commas between the elements of a list; a text is one.
+// formatList joins the elements of a list with commas. It returns a string unchanged.
 func formatList(v reflect.Value) string {
 	if v.Kind() != reflect.Slice {
 		return v.String()

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// may tells what a client may do once it has logged in, by whoever would decide about its login.
+// may reports whether a client may publish or subscribe. It asks the source that would decide about the client's login.
 func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
 	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
@@ -42,7 +42,8 @@ func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer,
 	return a, nil
 }
 
-// lookUpQueue adds to a question what the node knows of its queue. It returns a reason if nobody can join the queue that way.
+// lookUpQueue adds the queue's filter, and whether the queue is new, to a question. It returns a reason if no client can join the
+// queue with that filter.
 func (p *Parts) lookUpQueue(q *users.Question) (refusal string, err error) {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	var queue replica.QueueView

@@ -23,7 +23,7 @@ func (p *Parts) MemberList() *membership.List {
 // Alone reports whether the node has neither an address book nor ever had another member.
 func (p *Parts) Alone() bool { return p.ID.Alone && p.Node.Node().List().Number == 1 }
 
-// changes gives the admin API access to the way to the next list.
+// changes lets the admin API approve the next list of members.
 type changes struct{ *Parts }
 
 // Book implements admin.Changes.

@@ -66,10 +66,10 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 	return userError(c.store.Remove(ctx, name))
 }
 
-// hashing has requests hash one password at a time, since each takes a processor and much memory.
+// hashing lets only one request hash a password at a time, since each hash takes a processor and much memory.
 var hashing sync.Mutex
 
-// settle gives a user what a request says, and returns the secret if it has generated one.
+// applyRequest copies the fields of a request into a user. It returns the secret if it has generated one.
 func applyRequest(u *replicated.User, request *admin.User) (secret string, err error) {
 	switch {
 	case request.Password != "" && request.Hash != "":
@@ -100,7 +100,7 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 	return secret, nil
 }
 
-// userError returns the error that the admin listener knows.
+// userError converts an error of the user store to one of package admin.
 func userError(err error) error {
 	switch {
 	case errors.Is(err, replicated.ErrUnknown):

@@ -1,7 +1,8 @@
-package foxmq_test
+// Package embed tests the Go API of package foxmq as a program that embeds a node uses it. Tests that need private parts of that
+// package are in its own folder.
+package embed
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // patience is how long the tests wait for what has to happen.
@@ -58,12 +60,8 @@ func TestZeroOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	if _, err := conn.Write((&mqtt.Connect{Version: mqtt.V5, ClientID: "inside", CleanStart: true}).Append(nil, mqtt.V5)); err != nil {
-		t.Fatal(err)
-	}
-	if p, err := mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20).Next(); err != nil || p.(*mqtt.Connack).Code != 0 {
-		t.Errorf("CONNECT is answered %+v, %v", p, err)
+	if c := kit.TryConnectThrough(t, conn, mqtt.Connect{ClientID: "inside", CleanStart: true}); c.Connack.Code != 0 {
+		t.Errorf("CONNECT is answered %+v", c.Connack)
 	}
 	stop()
 	if err := s.Ready(t.Context()); !errors.Is(err, foxmq.ErrStopped) {

@@ -1,4 +1,4 @@
-package foxmq
+package embed
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ import (
 // TestAPI holds the exported API to testdata/api.txt. New lines are added by -update, and seen in review; a line that is gone breaks
 // programs, so that none is taken out but by hand.
 func TestAPI(t *testing.T) {
-	const path = "testdata/api.txt"
+	const path = "../../testdata/api.txt"
 	known, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("the API has grown: go test . -run TestAPI -update")
+		t.Errorf("the API has grown: go test ./test/embed -run TestAPI -update")
 	}
 }
 
@@ -50,7 +50,7 @@ func exported(t *testing.T) (lines []string) {
 		}
 		return strings.Join(strings.Fields(b.String()), " ")
 	}
-	paths, err := filepath.Glob("*.go")
+	paths, err := filepath.Glob("../../*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package foxmq_test
+package embed
 
 import (
 	"strings"
@@ -34,7 +34,7 @@ func TestUsersFromDatabases(t *testing.T) {
 			t.Fatalf("bob gets %v", code)
 		}
 		for filter, want := range map[string]mqtt.ReasonCode{test.may: mqtt.Success, "other": mqtt.NotAuthorized} {
-			if got := bob.subscribe(filter); got != want {
+			if got := subscribe(bob, filter); got != want {
 				t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 			}
 		}

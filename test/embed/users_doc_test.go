@@ -1,7 +1,6 @@
-package foxmq_test
+package embed
 
 import (
-	"bufio"
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/json"
@@ -21,12 +20,13 @@ import (
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/databases"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // documented returns the examples in a section of docs/users.md in a language.
 func documented(t *testing.T, section, language string) []string {
 	t.Helper()
-	data, err := os.ReadFile("docs/users.md")
+	data, err := os.ReadFile("../../docs/users.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,48 +59,22 @@ func withSources(t testing.TB, settings string) *foxmq.Server {
 	return s
 }
 
-// session is a client's connection, packet by packet.
-type session struct {
-	t    *testing.T
-	conn io.Writer
-	in   *mqtt.Reader
-}
-
-func login(t *testing.T, s *foxmq.Server, user, password string) (*session, mqtt.ReasonCode) {
+func login(t *testing.T, s *foxmq.Server, user, password string) (*kit.Raw, mqtt.ReasonCode) {
 	t.Helper()
 	conn, err := s.Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close() })
-	c := &session{t, conn, mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20)}
-	c.send((&mqtt.Connect{
-		Version: mqtt.V5, ClientID: "c-" + user, CleanStart: true, HasUsername: user != "", Username: user,
-		HasPassword: true, Password: []byte(password),
-	}).Append(nil, mqtt.V5))
-	return c, c.next().(*mqtt.Connack).Code
-}
-
-func (c *session) send(packet []byte) {
-	if _, err := c.conn.Write(packet); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *session) next() any {
-	c.t.Helper()
-	p, err := c.in.Next()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return p
+	c := kit.TryConnectThrough(t, conn, mqtt.Connect{
+		ClientID: "c-" + user, CleanStart: true, Username: user, HasPassword: true, Password: []byte(password),
+	})
+	return c, c.Connack.Code
 }
 
 // subscribe returns the answer to a subscription.
-func (c *session) subscribe(filter string) mqtt.ReasonCode {
-	c.t.Helper()
-	c.send((&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}}).Append(nil, mqtt.V5))
-	return c.next().(*mqtt.Suback).Codes[0]
+func subscribe(c *kit.Raw, filter string) mqtt.ReasonCode {
+	c.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+	return c.MustNext().(*mqtt.Suback).Codes[0]
 }
 
 // TestUsersFromHTTP runs the example of docs/users.md against a service that answers as the document says.
@@ -133,7 +107,7 @@ func TestUsersFromHTTP(t *testing.T) {
 	for filter, want := range map[string]mqtt.ReasonCode{
 		"bids/#": mqtt.Success, "users/bob/#": mqtt.Success, "users/alice/#": mqtt.NotAuthorized, "other": mqtt.NotAuthorized,
 	} {
-		if got := bob.subscribe(filter); got != want {
+		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 		}
 	}
@@ -173,7 +147,7 @@ func TestUsersWithTokens(t *testing.T) {
 		t.Fatalf("bob gets %v", code)
 	}
 	for filter, want := range map[string]mqtt.ReasonCode{"users/bob": mqtt.Success, "users/somebody": mqtt.NotAuthorized} {
-		if got := bob.subscribe(filter); got != want {
+		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 		}
 	}
@@ -189,7 +163,7 @@ func TestUsersWithTokens(t *testing.T) {
 		if code != mqtt.Success {
 			continue
 		}
-		if end, ok := brief.next().(*mqtt.Disconnect); !ok || end.Code != mqtt.MaximumConnectTime {
+		if end, ok := brief.MustNext().(*mqtt.Disconnect); !ok || end.Code != mqtt.MaximumConnectTime {
 			t.Errorf("when the token expires, the client gets %+v", end)
 		}
 		break
@@ -213,7 +187,7 @@ func TestUsersOfTheClusterHaveADefault(t *testing.T) {
 		t.Fatalf("bob gets %v", code)
 	}
 	for filter, want := range map[string]mqtt.ReasonCode{"bids/#": mqtt.NotAuthorized, "other": mqtt.Success} {
-		if got := bob.subscribe(filter); got != want {
+		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 		}
 	}
@@ -265,10 +239,10 @@ func TestUsersFromMosquitto(t *testing.T) {
 		if code != mqtt.Success {
 			continue
 		}
-		if got := c.subscribe(test.may); got != mqtt.Success {
+		if got := subscribe(c, test.may); got != mqtt.Success {
 			t.Errorf("%q subscribes to %s: %v", test.user, test.may, got)
 		}
-		if got := c.subscribe(test.mayNot); got != mqtt.NotAuthorized {
+		if got := subscribe(c, test.mayNot); got != mqtt.NotAuthorized {
 			t.Errorf("%q subscribes to %s: %v", test.user, test.mayNot, got)
 		}
 	}
@@ -277,7 +251,7 @@ func TestUsersFromMosquitto(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Reload()
-	if end, ok := bob.next().(*mqtt.Disconnect); !ok || end.Code != mqtt.NotAuthorized {
+	if end, ok := bob.MustNext().(*mqtt.Disconnect); !ok || end.Code != mqtt.NotAuthorized {
 		t.Errorf("when he is removed, bob gets %+v", end)
 	}
 }
@@ -295,7 +269,7 @@ func TestUsersFromRedis(t *testing.T) {
 	for filter, want := range map[string]mqtt.ReasonCode{
 		"bids/#": mqtt.Success, "users/bob/in": mqtt.Success, "users/alice/in": mqtt.NotAuthorized, "other": mqtt.NotAuthorized,
 	} {
-		if got := bob.subscribe(filter); got != want {
+		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 		}
 	}

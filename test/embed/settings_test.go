@@ -1,4 +1,4 @@
-package foxmq
+package embed
 
 import (
 	"flag"
@@ -13,20 +13,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/users"
 )
 
-var update = flag.Bool("update", false, "write what is made from the code: foxmq.d.example/foxmq.toml")
+var update = flag.Bool("update", false, "write what is made from the code: testdata/api.txt and foxmq.d.example/foxmq.toml")
 
-const exampleDir = "foxmq.d.example"
+const exampleDir = "../../foxmq.d.example"
 
 const exampleHead = `# The settings of one node. Every key is a flag of foxmq run and a variable FOXMQ_<KEY>; the flag wins, then the
 # variable, then this file. The values here are the defaults. The file is read at the start.
 `
 
-// TestExampleSettings: the example of foxmq.toml is made from Options. To write it again: go test . -run TestExampleSettings -update
+// TestExampleSettings: the example of foxmq.toml is made from Options. To write it again: go test ./test/embed -run TestExampleSettings -update
 func TestExampleSettings(t *testing.T) {
 	want := exampleHead + exampleSettings(t)
 	path := filepath.Join(exampleDir, config.SettingsFile)
@@ -36,14 +35,14 @@ func TestExampleSettings(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("%s is not what options.go says (%v): go test . -run TestExampleSettings -update", path, err)
+		t.Errorf("%s is not what options.go says (%v): go test ./test/embed -run TestExampleSettings -update", path, err)
 	}
 }
 
 // exampleSettings writes each setting with the comment that its field has, or that of the fields before it.
 func exampleSettings(t *testing.T) string {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "options.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../options.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,26 +75,6 @@ func exampleSettings(t *testing.T) string {
 	return text.String()
 }
 
-func TestExamplesLoad(t *testing.T) {
-	o, err := Load(exampleDir)
-	want, _ := load(t, source{})
-	want.Dir, want.SourcesFile = exampleDir, filepath.Join(exampleDir, config.SettingsFile)
-	if err != nil || !reflect.DeepEqual(o, want) {
-		t.Errorf("the settings are not the defaults: %+v, %v", o, err)
-	}
-	book, err := addressbook.Load(filepath.Join(exampleDir, config.AddressBookFile))
-	if err != nil || len(book.Members) != 4 {
-		t.Errorf("the address book: %v", err)
-	}
-	store, err := users.Open(users.Config{
-		UsersFile:       filepath.Join(exampleDir, config.UsersFile),
-		PermissionsFile: filepath.Join(exampleDir, config.PermissionsFile),
-	})
-	if err != nil || store.Users() != 0 || store.AllowAnonymous() {
-		t.Errorf("users and permissions: %v", err)
-	}
-}
-
 func TestExamplesHaveEveryKeyAndNoSecret(t *testing.T) {
 	for name, keys := range map[string]string{
 		config.AddressBookFile: "key addr",
@@ -119,12 +98,12 @@ func TestExamplesHaveEveryKeyAndNoSecret(t *testing.T) {
 
 // TestLimitsPage: docs/limits.md gives each setting the default that it has.
 func TestLimitsPage(t *testing.T) {
-	page, err := os.ReadFile("docs/limits.md")
+	page, err := os.ReadFile("../../docs/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defaults := map[string]string{}
-	for f := range reflect.TypeFor[Options]().Fields() {
+	for f := range reflect.TypeFor[foxmq.Options]().Fields() {
 		defaults["`--"+f.Tag.Get("flag")+"`"] = written(f)
 	}
 	rows := 0

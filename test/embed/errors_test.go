@@ -1,4 +1,4 @@
-package foxmq_test
+package embed
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 func TestErrorsCarryTheCauseOfAFailedRun(t *testing.T) {
@@ -30,7 +31,7 @@ func TestErrorsCarryTheCauseOfAFailedRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, m := soon(t), foxmq.Message{Topic: "a"}
+	ctx, m := kit.Context(t), foxmq.Message{Topic: "a"}
 	go func() { _ = s.Run(ctx) }() // as the documentation has it
 
 	handle := func(context.Context, *foxmq.Delivery) error { return nil }
@@ -68,16 +69,16 @@ func TestARequestEndsWithTheServer(t *testing.T) {
 	}
 	defer c.Close()
 	asked := make(chan struct{}, 1)
-	if _, err := c.Subscribe(soon(t), "a", func(context.Context, *foxmq.Delivery) error { asked <- struct{}{}; return nil }); err != nil {
+	if _, err := c.Subscribe(kit.Context(t), "a", func(context.Context, *foxmq.Delivery) error { asked <- struct{}{}; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error)
 	go func() {
-		_, err := c.Request(soon(t), foxmq.Message{Topic: "a"})
+		_, err := c.Request(kit.Context(t), foxmq.Message{Topic: "a"})
 		ended <- err
 	}()
 	<-asked
-	if _, err := c.Publish(soon(t), foxmq.Message{Topic: "b"}); err != nil { // acknowledged after the request
+	if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "b"}); err != nil { // acknowledged after the request
 		t.Fatal(err)
 	}
 	stop()

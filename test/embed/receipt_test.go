@@ -1,4 +1,4 @@
-package foxmq_test
+package embed
 
 import (
 	"context"
