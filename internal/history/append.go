@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A segment is sealed at maxSegment bytes, or when it has a share of the limit on size or age.
+	// A segment is sealed at maxSegment bytes, or when it reaches 1/segmentsPerLimit of the limit on size or age.
 	maxSegment = 1 << 20
 	shares     = 16
 	// maxUnsaved is how many bytes may wait for the disk.
@@ -44,8 +44,8 @@ func (s *Store) Resume(m *replica.Machine) {
 	s.advance(m, s.cfg.Held(m))
 }
 
-// join removes everything before an index if the segment that ends there does not lead to the tree's edge. That happens when the
-// cluster has gone back and given indexes anew. The caller holds disk.
+// dropIfOtherStream removes all segments before an index if the last of them does not lead to the tree's edge. That happens when the
+// cluster was restored to an earlier state and has used indexes again. The caller holds disk.
 func (s *Store) join(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)
@@ -119,7 +119,7 @@ func (s *Store) begin(g *segment) {
 // rotate begins a new segment without waiting for a transaction. The caller holds mu.
 func (s *Store) rotate() {
 	g := s.open
-	edge, _ := g.tree(g.last+1, nil) // its data never left the memory
+	edge, _ := g.tree(g.last+1, nil) // cannot fail: the data has not been read from a disk
 	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
 }
 

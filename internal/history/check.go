@@ -12,18 +12,18 @@ import (
 
 var errWithheld = errors.New("it lacks payloads that this node keeps")
 
-// offers is what the members have sent for the end of a gap.
+// answers collects the segments that members have sent for the end of a gap.
 type offers struct {
 	gap    Range
 	edge   merkle.Edge // after the gap
-	enough int         // so many members include a correct one
+	enough int         // the number of members that includes at least one correct one
 
-	unproven []*segment // from before the tree, as they were sent
+	unproven []*segment // from before the stream had a tree, so only agreement can prove them
 	partial  []*segment // proven, but without some payloads that this node keeps
 }
 
-// check returns the part of a piece that lies in the gap, as this node would have stored it. The result is nil if more members have
-// to send the same. No entry is decoded as a whole before it is proven.
+// check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. The result is nil if more
+// members have to send the same. No entry is decoded as a whole before it is proven.
 func (f *Filler) check(o *offers, p *piece) (*segment, error) {
 	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
 	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
@@ -57,7 +57,7 @@ func (f *Filler) check(o *offers, p *piece) (*segment, error) {
 	return g, nil
 }
 
-// prove returns the index from which on a member's segment is known to be right, or 0.
+// prove returns the first index from which a member's segment is known to be correct, or 0.
 func (o *offers) prove(g *segment) (first uint64, err error) {
 	if first = max(o.gap.First, g.first); !g.inTree() {
 		o.unproven = append(o.unproven, g)
@@ -78,7 +78,8 @@ func (o *offers) prove(g *segment) (first uint64, err error) {
 	return first, nil
 }
 
-// recompute returns the tree's edge after the segment, from the edge before an index and the entries. It ignores later stored edges.
+// recompute computes the tree's edge after the segment, starting from the stored edge before the index from. It does not trust later stored
+// edges.
 func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	edge, err := g.tree(from, nil)
 	if err != nil {
@@ -89,12 +90,12 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	return edge, c.err
 }
 
-// bestPartial returns entries for which enough members lack the same payloads, or nil. That happens when a topic was left out at
-// the time, and a bridge or a new setting needs it now.
+// bestPartial returns a segment for which enough members lack the same payloads, or nil. That happens when a topic was left out when it was
+// published, and a bridge or a new setting needs it now.
 func (o *offers) bestPartial() *segment {
 	common := Range{o.common(o.partial), o.gap.Last}
 	for i, g := range o.partial {
-		o.partial[i], _ = g.rebuild(common, unchanged) // check has built it
+		o.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
 	}
 	for _, g := range o.partial {
 		if o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) }) {

@@ -8,11 +8,11 @@ import (
 
 // Contents describes the history that goes with a state.
 type Contents struct {
-	Index   uint64           // the state's
-	Bridges *replica.Bridges // the state's
+	Index   uint64           // of the state
+	Bridges *replica.Bridges // of the state
 	Whole   bool             // the export was of the whole history, not only of the backlog
 	Ranges  []Range          // ascending
-	Dropped []Range          // were on the disk, and are later than the state or not proven
+	Dropped []Range          // ranges that were on the disk, but are newer than the state or could not be proven
 	Erased  []uint64         // ascending indexes with a payload that was erased on the disk, but not in the state
 }
 

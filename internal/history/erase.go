@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// An erasure is an entry of the replicated state, so that it also reaches nodes that are down, and a member cannot pass off a
-// message as erased.
+// An erasure is stored as a key in the replicated state. So it also reaches nodes that are down, and a member cannot falsely claim that a
+// message was erased.
 const (
 	erasureSpace = "erased/"
 	erasureKey   = erasureSpace + "%d.%d"
@@ -22,7 +22,7 @@ func Erasure(p Place) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
-// noteErasure takes an entry of the state, which may be an erasure.
+// noteErasure records a key-value pair of the state if it is an erasure.
 func (s *Store) noteErasure(e *replica.Entry) {
 	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
 		return
@@ -67,7 +67,8 @@ func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	return changed
 }
 
-// erase removes erased payloads from one segment, so that many erasures do not hold up the writing.
+// erase removes erased payloads from the disk. It handles one segment per call, so that many erasures do not delay the writing of new
+// segments.
 func (s *Store) erase() {
 	s.mu.Lock()
 	if !s.resumed || len(s.erasing) == 0 {

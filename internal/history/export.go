@@ -20,8 +20,8 @@ type Export struct {
 	all   *Settings // nil: only the bridges' backlog
 }
 
-// Export begins an export of the bridges' backlog, and with settings of the whole history. The present backlog stays on the disk
-// until Close, even if the bridges send it meanwhile. A store has one export at a time.
+// Export begins an export of the bridges' backlog or, if all is not nil, of the whole history. The present backlog stays on the disk until
+// Close, even if the bridges send it meanwhile. A store has one export at a time.
 func (s *Store) Export(all *Settings) *Export {
 	s.exported.Store(s.held.Load())
 	return &Export{s, all}
@@ -45,13 +45,13 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 	if x.all != nil {
 		from = 1
 	}
-	settings, _ := json.Marshal(x.all) // it has only strings
+	settings, _ := json.Marshal(x.all) // cannot fail: it has only strings
 	_ = w.Block(settings)              // later calls return the error
 	ctx, cancel := context.WithTimeout(ctx, exportPatience)
 	defer cancel()
 	s, t := x.store, newTrail(m)
 	for index := t.next - 1; from > 0 && index >= from && w.Err() == nil; {
-		_ = s.Read(index).Wait(ctx) // load tells whether it has come
+		_ = s.Read(index).Wait(ctx) // load reports the error
 		g, err := s.load(index)
 		if _, gap := errors.AsType[*GapError](err); gap {
 			index = s.lastBefore(index)

@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A segment's file has its data and a checksum. It is written as a whole, and its name has all that a start needs to know.
+// A segment's file has its data and a checksum. It is written as a whole. Its name has the indexes and times, so that a starting node need
+// not read it.
 const (
 	nameFormat   = "%020d-%020d-%d-%d.seg"
 	checksumSize = 4
@@ -61,7 +62,7 @@ func (s *Store) scan() {
 	slices.Reverse(s.segments)
 }
 
-// write writes the file of a segment that nobody else uses, in place of the one that it had. The caller holds disk.
+// write writes the file of a segment that no other goroutine uses, and removes the segment's previous file. The caller holds disk.
 func (s *Store) write(g *segment) error {
 	err := os.MkdirAll(s.cfg.Dir, 0o700)
 	if err == nil {
@@ -89,7 +90,7 @@ func (s *Store) unlink(file string) {
 	}
 }
 
-// read reads the data into a copy of a segment.
+// read loads a segment's data from its file, if necessary. G must be a copy of the store's segment.
 func (s *Store) read(g *segment) error {
 	if g.data != nil {
 		return nil

@@ -17,14 +17,14 @@ import (
 const (
 	// patience is how long readers wait for a gap while some member does not answer.
 	patience = 20 * time.Second
-	// retryHopeless is how often the members are asked again for a gap that none could fill.
+	// retryUnavailable is the pause before the members are asked again for a gap that none could fill.
 	retryHopeless = 15 * time.Second
 )
 
-// Filler fetches what a Store lacks from the other members, and answers theirs.
+// Filler fetches the segments that a Store lacks from the other members, and answers their requests.
 //
-// It fills a gap from its end. The edge of the tree there comes from this node's own state, on which the members vote. A fetched
-// segment must lead to that edge, which proves its entries and the edge before it, and so on backwards.
+// It fills a gap from its end. The tree's edge at that end is known from this node's own state, on which the members vote. A fetched
+// segment must lead to that edge, which proves its entries and the edge before it. That edge then proves the next older segment.
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
@@ -33,12 +33,12 @@ type Filler struct {
 	source   int // the member that is asked first: the last one that helped
 }
 
-// wish asks for the segment of an index.
+// segmentRequest asks for the segment that contains an index.
 type wish struct {
 	Index uint64 `json:"index"`
 }
 
-// piece is a member's segment. It is zero if the member has none.
+// segmentAnswer is a member's segment. It is zero if the member has none.
 type piece struct {
 	First uint64 `json:"first"`
 	Data  []byte `json:"data"`
@@ -74,7 +74,8 @@ func (s *Store) fetching(index uint64) bool {
 	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].hopeless
 }
 
-// nextGap returns the newest gap that is due to be fetched, and the segment after it with a snapshot; nil if there is none.
+// nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a snapshot of that segment. The segments are nil
+// if there is no such gap.
 func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,7 +168,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 func (f *Filler) peers() []int {
 	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(shares) > 0 { // not always: it may be slow on purpose
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(shares) > 0 { // not always, since a faulty member may answer slowly on purpose
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers
@@ -187,7 +188,7 @@ func (s *Store) adopt(g *segment) error {
 	s.insert(g)
 	s.counts.Fetched += g.last - g.first + 1
 	s.unsaved = slices.Insert(s.unsaved, 0, g)
-	if s.erasures.Load() { // one may have come since the check
+	if s.erasures.Load() { // an erasure may have arrived since the segment was checked
 		s.erasing = append(s.erasing, g.first)
 	}
 	s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// Place names a message.
+// MessageID identifies a message in the stream.
 type Place struct {
 	Index  uint64
 	Number uint32 // within the index
@@ -37,7 +37,7 @@ func ParsePlace(text string) (p Place, ok bool) {
 	return Place{index, uint32(number)}, err == nil
 }
 
-// MayExist reports whether a message was ordered at a place, or this node cannot tell because it lacks the index.
+// MayExist reports whether the message may exist. It returns true if this node lacks the index and so cannot tell.
 func (s *Store) MayExist(p Place) bool {
 	e, err := s.Entry(p.Index)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Outline collects those records of a state that tell what its history must hold. The zero value is ready for use.
+// Outline collects the records of a state that determine what its history must hold. The zero value is ready for use.
 type Outline struct{ records [][2][]byte }
 
 // Add takes the next record of the state.

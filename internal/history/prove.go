@@ -30,13 +30,13 @@ func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 type prover struct {
 	store   *Store
 	first   uint64        // the index of the tree's first leaf
-	edges   []merkle.Edge // these also have nodes whose entries are gone
+	edges   []merkle.Edge // they also supply tree nodes whose entries have been removed
 	known   map[merkle.Node]merkle.Hash
 	segment *segment // loaded last
 	err     error
 }
 
-// edge returns the edge before an index, and learns the nodes that end there.
+// edge returns the tree's edge before an index, and caches the tree nodes that it computes on the way.
 func (p *prover) edge(index uint64) (edge merkle.Edge) {
 	if p.err == nil && (index < p.segment.first || index > p.segment.last+1 || index == p.segment.first && p.edges != nil) {
 		p.segment, p.err = p.store.load(index - 1)

@@ -47,7 +47,7 @@ func (s *Store) Has(from uint64) bool {
 	return s.resumed && from > s.Last()
 }
 
-// Bytes returns the size of the segments from that of the index on.
+// Bytes returns the size of the segment that contains the index, and of all later ones.
 func (s *Store) Bytes(from uint64) (bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,10 +57,10 @@ func (s *Store) Bytes(from uint64) (bytes int64) {
 	return bytes
 }
 
-// Outgrows reports whether the segments from that of the index on have taken a quarter of the limit on size.
+// Outgrows reports whether the segments from the one with the index on take more than a quarter of the limit on size.
 func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
 
-// Within returns the lowest index for which Bytes is at most as given.
+// Within returns the lowest index for which Bytes does not exceed the given size.
 func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *Store) Within(bytes int64) uint64 {
 	return 1
 }
 
-// Before returns an index below which everything was ordered before a consensus time, as high as the segments tell.
+// Before returns the highest segment boundary below which everything was ordered before the given consensus time.
 func (s *Store) Before(time int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +86,7 @@ func (s *Store) Before(time int64) uint64 {
 	return 1
 }
 
-// Stats are the figures of a Store.
+// Stats are the statistics of a Store.
 type Stats struct {
 	Bytes   int64  `json:"bytes"`
 	First   uint64 `json:"first"`   // the lowest index; 0: none
@@ -99,7 +99,7 @@ type Stats struct {
 	LastErasure uint64 `json:"last_erasure"` // see Store.LastErasure
 }
 
-// Stats returns the figures.
+// Stats returns the current statistics.
 func (s *Store) Stats() Stats {
 	ranges := s.Ranges()
 	s.mu.Lock()

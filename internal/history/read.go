@@ -9,11 +9,11 @@ import (
 
 // Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
 type Reader struct {
-	Batch int // how many bytes Scan reads, and up to one entry more
+	Batch int // Scan stops after the entry that reaches this many bytes
 
 	store *Store
 	next  uint64
-	at    *scanner // before next; nil: not known
+	at    *scanner // positioned before next; nil: no segment is loaded
 	entry leaf.Entry
 }
 
@@ -26,7 +26,7 @@ func (s *Store) Read(from uint64) *Reader {
 func (r *Reader) Index() uint64 { return r.next }
 
 // Wait returns when there is something to scan. It waits for the next index to be applied or fetched. The error is a *GapError if
-// the index cannot be had.
+// the index is not available.
 func (r *Reader) Wait(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if r.at != nil && r.next <= r.at.last {
@@ -81,7 +81,8 @@ func (r *Reader) Scan(f func(index uint64, e *leaf.Entry)) error {
 	return r.at.err
 }
 
-// Near reports whether one Scan reads all that was applied, and prepares for it as Wait does. It never waits, not even for the disk.
+// Near reports whether a single Scan would reach the last applied index. If so, Scan may be called without Wait. Near never waits, not even
+// for the disk.
 func (r *Reader) Near() bool {
 	s := r.store
 	s.mu.Lock()

@@ -29,13 +29,13 @@ const maxSettings, maxExported = 1 << 20, 1 << 30
 type Restore struct {
 	machine  *replica.Machine
 	trail    trail
-	old, new *Store // a store without a directory has nothing, and takes nothing
+	old, new *Store // a store without a directory is empty, and nothing is written to it
 	settings Settings
 	contents Contents
 }
 
-// NewRestore begins to make a history in dir for a machine. Old is the directory of the history so far, whose segments stay as
-// they are. Without directories the Restore only verifies an export.
+// NewRestore begins to build the history for a restored state in dir. Old is the directory of the previous history, which is not changed.
+// If both are empty strings, the Restore only verifies an export.
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	r := &Restore{machine: m, trail: newTrail(m), new: Open(Config{Dir: dir})}
 	if old != "" {
@@ -56,7 +56,7 @@ func (s Settings) open(dir string) *Store {
 	return Open(cfg)
 }
 
-// Read takes what Export.Write wrote. It fails if a segment is not part of the machine's stream.
+// Read adds the segments that Export.Write wrote. It fails if one is not part of the state's stream.
 func (r *Restore) Read(in *bufio.Reader) error {
 	text, err := codec.ReadBlock(in, maxSettings)
 	if err != nil {
@@ -101,7 +101,7 @@ func readSegment(in *bufio.Reader) (g *segment, err error) {
 	return g, nil
 }
 
-// keep takes what can be proven of a store's segments, from an index on.
+// keep adds the provable parts of a store's segments, from an index on.
 func (r *Restore) keep(s *Store, from uint64) error {
 	for i := min(s.search(r.trail.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
 		g := *s.segments[i]
@@ -115,8 +115,8 @@ func (r *Restore) keep(s *Store, from uint64) error {
 	return nil
 }
 
-// take adds what can be proven of a segment from an index on, and returns that, or nil. A payload that was erased on the disk
-// stays erased, even if the backup is older than the erasure.
+// take adds the provable part of a segment from an index on, and returns that part, or nil. A payload that was erased on the disk stays
+// erased, even if the backup is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
 	made := r.trail.prove(g, from, func(p Place, item *leaf.Item) {
@@ -143,7 +143,8 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	return made, r.new.write(made)
 }
 
-// erasedOnDisk returns the hashes of the payloads that the old history lacks in a segment's range, though it would keep them.
+// erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks although its settings keep them. An
+// operator must have erased these.
 func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
 	gone := map[Place]merkle.Hash{}
 	var e leaf.Entry
@@ -167,17 +168,17 @@ func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
 	return gone
 }
 
-// link gives the new history the old one's file of a segment, if that has not changed, so that a restore needs no room for a
-// second history. It reports whether that worked. Files of segments are never written in place.
+// link hard-links an unchanged segment's file into the new history, so that a restore needs no room for a second copy. It reports whether
+// that worked. Sharing the file is safe, because segment files are never modified.
 func (r *Restore) link(g, made *segment) bool {
 	return g.file == made.name() && bytes.Equal(g.data, made.data) && os.MkdirAll(r.new.cfg.Dir, 0o700) == nil &&
 		os.Link(filepath.Join(r.old.cfg.Dir, g.file), filepath.Join(r.new.cfg.Dir, g.file)) == nil
 }
 
-// Keep takes the segments that Record has written to a directory.
+// Keep adds the segments that Record has written to a directory.
 func (r *Restore) Keep(dir string) error { return r.keep(Open(Config{Dir: dir}), 1) }
 
-// Finish takes the rest of the old history, and describes the new one.
+// Finish adds the rest of the old history, and describes the new one.
 func (r *Restore) Finish() (*Contents, error) {
 	err := r.keep(r.old, 1)
 	if dir := r.new.cfg.Dir; err == nil && dir != "" {
@@ -192,8 +193,8 @@ func (r *Restore) Finish() (*Contents, error) {
 	return c, err
 }
 
-// Record writes to dir what replay appends to a store with the settings of the history in old. The end of a node's history is
-// not in its files if it was killed, but a replay of its log yields it.
+// Record creates a store in dir with the settings of the history in old, and calls replay to fill it. If a node was killed, the end of its
+// history is missing from the files, and a replay of its log recovers it.
 func Record(old, dir string, replay func(*Store) error) error {
 	settings, _ := LoadSettings(old) // as in NewRestore
 	s := settings.open(dir)

@@ -11,11 +11,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// stride is the number of entries between two stored edges of the Merkle tree. Any hash of the tree can be computed from one edge and
-// the entries behind it, so no other hash is stored.
+// stride is the number of entries between two stored edges of the Merkle tree. Any hash of the tree can be computed from one edge and the
+// entries after it, so no other hash is stored.
 const stride = 256
 
-// The data of a segment begin with one of these. Frames follow, each after its length: an edge, stride entries, an edge, and so on.
+// A segment's data begins with one of these. Frames follow, each with a length prefix: an edge, stride entries, an edge, and so on.
 const (
 	magicPlain = "FoxMQhis\x01\x00" // ordered before there was a tree; the edges are empty
 	magicTree  = "FoxMQhis\x01\x01"
@@ -26,14 +26,14 @@ var errMalformed = errors.New("malformed segment")
 // segment has the entries of consecutive indexes. Its data are only appended to, so a copy of it is a snapshot.
 type segment struct {
 	first, last  uint64
-	after, until int64  // consensus times: no earlier entry is later than after, and none of these later than until
+	after, until int64  // upper bounds on the consensus times of earlier entries, and of the segment's own
 	data         []byte // nil: only in the file
 	size         int64  // on the disk
-	file         string // that has it, or its beginning; "": none
+	file         string // name of the file with the data, or with its first part; "": none
 
-	// Of the gap before it, if there is one.
+	// These fields describe the gap before the segment, if there is one.
 	sought, retry time.Time // the first failed attempt to fetch its end, and the next one
-	hopeless      bool      // readers do not wait for it
+	hopeless      bool      // no member has it, so readers do not wait for it
 }
 
 func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {
@@ -74,7 +74,7 @@ type scanner struct {
 	err    error
 }
 
-// seek returns a scanner before the entry of an index, which is at most one above the last.
+// seek returns a scanner that reads the given index next. The index may be at most last + 1.
 func (g *segment) seek(index uint64) *scanner {
 	c := &scanner{segment: *g, index: g.first, offset: len(magicTree)}
 	if !g.inTree() && !bytes.HasPrefix(g.data, []byte(magicPlain)) {
@@ -121,8 +121,8 @@ func (c *scanner) next(e *leaf.Entry) bool {
 	return c.err == nil
 }
 
-// tree returns the edge before an index, which is at most one above the last. Seen, which may be nil, gets the hashes that are
-// computed on the way.
+// tree returns the tree's edge before an index, which may be at most last + 1. If seen is not nil, it is called with each hash that is
+// computed.
 func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge merkle.Edge, err error) {
 	c := g.seek(g.first + (max(index-g.first, 1)-1)/stride*stride)
 	if c.err == nil {
@@ -146,7 +146,7 @@ func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node,
 	}
 }
 
-// rebuild returns a new segment with a range of the entries, after edit has seen them. All edges but the first are computed anew.
+// rebuild returns a new segment with a range of the entries. It calls edit for each entry first. All edges except the first are recomputed.
 func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*segment, error) {
 	edge, err := g.tree(r.First, nil)
 	if err != nil {
@@ -164,7 +164,7 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	return made, c.err
 }
 
-// dateByFirst sets after for a segment whose predecessor is not known.
+// dateByFirst sets the field after from the first entry's time, for a segment whose predecessor is not known.
 func (g *segment) dateByFirst() {
 	var first leaf.Entry
 	g.seek(g.first).next(&first)

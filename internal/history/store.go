@@ -33,9 +33,10 @@ type Config struct {
 	Size   int64
 	Except []string // filters of topics whose payloads are left out
 
-	// Held returns the first index that a bridge needs, or 0. It is kept beyond Age and Size. Held is called after every transaction.
+	// Held returns the first index that a bridge needs, or 0. The history from there on is kept regardless of Age and Size. Held is called
+	// after every transaction.
 	Held func(*replica.Machine) uint64
-	// Bridged reports whether a bridge needs the payloads of a topic; nil: all, while Held is not 0.
+	// Bridged reports whether a bridge needs the payloads of a topic. If it is nil, all payloads are needed while Held is not 0.
 	Bridged func(m *replica.Machine, topic string) bool
 
 	Now  func() int64 // the cluster's time, ns since 1970
@@ -78,7 +79,7 @@ type Store struct {
 
 	disk   sync.Mutex // held while files change; taken before mu
 	holds  [holdTicks]uint64
-	failed bool // the last write did
+	failed bool // the last write failed
 
 	mu       sync.Mutex // guards the following, and the segments
 	resumed  bool
@@ -96,7 +97,7 @@ type Store struct {
 	counts   Stats
 }
 
-// Open opens a history. Files that cannot be used are logged and treated as missing, since no node stops for its history.
+// Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.
 func Open(cfg Config) *Store {
 	cfg.defaults()
 	s := &Store{cfg: cfg, work: make(chan struct{}, 1), syncs: make(chan chan struct{}), erased: map[Place]bool{}}
@@ -123,7 +124,7 @@ func (s *Store) Last() uint64 { return s.last.Load() }
 // ErrNotYet means that this node has not applied an index yet.
 var ErrNotYet = errors.New("this node has not reached that index yet")
 
-// search returns the position of the first segment that ends at the index or later. The caller holds mu.
+// search returns the slice index of the first segment that ends at the stream index or later. The caller holds mu.
 func (s *Store) search(index uint64) int {
 	i, _ := slices.BinarySearchFunc(s.segments, index, func(g *segment, index uint64) int { return cmp.Compare(g.last, index) })
 	return i

@@ -9,7 +9,7 @@ import (
 // trail proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
 // proven if its entries lead to the tree's edge after it, and that also proves the edge before it.
 type trail struct {
-	next uint64      // the lowest index that is proven, at first the one after the state's
+	next uint64      // the lowest proven index; initially the state's index + 1
 	edge merkle.Edge // before next
 }
 
@@ -20,8 +20,8 @@ func newTrail(m *replica.Machine) trail {
 	return trail{next: 1} // without a tree nothing can be proven
 }
 
-// reach returns the highest index up to limit after which the edge is known, and that edge; or 0. Below a gap, edges are known only
-// where a full subtree of the trail's edge ends.
+// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. Below a
+// gap, an edge is known only where one of the full subtrees of t.edge ends.
 func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
 	if limit+1 >= t.next {
 		return t.next - 1, t.edge
@@ -33,7 +33,7 @@ func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
 	return t.next - 1 - (t.edge.Size - edge.Size), edge
 }
 
-// prove returns a copy of the part of a segment that can be proven, from an index on, or nil. Edit may erase messages in the copy.
+// prove returns a copy of the provable part of a segment from the given index on, or nil. Edit may erase messages in the copy.
 func (t *trail) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
@@ -43,7 +43,7 @@ func (t *trail) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *se
 	made, err := g.rebuild(Range{from, last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
 			if item := &e.Items[i]; item.Kind == leaf.Message {
-				// Every cluster orders a few indexes before it has a tree. They pass if they hold no message.
+				// Every cluster orders a few indexes before it has a tree. They are accepted without proof if they hold no message.
 				unproven = unproven || !g.inTree()
 				edit(Place{index, item.Number}, item)
 			}
@@ -56,6 +56,6 @@ func (t *trail) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *se
 		made.dateByFirst()
 	}
 	t.next = from
-	t.edge, _ = made.tree(from, nil) // rebuild has written it
+	t.edge, _ = made.tree(from, nil) // cannot fail: rebuild has written the edge
 	return made
 }

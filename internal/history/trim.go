@@ -7,14 +7,16 @@ import (
 )
 
 const (
-	// History is given up so that keepFree bytes stay free on the disk, and what bridges need so that keepFreeHeld do.
+	// When the disk has less than keepFree bytes free, the oldest history is removed. The backlog that bridges still have to send is removed
+	// only below keepFreeHeld.
 	keepFree     = 1<<30 + 32<<20
 	keepFreeHeld = 256 << 20
-	// holdTicks is how long indexes are kept after the bridges have passed them. A power loss may take their last steps back.
+	// holdTicks is how many ticks indexes are kept after the bridges have sent them. After a power loss, the bridges may resume at an earlier
+	// position.
 	holdTicks = 5
 )
 
-// age notes what is held now, and seals the open segment if it spans its share of the limit on age.
+// onTick records the bridges' current position, and seals the open segment if it spans 1/segmentsPerLimit of the limit on age.
 func (s *Store) age() {
 	s.disk.Lock()
 	defer s.disk.Unlock()

@@ -53,7 +53,7 @@ func (s *Store) Sync(ctx context.Context) {
 	}
 }
 
-// flush writes the sealed segments, and with all the open one too.
+// flush writes the sealed segments. If all is true, it also writes the open one.
 func (s *Store) flush(all bool) {
 	s.erase()
 	s.disk.Lock()
@@ -69,7 +69,7 @@ func (s *Store) flush(all bool) {
 	}
 }
 
-// save writes a segment unless it was removed, and reports whether that went well. The caller holds disk.
+// save writes a segment unless it was removed. It returns false if the write fails. The caller holds disk.
 func (s *Store) save(g *segment) bool {
 	s.mu.Lock()
 	snapshot, open := *g, g == s.open

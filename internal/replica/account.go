@@ -10,27 +10,27 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Accounts say who holds how much of each pool. They follow from the records and are kept at every level, so they are neither stored
-// nor changed by a rise. They have no effect below level.Shares.
+// An account records how much of each pool one holder uses. Accounts are computed from the records, so they are not stored. They are kept
+// at every level, but limit nothing below level.Shares.
 
 // HolderKind says what a Holder is. The numbers are stored.
 type HolderKind uint8
 
 // The kinds of holders.
 const (
-	UnknownHolder  HolderKind = iota // of the retained messages and queues from below level.Shares
+	UnknownHolder  HolderKind = iota // holds the retained messages and queues that were created below level.Shares
 	UserHolder                       // a user; all anonymous clients are the user without a name
-	OperatorHolder                   // of what operators and programs that embed a node have made; with a name, of that queue alone
-	BridgeHolder                     // of what a bridge has retained
+	OperatorHolder                   // operators and programs that embed a node; with a name, the one queue of that name
+	BridgeHolder                     // a bridge, which holds the messages that it has retained
 )
 
-// Holder is who is charged for something.
+// Holder identifies the user, operator or bridge that is charged for a part of the state.
 type Holder struct {
 	Kind HolderKind
 	Name string // of a user, bridge or queue
 }
 
-// maxHolderName bounds a user's name in each of its records, so that messageOverhead covers it.
+// maxHolderName bounds the length of a user's name in a record, so that the name fits into messageOverhead.
 const maxHolderName = 128
 
 // UserNamed returns the holder of a user. A long name is cut off, and ends with its hash.
@@ -69,7 +69,7 @@ func (h Holder) String() string {
 // Amounts has a number for each pool.
 type Amounts [Pools]int64
 
-// account has what a holder holds.
+// account records how much of each pool a holder uses.
 type account struct {
 	Holder
 	held   Amounts
@@ -93,7 +93,7 @@ func (all accounts) of(h Holder) *account {
 	return a
 }
 
-// pin is like of, and keeps the account until unpin.
+// pin returns a holder's account, and keeps it from being removed until unpin is called.
 func (all accounts) pin(h Holder) *account {
 	a := all.of(h)
 	a.pins++
@@ -112,7 +112,8 @@ func (all accounts) tidy(a *account) {
 	}
 }
 
-// owner returns the account that a new retained message or queue is charged to. Below level.Shares its record names none.
+// owner returns the account that pays for a new retained message or queue. Below level.Shares their records name no holder, so the unknown
+// holder pays.
 func (m *Machine) owner(a *account) *account {
 	if m.level < level.Shares {
 		return m.accounts.of(Holder{})
@@ -120,7 +121,7 @@ func (m *Machine) owner(a *account) *account {
 	return a
 }
 
-// holderMark begins a record that names its holder. No record begins with it otherwise.
+// holderMark is the prefix of a record that names its holder. No other record begins with these bytes.
 var holderMark = []byte{0, 0, 0}
 
 // appendHolder appends the holder with which a record begins, unless the account is nil or its holder unknown.

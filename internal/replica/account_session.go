@@ -8,14 +8,14 @@ import (
 
 // A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.
 
-// heldBy reports whether the account would only replace what it holds by taking the session's place. That is assumed if the session
-// has no user and is from below level.Shares, since it may be from a level that did not know users.
+// heldBy reports whether the session counts as the account's own when a new connection replaces it. A session without a user from below
+// level.Shares counts for any account, because it may date from before sessions recorded their users.
 func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }
 
-// BarredBy reports whether the CONNECT must leave a user's session with its client ID alone. Anonymous clients cannot reserve an ID:
-// anybody could keep a user out that way.
+// BarredBy reports whether the CONNECT must be refused because a session of the given user has its client ID. Anonymous clients cannot
+// reserve an ID, or anybody could lock a user out.
 func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
 
 // Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
@@ -24,7 +24,7 @@ func (m *Machine) Bars(c *Connect) bool {
 	return old != nil && c.BarredBy(old.user)
 }
 
-// exceedsConnect checks the shares for a CONNECT that takes the place of old, which may be nil.
+// exceedsConnect checks the account's shares for a CONNECT that replaces the session old, which may be nil.
 func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
 	var here, connected, wasPersistent, had int
 	if old != nil {
@@ -41,8 +41,8 @@ func (m *Machine) willPool() share.Pool {
 	return bytePool(m.limits.SessionBytes, m.counts.SessionBytes+m.pageBytes)
 }
 
-// exceedsResume checks the shares for what comes with another user's session. If that does not fit, the client gets a new session.
-// Otherwise two users could pass sessions to each other until the pools are full, and one could burden the other beyond its quota.
+// exceedsResume checks whether the account has room for the contents of another user's session. If not, the client gets a new session.
+// Otherwise two users could pass sessions to each other until the pools are full, and one could push the other over its quota.
 func (m *Machine) exceedsResume(a *account, s *session) excess {
 	if s.heldBy(a) {
 		return excess{}
@@ -60,7 +60,7 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), 0, s.subscriptionBytes))
 }
 
-// chargeSession counts a session with all that it has but its connection (sign 1), or takes it off (sign -1).
+// chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign -1). The connection is counted separately.
 func (m *Machine) chargeSession(s *session, sign int) {
 	for _, p := range s.queue.from(0) {
 		if p.body.sender == nil {

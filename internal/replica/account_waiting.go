@@ -10,7 +10,7 @@ import (
 // A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. Each counts
 // its overhead, and the message counts once for each holder, however many of its sessions and queues wait for it.
 
-// claims counts the deliveries and jobs of one message by account. Most messages have only one account, which needs no map.
+// claims counts the deliveries and jobs of one message by account. Most messages have only one account, so the first needs no map.
 type claims struct {
 	first  *account // nil if count is 0
 	others map[*account]int32
@@ -44,13 +44,14 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	delete(c.others, a)
 	if left := int32(len(c.others)); left == 0 {
 		c.others, c.peak = nil, 0
-	} else if c.peak > 8 && 3*left < c.peak { // a map keeps its memory, and one sleeping session may keep the message for days
+	} else if c.peak > 8 && 3*left < c.peak { // a map keeps its memory, and one disconnected session may keep the message for days
 		c.others, c.peak = maps.Collect(maps.All(c.others)), left
 	}
 	return true
 }
 
-// payer returns who is charged for a delivery of the body to a session of the account, and in which pool. That of its bytes is the next.
+// payer returns the account that pays for a delivery of the body, and the pool that counts deliveries. The pool after that one counts their
+// bytes.
 func (b *body) payer(recipient *account) (*account, Pool) {
 	if b.sender != nil {
 		return b.sender, PoolDirect
@@ -78,7 +79,7 @@ func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	return countPool(m.limits.Queued, m.counts.Queued), bytes
 }
 
-// exceedsWaiting checks so many more deliveries or jobs of a message. Own is the size of each without the message.
+// exceedsWaiting checks the shares for n more deliveries or jobs of a message. Own is the size of each without the message.
 func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
 	a, p := b.payer(recipient)
 	count, bytes := m.waitingPools()
@@ -89,7 +90,8 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+one(b.uses == 0)*size, own+one(!b.claims.has(a))*size))
 }
 
-// exceedsDelivery checks one more delivery to a session. Senders also share the session's room for direct messages.
+// exceedsDelivery checks the shares for one more delivery to a session. The sender of a direct message may also use only its share of that
+// session's queue.
 func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
 		return e
@@ -99,8 +101,8 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs is exceedsWaiting for jobs. All queues together have a pool within that of the deliveries, without its reserve,
-// so sessions keep room that queues cannot take, also those of the same user.
+// exceedsJobs checks the shares for n more jobs of a message. All work queues together may use the pool of deliveries except its reserve.
+// So sessions always have room that queues cannot take, even queues of the same user.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
@@ -118,7 +120,7 @@ func (m *Machine) chargeJob(j *job, sign int) {
 	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + one(b.jobs == max(sign, 0))*b.message.size()))
 }
 
-// chargeQueue counts a work queue with its jobs for its owner (sign 1), or takes them off (sign -1).
+// chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them (sign -1).
 func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	for _, l := range q.lanes() {
 		for _, j := range l.waiting {

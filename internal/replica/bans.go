@@ -17,7 +17,7 @@ type bans struct {
 type ban struct {
 	mark
 	*BanEntry
-	place int // in the heap, if it ends
+	place int // in bans.ending, if the ban expires
 }
 
 func (b *ban) ends() bool { return b.Until != math.MaxInt64 }

@@ -9,14 +9,14 @@ import (
 // encode for each change.
 const blockSize = 64
 
-// block has the unfinished deliveries of a session among blockSize consecutive numbers. It is stored and hashed as one
-// record, unless it has singles. It is gone once it is empty.
+// block holds a session's unfinished deliveries within a range of blockSize numbers. It is stored and hashed as one record, except in the
+// old format (see single). An empty block is deleted.
 type block struct {
 	mark
 	session *session
 	first   uint64    // a multiple of blockSize
 	list    []pending // by ascending offset
-	singles singles   // nil, unless it is stored as below level.Queues
+	singles singles   // nil unless it is stored in the old format, with a record for each delivery
 
 	watched int   // 1 + its index in queue.expiring; 0: it is not there
 	expires int64 // if watched: no delivery expires earlier
@@ -52,7 +52,7 @@ func (b *block) insert(number uint64, p pending, c *changes) int {
 	return i
 }
 
-// intern returns the block's via that equals v, or else v. So equal ones are identical within a block.
+// intern returns an equal via that the block already uses, or else v. So vias within a block can be compared by pointer.
 func (b *block) intern(v *via) *via {
 	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
 		if v.equal(b.list[i].via) {
@@ -94,8 +94,8 @@ func (b *block) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordBlock, b.session), b.first)
 }
 
-// appendValue writes ranges of consecutive deliveries that differ only in their bodies. A range has its offset, length,
-// flags and via, and for each body the difference from the ID before, which is usually one byte.
+// appendValue writes ranges of consecutive deliveries that differ only in their bodies. A range has its offset, length, flags and via. Each
+// body follows as the difference between its ID and the previous one, which is usually one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.epoch, b.first)
 	id := uint64(0)

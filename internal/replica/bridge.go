@@ -16,14 +16,14 @@ const (
 	MaxBridgeConfig  = 16 << 10 // bytes
 	MaxBridgeFilters = 64
 	MaxBridgeFilter  = 1024      // bytes
-	MaxBridgeSources = 4096      // with an offset, for each bridge
+	MaxBridgeSources = 4096      // sources whose offsets one bridge stores
 	MaxBridgeSource  = 512       // bytes
 	MaxBridgeNote    = 128 << 10 // bytes
 
-	maxLosses = 8 // that a bridge remembers
+	maxLosses = 8 // skipped ranges that one bridge stores
 )
 
-// BridgeSpec is what an operator has said about a bridge.
+// BridgeSpec is the configuration of a bridge.
 type BridgeSpec struct {
 	Name    string
 	Config  string   // the machine does not interpret it
@@ -31,7 +31,8 @@ type BridgeSpec struct {
 	Filters []string // match the messages that it sends
 }
 
-// Bridge is a place in the stream from which one node at a time sends to another system (docs/bridges.md).
+// Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at a time owns the bridge, and sends the
+// stream from its position.
 type Bridge struct {
 	BridgeSpec
 	Paused bool
@@ -40,9 +41,9 @@ type Bridge struct {
 	Place  uint64 // the first index that it has not finished; 0 unless it Sends
 	Lost   uint64 // how many indexes it has skipped in all
 	Losses []Loss // the latest ones, oldest first
-	Note   string // from one owner to the next
+	Note   string // data that an owner leaves for the next one
 
-	InStepAt uint64 // the last index at which it was known to have the other side's retained messages; 0: never
+	InStepAt uint64 // the last index at which its copies of the remote retained messages were current; 0: never
 }
 
 // Loss is a range of indexes that a bridge has skipped.
@@ -68,19 +69,20 @@ type Bridges struct {
 	Held uint64   // the lowest place; 0 if there is none
 }
 
-// Offset is a position in a source of another system. Offsets are compared element by element.
+// Offset is a position in a source of the remote system, such as a Kafka partition. Offsets are compared element by element.
 type Offset [2]uint64
 
 // BridgeClient returns the client ID under which a bridge publishes. No client on the network can have it.
 func BridgeClient(name string) string { return topic.ProgramPrefix + "bridge/" + name }
 
-// What bridges set aside is retained below RefusedPrefix. Its first user property named RefusedFrom has the original topic.
+// A message that a bridge cannot pass on is retained on a topic below RefusedPrefix. Its first user property named RefusedFrom has the
+// original topic.
 const (
 	RefusedPrefix = "$foxmq/refused/"
 	RefusedFrom   = "foxmq-topic"
 )
 
-// RefusedTopics returns the prefix of the topics that retain what a bridge's other side has refused.
+// RefusedTopics returns the prefix of the topics that retain the messages that a bridge could not pass on.
 func RefusedTopics(name string) string { return RefusedPrefix + name + "/" }
 
 // bridges holds the bridges.
@@ -95,9 +97,9 @@ type bridge struct {
 	mark
 	Bridge
 	offsets   map[string]Offset   // the last one that took effect, by source
-	inStep    bool                // InStepAt moves on with each Advance
+	inStep    bool                // each Advance updates InStepAt
 	replaced  map[uint64]replaced // by the shortHash of the topic
-	publisher session             // only has a client ID, and during an Import a node and an account
+	publisher session             // a stand-in that publishes the imported messages
 }
 
 func (s *bridges) add(name string) *bridge {
@@ -123,7 +125,7 @@ func (m *Machine) changedBridge(b *bridge) Outcome {
 	return Applied
 }
 
-// freeBridges takes the bridges from a member that has restarted, left or died.
+// freeBridges ends a member's ownership of bridges, because it has restarted, left or died.
 func (m *Machine) freeBridges(member int) {
 	for _, b := range m.bridges.byName {
 		if b.OwnedBy(member) {

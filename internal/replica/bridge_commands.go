@@ -24,7 +24,8 @@ type BridgeAction byte
 
 // Actions on a bridge. The outcome is Stale if their condition is not met.
 const (
-	// Claim makes the submitter the owner, if there is none and the place is not below Index, from which it has the stream.
+	// Claim makes the submitter the owner, if the bridge has none. Index is the first index that the submitter's history has; it must not be
+	// above the bridge's position.
 	Claim BridgeAction = iota
 	// Advance moves the place forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
 	Advance
@@ -32,7 +33,7 @@ const (
 	Yield
 	// Skip moves the place to Index and records the loss, if that is forward.
 	Skip
-	// Pause has the owner stop sending and receiving.
+	// Pause makes the owner stop sending and receiving.
 	Pause
 	// Resume ends a pause.
 	Resume
@@ -40,15 +41,15 @@ const (
 	Discard
 	// Remember is an Advance that also sets the bridge's note.
 	Remember
-	// InStep is an Advance that says that the bridge has the other side's retained messages and gets their changes. It needs
-	// level.Shares.
+	// InStep is an Advance that also reports that the bridge has copied the remote system's retained messages and receives their changes. It
+	// needs level.Shares.
 	InStep
-	// OutOfStep is an Advance that ends this, as a Claim does.
+	// OutOfStep is an Advance that also withdraws the report of InStep. A Claim withdraws it too.
 	OutOfStep
 	bridgeActions
 )
 
-// SteerBridge changes one bridge. No place goes beyond the index that follows the command's own.
+// SteerBridge changes one bridge. A position is capped at the command's own index plus one.
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
@@ -67,12 +68,12 @@ type Import struct {
 	// bridge has too many sources.
 	Source string
 	Offset Offset
-	// With IfAbsent, it takes effect only if its topic has no retained message, and is Full if it cannot be retained. Any other
-	// message is delivered even then, since nobody could be told.
+	// With IfAbsent, the message takes effect only if its topic has no retained message, and the outcome is Full if it cannot be retained. An
+	// ordinary import that cannot be retained is still delivered, since its publisher cannot be told.
 	IfAbsent bool
-	// With a Refresh, it takes effect under those conditions, and is also Full if it cannot be retained.
+	// With a Refresh, the message takes effect only under that condition, and the outcome is Full if it cannot be retained.
 	Refresh Refresh
-	Since   uint64 // an index
+	Since   uint64 // for Refresh: the index at which the outage began
 	Message Message
 }
 

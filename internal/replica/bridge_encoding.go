@@ -74,7 +74,7 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 		c.Since = d.Uvarint()
 	}
 	if d.message(&c.Message); topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
-		d.Fail("reserved topic") // nobody could clear a retained message there
+		d.Fail("reserved topic") // no client could delete a retained message on such a topic
 	}
 	return c
 }

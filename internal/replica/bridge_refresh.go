@@ -12,29 +12,30 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// After an outage a bridge fetches the other broker's retained messages again. MQTT does not say when those were published, so the
-// machine compares each with the value that it last knew of the other side, and dates our own by the outage.
+// After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say when those were published. So the state
+// machine compares each with the last remote value that it knows, and checks whether the local value was published during the outage.
 
-// MaxBridgeReplaced bounds the topics for which a bridge remembers the other side's value apart from ours. The oldest is forgotten.
+// MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote value that differs from the local one. The oldest is
+// forgotten first.
 const MaxBridgeReplaced = 4096
 
-// Refresh says under which conditions an Import from a retained store takes effect. It never does if its payload is retained already.
+// Refresh is the condition under which a remote retained message is imported. It is never imported if the local one has the same payload.
 type Refresh byte
 
-// The conditions. With OneWay and TwoWay, what was published here from Import.Since on stays.
+// The conditions. With OneWay and TwoWay, a message that was published locally at Import.Since or later is kept.
 const (
-	// OneWay takes the message unless the other side had the same one before.
+	// OneWay imports the message unless the remote system had the same one before.
 	OneWay Refresh = iota + 1
-	// TwoWay is for a topic that the bridge also sends. What was published here has then replaced the other side's earlier value.
+	// TwoWay is for a topic that the bridge also sends, so that a local publish has replaced the earlier remote value too.
 	TwoWay
 	// OwnOnly only replaces or deletes what the bridge itself has imported before Import.Since.
 	OwnOnly
 )
 
-// replaced is the other side's value of a topic on which we retain something else, or nothing.
+// replaced is the remote value of a topic whose local retained message differs or is missing.
 type replaced struct {
 	payload uint64 // a shortHash
-	index   uint64 // of the publish that replaced it, or else of the import that found the two to differ
+	index   uint64 // of the local publish that replaced it, or of the import that found the difference
 }
 
 func shortHash(b []byte) uint64 {
@@ -42,7 +43,7 @@ func shortHash(b []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// noteReplaced is called when a client replaces or deletes a retained message, which may be nil.
+// noteReplaced remembers the remote value when a client replaces or deletes a retained message that a bridge has imported. Old may be nil.
 func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 	if old == nil || old.ClientID == client || m.level < level.Shares {
 		return
@@ -63,7 +64,7 @@ func (m *Machine) remember(b *bridge, theirs *Message, index uint64) {
 	m.changes.touch(b)
 }
 
-// forget drops the record of a topic on which both sides have the same value again.
+// forgetRemote forgets the remote value of a topic, because the local value equals it again.
 func (m *Machine) forget(b *bridge, name string) {
 	if before := len(b.replaced); before > 0 {
 		if delete(b.replaced, shortHash([]byte(name))); len(b.replaced) < before {
@@ -95,7 +96,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 		published = ours.Index
 	}
 	if published >= c.Since {
-		if c.Refresh == OneWay || c.Since == 0 { // else ours is on its way there
+		if c.Refresh == OneWay || c.Since == 0 { // otherwise the bridge is about to send the local value
 			m.remember(b, theirs, cmp.Or(last.index, m.index))
 		}
 		return false
@@ -103,7 +104,8 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	return !known || last.payload != shortHash(theirs.Payload) || c.Refresh == TwoWay && published >= last.index
 }
 
-// appendRefresh ends a bridge's record. It appends nothing for a bridge that a lower level could have left.
+// appendRefresh appends the fields that level.Shares adds to a bridge's record. If they are unused it appends nothing, so the record is the
+// same as at lower levels.
 func (b *bridge) appendRefresh(dst []byte) []byte {
 	if b.InStepAt == 0 && len(b.replaced) == 0 {
 		return dst

@@ -9,22 +9,22 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// cursor stands for the retained messages that a subscription has yet to get. Those that were set after its SUBSCRIBE are
-// left out, since the session got them as new messages. Deliveries are sent in the order of their numbers, so the cursor
-// reserves a number for every message that was retained then, and later messages wait behind it.
+// cursor marks how far a new subscription has got through the retained messages. Messages that were retained after the SUBSCRIBE are
+// skipped, since the session got them as new messages. Deliveries are sent in the order of their numbers, so the cursor reserves a number
+// for every message that was retained at the SUBSCRIBE, and later messages wait behind these.
 type cursor struct {
 	mark
 	holding   *holding
 	options   subscription // as of the SUBSCRIBE
 	index     uint64       // of the SUBSCRIBE
 	after     string       // the last topic examined
-	next, end uint64       // the reserved numbers that are unused; end is not one of them
+	next, end uint64       // the reserved numbers that are unused: next to end-1
 }
 
 // PausedReplay is a Subscribe whose retained messages have not all been sent. See Replay.
 type PausedReplay struct {
 	Index  uint64 // of the Subscribe
-	Number uint64 // the rest comes before the unfinished deliveries from this number on
+	Number uint64 // the remaining messages must be sent before the deliveries from this number on
 }
 
 // cost returns the size of the cursor that counts towards Limits.SubscriptionBytes.

@@ -6,14 +6,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// A direct message, on $to/<client id>/…, goes to one session. It has no Deliver effect, so no subscription, history, bridge or
-// receipt ever sees it.
+// A direct message has the topic $to/<client id>/… and goes to one session. It has no Deliver effect, so no subscription, history, bridge
+// or receipt ever sees it.
 //
 // The publisher's node sets Message.Direct when it checks the permission for that. So a message or will that was accepted below
 // level.Queues stays an ordinary one, whatever its topic and whenever it is published.
 
-// sendDirect returns the recipient and the body if there is no room for the message, and else nil. There is no Overflow then: the
-// recipient did not ask for the message.
+// sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the body, and otherwise nil.
+// A full recipient gets no Overflow, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.clients[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.place())
@@ -24,7 +24,7 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 		m.counts.QueueRefused++
 		return to, b
 	}
-	if msg.Retain && len(msg.Payload) == 0 { // clears what the topic retained while it was an ordinary one
+	if msg.Retain && len(msg.Payload) == 0 { // deletes a message that was retained on the topic below level.Queues
 		m.retain(from, msg)
 	}
 	if to == nil {

@@ -2,9 +2,9 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/replica/loss"
 
-// The machine reports the acknowledged messages that it drops in Result.Drops. The reports are not part of the state or of any
-// digest, so they are made at every level. A message that is refused is not lost, since its publisher is told; only
-// refusals at a share or quota are reported (see allows).
+// The state machine reports in Result.Drops the acknowledged messages that it drops. The reports are not part of the state or of any
+// digest, so they are made at every level. A refused message is not lost, since its publisher is told. Refusals are reported only if a
+// share or quota caused them (see allows).
 
 // lose reports dropped messages.
 func (m *Machine) lose(reason loss.Reason, owner loss.Owner, count uint64) {
@@ -21,8 +21,8 @@ func (s *session) owner() loss.Owner {
 func (l *lane) owner() loss.Owner   { return loss.Owner{Kind: loss.Queue, Name: l.name} }
 func (b *bridge) owner() loss.Owner { return loss.Owner{Kind: loss.Bridge, Name: b.Name} }
 
-// loseDelivery reports that a delivery leaves a session's queue unfinished. Nothing is lost if the client has confirmed a message at
-// QoS 2, or if it is the copy of a retained one.
+// loseDelivery reports that a delivery leaves a session's queue unfinished. That is no loss if the client has sent PUBREC, or if the
+// delivery is a copy of a retained message.
 func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	switch {
 	case p.received || p.replayed:
@@ -33,7 +33,7 @@ func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	}
 }
 
-// loseOverflow reports a message that does not fit into a session's queue. Own is the result of pending.own.
+// loseOverflow reports a message that does not fit into a session's queue. Own is the size of the delivery without its message.
 func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	reason := loss.SessionFull
 	if m.roomInQueue(&s.queue, b, own) {
@@ -82,7 +82,8 @@ func (m *Machine) loseQueue(s *session) {
 	}
 }
 
-// loseBacklog reports that a bridge will not send the indexes before to. The machine does not know how many messages they have.
+// loseBacklog reports that a bridge skips the indexes below to. It counts indexes, since the state machine does not know how many messages
+// they have.
 func (m *Machine) loseBacklog(b *bridge, to uint64, cause LossCause) {
 	reasons := [lossCauses]loss.Reason{ByOperator: loss.BridgeSkipped, AtLimit: loss.BridgeFull, Gone: loss.BridgeGap}
 	if b.Sends && to > b.Place {

@@ -44,14 +44,14 @@ const (
 	// Paused: the Subscribe or Replay has left retained messages to send. Conn's node sends nothing that comes later until
 	// it has got them with Replay.
 	Paused
-	// Continued: the Sends that follow are those of a Replay. They belong where the Subscribe was Paused.
+	// Continued: the Sends that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
 	Continued
 	// Direct: Conn has published Message to one client (direct.go). A Send follows if that is connected.
 	Direct
-	// Undeliverable: the same, but there is no such client. The publisher is told 0x10.
+	// Undeliverable: Conn has published Message to a client that does not exist. The publisher is told 0x10.
 	Undeliverable
-	// Assign: send Delivery, a job of a work queue, on Conn. It has a Number also at QoS 0, and is done then once it is sent.
-	// Assigns follow all other effects.
+	// Assign: send Delivery, a job of a work queue, on Conn. It has a Number even at QoS 0, where it is finished once it is sent. Assigns
+	// follow all other effects.
 	Assign
 )
 
@@ -116,7 +116,7 @@ type Unfinished struct {
 // Outcome reports whether a transaction took effect, and if not, why. It is the same on all nodes.
 type Outcome uint8
 
-// Outcomes of a transaction. None but Applied has an effect.
+// Outcomes of a transaction. The command takes effect only if the outcome is Applied.
 const (
 	// Applied: the transaction took effect.
 	Applied Outcome = iota + 1
@@ -167,6 +167,6 @@ type Result struct {
 	Token Token
 
 	Event  [8]byte // start of the ID of the event that carried the transaction
-	InTree bool    // the transaction has a leaf in the tree over the stream, as all have from level.Queues on
+	InTree bool    // the transaction has a leaf in the tree over the stream, as every one has from level.Queues on
 	salt   leaf.Salt
 }

@@ -18,7 +18,7 @@ type record interface {
 	appendValue(dst []byte) []byte
 }
 
-// mark is the bookkeeping for a record.
+// recordState tracks whether a record has changed, and what it contributes to the hash.
 type mark struct {
 	seed     lthash.Seed // of the record as it is in the hash; only if recorded
 	place    int32       // 1 + its index in changes; 0: it has not changed
@@ -106,8 +106,8 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 // led to it.
 func (m *Machine) Hash() [sha256.Size]byte { return m.sum }
 
-// gather adds changes that are not tracked when they happen, because they happen with every transaction or are often
-// undone before the next Flush.
+// addUntracked adds the changes that are not tracked when they happen, because they happen with every transaction or are often undone
+// before the next Flush.
 func (m *Machine) gather() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
@@ -171,7 +171,7 @@ func (c change) compare(other change) int {
 	return cmp.Or(bytes.Compare(c.key, other.key), one(other.gone)-one(c.gone))
 }
 
-// succeed makes the record the successor of a deleted one with the same key.
+// replace makes the record take over from a deleted one with the same key.
 func (k *mark) succeed(old *mark) {
 	k.seed, k.recorded = old.seed, true
 	old.recorded = false

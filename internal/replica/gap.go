@@ -25,8 +25,8 @@ func (m *Machine) Time() int64 { return m.time + m.gaps }
 // Gaps returns the difference, in ns, between consensus time and the times in Result, Retained, Delivery and BanEntry.
 func (m *Machine) Gaps() int64 { return m.gaps }
 
-// stir returns when a transaction is needed so that the time until then does not count as a gap. Ok is false if no
-// timer is set. The result only changes when that time is reached, to avoid unnecessary wakeups.
+// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The result only
+// changes when that time is reached, to avoid unnecessary wakeups.
 func (m *Machine) stir() (at int64, ok bool) {
 	waits := len(m.noticed) + len(m.unnoticed) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%stirEvery + stirEvery, m.level >= level.Queues && waits > 0

@@ -17,7 +17,7 @@ type group struct {
 	turn    int        // index of the member that is tried first for the next message
 }
 
-// join makes a session a member.
+// join adds a subscription to its group, and creates the group if necessary.
 func (m *Machine) join(h *holding) {
 	g := m.groups[h.filter]
 	if g == nil {
@@ -33,7 +33,7 @@ func (m *Machine) join(h *holding) {
 	}
 }
 
-// from returns the position of the first member in the list that joined at the given stream index or later.
+// searchJoined returns the index of the first member in the list that joined at the given stream index or later.
 func from(list []*holding, joined uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(list, joined, func(h *holding, joined uint64) int { return cmp.Compare(h.joined, joined) })
 }
@@ -80,21 +80,21 @@ func (m *Machine) quit(h *holding) {
 	m.shared.Unsubscribe(filter, g)
 }
 
-// give sets the turn to the member at the given position, or to the first member if the position is past the end.
+// setNext sets the member that is tried first for the next message. An index past the end wraps around.
 func (m *Machine) give(g *group, index int) {
 	g.turn = index % len(g.members)
 	m.changes.touch(g)
 }
 
-// Abilities of a member to take a message. The member with the highest ability gets it; among equals, the first one in turn.
+// How well a member can take a message. The member with the highest ability gets it; among equals, the next one in round-robin order.
 const (
 	unable  = iota
 	waiting // not connected, but with a lasting session
 	able    // connected
 )
 
-// choose returns the member that gets a message, or nil if none can take it, and advances the turn. It only considers
-// members with an ability of at least least.
+// choose returns the member that gets a message, or nil if none can take it, and advances the round robin. It ignores members whose ability
+// is below least.
 func (m *Machine) choose(g *group, b *body, least int) *holding {
 	to := m.first(g, g.online, able, b)
 	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
@@ -107,8 +107,8 @@ func (m *Machine) choose(g *group, b *body, least int) *holding {
 	return to
 }
 
-// first returns the first member in the list, starting with the turn, that has the given ability, or nil. Connected
-// members have a list of their own, so that they are found quickly even if most members are not connected.
+// firstAble returns the next member of the list in round-robin order that has the given ability, or nil. Connected members have a list of
+// their own, so that they are found quickly even if most members are not connected.
 func (m *Machine) first(g *group, list []*holding, ability int, b *body) *holding {
 	start, _ := from(list, g.members[g.turn].joined)
 	for i := range list {
@@ -133,7 +133,7 @@ func (m *Machine) ability(to *holding, b *body) int {
 	}
 }
 
-// sendToGroup sends a message to one member. If all queues are full, the connected member whose turn it is gets an Overflow.
+// sendToGroup sends a message to one member. If all queues are full, the next connected member gets an Overflow.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	if to := m.choose(g, b, waiting); to != nil {
 		m.sendToMember(g, to, b, res)

@@ -1,9 +1,9 @@
 package replica
 
-// Most nodes have no subscriber for most messages, and need not copy them out of their events.
+// Most nodes have no subscriber for most messages, so they need not copy these out of the events that carry them.
 
-// Lend gives the machine space for the next publishes. Their Deliver effects may have messages that are only lent: they are
-// valid until the caller reuses the space or the transaction, and whoever needs one for longer calls Keep.
+// Lend gives the state machine memory into which it decodes the next publishes. The messages of their Deliver effects may then be lent:
+// they are valid only until the caller reuses that memory or the transaction's bytes. Call Keep to use one for longer.
 func (m *Machine) Lend(space []Publish) { m.loans = space }
 
 // Keep returns the message, or a copy if it is lent.
@@ -16,7 +16,7 @@ func (m *Message) Keep() *Message {
 	return &kept
 }
 
-// Detach replaces the message's bytes by a copy.
+// Detach copies the message's properties and payload, so that it no longer refers to the input that it was decoded from.
 func (m *Message) Detach() {
 	n := len(m.Properties)
 	own := make([]byte, n+len(m.Payload))

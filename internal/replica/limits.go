@@ -67,7 +67,7 @@ const messageOverhead = 256
 // headroom.
 const deliveryOverhead = 96
 
-// overhead returns what each delivery counts towards Limits.QueuedBytes at the machine's level.
+// overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
 func (m *Machine) overhead() int { return one(m.level >= level.Queues) * deliveryOverhead }
 
 // size returns the size of the message that counts towards Limits.
@@ -103,7 +103,7 @@ type Counts struct {
 	Groups        int `json:"groups"`        // shared subscriptions, each counting once
 	Queued        int `json:"queued"`        // unfinished deliveries at QoS 1 and 2
 	QueuedBytes   int `json:"queued_bytes"`  // of their messages
-	Bans          int `json:"bans"`          // that hold
+	Bans          int `json:"bans"`          // active ones
 	Entries       int `json:"entries"`       // such as users of the cluster
 	EntryBytes    int `json:"entry_bytes"`   // of their keys and values
 

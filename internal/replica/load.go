@@ -39,15 +39,15 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 // loader is the state of Load.
 type loader struct {
 	machine  *Machine
-	decoder  decoder // of the record in hand
-	read     []byte  // its element, as it was read
-	element  []byte  // and as it would be written
-	last     []byte  // key
+	decoder  decoder // of the current record
+	read     []byte  // the current record as it was read, in the form that is hashed
+	element  []byte  // the same as Flush would write it
+	last     []byte  // the previous key
 	clients  interner
 	bodies   map[uint64]*body    // by id
 	sessions map[uint64]*session // by epoch
 	unused   int                 // bodies with a record that no queue has used so far
-	unturned int                 // groups that have not had their own record so far
+	unturned int                 // groups that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {

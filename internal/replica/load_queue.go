@@ -59,8 +59,8 @@ func (l *loader) flags() pending {
 	return p
 }
 
-// wait appends a delivery to its block, unless there is a failure. It does not count deliveryOverhead, because what was
-// queued below level.Queues may stay.
+// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without deliveryOverhead, because
+// deliveries that were queued below level.Queues may exceed them.
 func (l *loader) wait(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Queues {
@@ -86,7 +86,7 @@ func (l *loader) groupName() string {
 	return string(b)
 }
 
-// ids reads so many subscription identifiers, or fewer if the record ends.
+// ids reads subscription identifiers until it has most of them, or the record ends.
 func (l *loader) ids(most uint64) (ids []uint32) {
 	d := &l.decoder
 	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {

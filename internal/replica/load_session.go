@@ -42,7 +42,7 @@ func (l *loader) session() record {
 	return s
 }
 
-// node reads a member's index.
+// node reads a member number.
 func (l *loader) node() int {
 	number := l.decoder.Uvarint()
 	if !l.check(number < uint64(len(l.machine.nodes)), "unknown member") {
@@ -92,7 +92,7 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, noticed bool) {
 	}
 }
 
-// epoch reads an epoch and returns its session, or nil if there is none.
+// sessionRef reads the createdAt of a session and returns that session, or nil if there is none.
 func (l *loader) epoch() *session {
 	s := l.sessions[l.decoder.Uvarint()]
 	l.check(s != nil, "no such session")

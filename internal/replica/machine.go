@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// Machine is the replicated state. See the package comment.
+// Machine is the replicated state machine. See the package comment.
 type Machine struct {
 	meta
 	limits   Limits
@@ -68,7 +68,7 @@ type meta struct {
 
 	switches uint64           // how often the members have changed
 	width    int              // len(Machine.nodes)
-	poll     *membership.Poll // on the next list
+	poll     *membership.Poll // the vote on the next list of members
 }
 
 // node is the state of one member: its counters and the live connections of its latest incarnation.
@@ -84,7 +84,7 @@ type node struct {
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
-// New returns an empty machine for a cluster that was founded with so many members.
+// New returns an empty state machine for a cluster with the given number of founding members.
 func New(members int, limits Limits) *Machine {
 	m := &Machine{
 		meta:    meta{level: level.First},
@@ -116,8 +116,8 @@ func (m *Machine) Stored(client string) bool {
 	return s != nil && s.expiry > 0
 }
 
-// Apply applies the next transaction of the stream and stores the result in res. Node is the member that submitted it,
-// and now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
+// Apply applies the next transaction of the stream and stores the result in res. Node is the number of the member that submitted it, and
+// now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
 	m.messages = 0

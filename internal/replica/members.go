@@ -10,15 +10,16 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Approve is the word of the submitter's operator for the next list of members (package membership). It replaces the
-// submitter's earlier one. The outcome is Stale if it has lapsed, if the list cannot follow the present one, or if one has
-// been decided.
+// Approve says that the submitter's operator approves a next list of members (package membership). It replaces the submitter's earlier
+// approval. The outcome is Stale if the approval has expired, if the list cannot follow the present one, or if a list has already been
+// decided.
 type Approve struct {
 	List  *membership.List // nil withdraws the approval
 	Until int64            // consensus time in ns
 }
 
-// Confirm carries a newcomer's word that it is ready. The outcome is Stale if that does not count.
+// Confirm carries a joining member's signed statement that it has caught up. The outcome is Stale if the statement is invalid or out of
+// date.
 type Confirm struct {
 	List event.Domain // the digest of an approved list
 	Word event.Word
@@ -63,12 +64,12 @@ func (d *decoder) confirm() *Confirm {
 	return &Confirm{List: event.Domain(rest), Word: promise}
 }
 
-// Seat tells the machine which list orders the transactions that follow: the one of its state, or the one that it has decided
-// on. The state changes only with the next transaction, so the old graph ends with the same one with which the new graph
-// begins. Without a call the machine knows no keys, and no list can follow.
+// SetMembers tells the state machine which list of members orders the transactions that follow: the present list, or the next one that it
+// has decided on. The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state.
+// Until SetMembers is called, the state machine knows no keys, and members cannot change.
 func (m *Machine) Seat(l *membership.List) { m.list = l }
 
-// Poll returns what has been said about the list after that of Seat. It returns the same pointer until that changes.
+// Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
 func (m *Machine) Poll() *membership.Poll {
 	if m.switching() {
 		return noPoll
@@ -80,13 +81,13 @@ var noPoll = &membership.Poll{}
 
 func (m *Machine) switching() bool { return m.list.Number > m.switches+1 }
 
-// enter makes the state that of the new list: the connections of members that have left end. Suspicions are dropped, since
-// their number was counted against another supermajority.
+// switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all suspicions, since
+// the size of a supermajority may have changed.
 func (m *Machine) enter(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.bury(m.nodes[member], res)
 		m.changes.drop(m.nodes[member])
-		m.nodes[member] = newNode(member) // a liar may have used up the incarnations
+		m.nodes[member] = newNode(member) // a faulty member may have used up the incarnations
 	}
 	for i := range m.nodes {
 		m.nodes[i].suspectedBy = nil
@@ -103,14 +104,14 @@ func (m *Machine) widen(width int) {
 	m.width = len(m.nodes)
 }
 
-// found makes the state that of a founding list of so many members.
+// resetMembers replaces all members by the given number of founding members.
 func (m *Machine) found(members int) {
 	m.nodes, m.switches, m.poll = nil, 0, noPoll
 	m.list = membership.Founding(make([]*ecdsa.PublicKey, members))
 	m.widen(members)
 }
 
-// member returns the state of a member, which is empty for a newcomer before the first transaction of its list.
+// get returns the state of a member. It is empty for a joining member until the first transaction under the new list.
 func (m *Machine) member(number int) *node {
 	if number >= len(m.nodes) {
 		return &node{}
@@ -118,7 +119,7 @@ func (m *Machine) member(number int) *node {
 	return m.nodes[number]
 }
 
-// polled takes over the result of a method of the poll.
+// updatePoll stores the poll that Approve or Confirm has returned. Nil means that the command was not accepted.
 func (m *Machine) polled(next *membership.Poll) Outcome {
 	if next == nil {
 		return Stale

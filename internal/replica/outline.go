@@ -2,8 +2,8 @@ package replica
 
 import "bytes"
 
-// InOutline reports whether a record belongs to the outline of a state: its index, the tree over the stream, the bridges, and the
-// entries whose keys have the prefix. Load makes a small machine of these records alone, which is only good for reading them.
+// InOutline reports whether a record is one of the few that describe a state's history: the index, the tree over the stream, the bridges,
+// and the entries whose keys have the prefix. Load can make a small state machine from these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
 	case recordMeta, recordTree, recordBridge:

@@ -2,7 +2,7 @@ package replica
 
 import "slices"
 
-// pending is an unfinished delivery. There may be millions, so it takes three words and shares everything else.
+// pending is an unfinished delivery. There may be millions, so it takes only 24 bytes and shares its message with others.
 type pending struct {
 	body     *body
 	via      *via  // nil for most
@@ -28,13 +28,13 @@ func (p *pending) delivery(number uint64) *Delivery {
 	}
 }
 
-// via names the subscriptions that led to a delivery. It is immutable.
+// via identifies the subscriptions that caused a delivery. It is immutable.
 type via struct {
 	group string   // the shared subscription, if any
 	ids   []uint32 // subscription identifiers, ascending
 }
 
-// newVia returns nil if there is nothing to name.
+// newVia returns nil if there is neither a shared subscription nor an identifier.
 func newVia(group string, ids []uint32) *via {
 	if group == "" && len(ids) == 0 {
 		return nil
@@ -42,7 +42,7 @@ func newVia(group string, ids []uint32) *via {
 	return &via{group, ids}
 }
 
-// via returns the via of the deliveries for this subscription alone.
+// via returns the via for a delivery that only this subscription has caused.
 func (s *subscription) via(group string) *via {
 	if s.id == 0 {
 		return newVia(group, nil)
@@ -105,7 +105,7 @@ func (m *Machine) use(p *pending) {
 	}
 }
 
-// disuse undoes use.
+// removeUse counts the end of a delivery of a body. The last one removes the body from the state.
 func (m *Machine) disuse(p *pending) {
 	b := p.body
 	if b.uses--; b.uses > 0 {

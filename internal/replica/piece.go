@@ -9,11 +9,11 @@ import (
 // PieceSize is the length in bytes of every Piece but the last one of its command.
 const PieceSize = 128 << 10
 
-// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so they
-// need not wait for the whole. The Publish takes effect at the index of its last piece, which has its outcome.
+// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so they need not
+// wait for the whole message. The Publish takes effect at the index of its last piece, whose outcome is that of the Publish.
 //
-// The machine collects one command of each member at a time: a first piece discards what was collected, and so does whatever ends
-// all connections of the member. A piece that does not continue what was collected is Stale.
+// The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
+// member restarts, leaves or is declared dead. A piece that does not continue the collected ones is Stale.
 type Piece struct {
 	Total  int    // length of the command
 	Number int    // from 0
@@ -55,7 +55,7 @@ func (d *decoder) piece() *Piece {
 
 // partial is the command that a member is sending in pieces.
 type partial struct {
-	command []byte // at its full length, filled as far as pieces go
+	command []byte // has its full length; only the part that the pieces cover is filled
 	pieces  []*storedPiece
 }
 
@@ -103,7 +103,7 @@ func (m *Machine) dropPieces(n *node) {
 	n.partial = partial{}
 }
 
-// storedPiece is the record of a piece. Each has its own, so that it is hashed once at most.
+// storedPiece is the record of a piece. Each piece has its own record, so that it is hashed at most once.
 type storedPiece struct {
 	mark
 	member int

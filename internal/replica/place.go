@@ -29,7 +29,8 @@ func (m *Machine) placeOf(r *Retained) Place {
 	return Place{r.Index, r.Gaps, r.Number}
 }
 
-// placeRetained makes sure that retained messages are sent with their place from now on. Queued messages do not change.
+// resetRetainedBodies drops the bodies that retained messages got below level.Queues, which have no position. Messages that are already
+// queued do not change.
 func (m *Machine) placeRetained() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {
@@ -39,8 +40,8 @@ func (m *Machine) placeRetained() {
 	}
 }
 
-// appendPlaced appends the numbers with which a record starts, preceded by 0 and the place if there is one. No such
-// record starts with 0 otherwise.
+// appendWithPosition appends the numbers with which a record starts. If the position is known, a 0 and the position precede them. The first
+// number is never 0, so a reader can tell.
 func appendPlaced(dst []byte, p Place, numbers ...uint64) []byte {
 	if (p != Place{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
@@ -48,7 +49,7 @@ func appendPlaced(dst []byte, p Place, numbers ...uint64) []byte {
 	return appendNumbers(dst, numbers...)
 }
 
-// appendNumber appends two zeros and the number of a place, unless that is 0. No record starts with two zeros otherwise.
+// appendNumber appends two zeros and Position.Number, unless that is 0. No other record starts with two zeros.
 func appendNumber(dst []byte, number uint32) []byte {
 	if number == 0 {
 		return dst

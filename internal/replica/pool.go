@@ -20,7 +20,7 @@ const (
 	PoolQueues
 	PoolWaiting // deliveries and jobs
 	PoolWaitingBytes
-	PoolDirect // direct messages, which their senders hold; they take their room from that of PoolWaiting
+	PoolDirect // direct messages, charged to their senders; they share the limit of PoolWaiting
 	PoolDirectBytes
 
 	Pools // how many there are
@@ -31,7 +31,7 @@ var poolNames = [Pools]string{
 	"waiting", "waiting_bytes", "direct", "direct_bytes",
 }
 
-// String returns the name that operators know.
+// String returns the name that operators see.
 func (p Pool) String() string { return poolNames[p] }
 
 // Size returns the limit of a pool. That of PoolConnections is for each node.
@@ -42,7 +42,7 @@ func (l *Limits) Size(p Pool) int64 {
 	}[p])
 }
 
-// maxCountReserve bounds the reserve of the pools that count things, so that a user alone can have a million of 2²⁰.
+// maxCountReserve bounds the reserve of the pools that count items, so that a single user can still have a million of 2²⁰ items.
 const maxCountReserve = 1 << 15
 
 func countPool(size, used int) share.Pool {
@@ -53,7 +53,7 @@ func countPool(size, used int) share.Pool {
 
 func bytePool(size, used int) share.Pool { return share.Of(int64(size), int64(used)) }
 
-// excess says why a holder may not have something. The zero value means that it may.
+// excess describes the share or quota that a request would exceed. The zero value means that it exceeds none.
 type excess struct {
 	reason loss.Reason // ShareFull or QuotaFull
 	pool   Pool
@@ -62,8 +62,8 @@ type excess struct {
 
 func (e excess) found() bool { return e.holder != nil }
 
-// exceeds checks whether the account may hold own more of a pool, of which more is new to the pool. The two differ if something
-// changes hands or is shared. What adds to neither is always allowed.
+// exceeds checks whether the account may grow in a pool. More is how much the pool grows, and own how much the account grows. The two
+// differ if something changes its holder or is shared. A request that grows neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
 	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
@@ -82,7 +82,7 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 	return excess{}
 }
 
-// allows reports whether there is no excess. If there is one, it records the refusal, of which the caller tells the client.
+// allows reports whether there is no excess. Otherwise it counts the refusal, and the caller tells the client.
 func (m *Machine) allows(e excess) bool {
 	if e.found() {
 		reason := loss.ShareRefused
@@ -94,7 +94,7 @@ func (m *Machine) allows(e excess) bool {
 	return !e.found()
 }
 
-// exceedsSubscriptions checks whether the account may have so many more bytes of subscriptions.
+// exceedsSubscriptions checks the account's share for cost more bytes of subscriptions.
 func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), cost, cost)
 }

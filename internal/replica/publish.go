@@ -109,7 +109,7 @@ func (g *matching) session(s *session, sub subscription) {
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.published(Deliver, from, msg, res)
-	if m.work.refusing.Len() > 0 { // first, so that nothing else takes the room that publish has found
+	if m.work.refusing.Len() > 0 { // first, so that sessions cannot take the room that publish has checked for
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
@@ -149,7 +149,7 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 		} else {
 			m.send(s, p, res)
 		}
-		h.ids = nil // the delivery owns them now
+		h.ids = nil // the delivery owns the slice now
 	}
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
 	for _, to := range g.groups {

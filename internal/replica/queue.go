@@ -13,21 +13,21 @@ import (
 type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries below this number may have been sent; those from it on have not
-	// The session's record leaves the last so many numbers out of next. They were all queued while the session slept and are
-	// unfinished, so Load finds them. Thus a message changes one record of a sleeping session, not two.
+	// The session's record stores next minus implied. The last implied deliveries were all queued while the client was disconnected and are
+	// unfinished, so Load can count them. Thus a message for a disconnected session changes one record, not two.
 	implied uint64
 
 	blocks   []*block                   // by ascending numbers
-	emptied  int                        // number of those that are empty, until tidy removes them
+	emptied  int                        // number of those that are empty, until compact removes them
 	live     int                        // number of unfinished deliveries
 	replayed int                        // number of those that are retained messages for new subscriptions
-	direct   struct{ count, bytes int } // those with a body.sender; they have limits of their own, and take no room from the others
-	bytes    int                        // size of the others
-	expiring container.Heap[*block]     // those with expiring deliveries from offered on (queue_expiry.go)
+	direct   struct{ count, bytes int } // the direct messages among them, which have separate limits
+	bytes    int                        // size of those that are neither retained nor direct messages
+	expiring container.Heap[*block]     // the blocks with unsent deliveries that can expire
 }
 
-// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the result of
-// pending.own.
+// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the size of the delivery
+// without its message.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
 	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
@@ -49,7 +49,7 @@ func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
-// reserve takes so many delivery numbers of a session, and returns the first.
+// reserve takes count delivery numbers of a session, and returns the first.
 func (m *Machine) reserve(s *session, count uint64) uint64 {
 	q := &s.queue
 	q.next += count
@@ -59,7 +59,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	case m.level >= level.Queues:
 		q.implied += count
 	}
-	if q.implied == 0 && s.place == 0 { // touch checks the place too; avoids a call for each delivery
+	if q.implied == 0 && s.place == 0 { // checking here saves a call of touch for each delivery
 		m.changes.touch(s)
 	}
 	return q.next - count
@@ -77,7 +77,7 @@ func (m *Machine) admit(b *block, number uint64, p pending) {
 	m.use(&p)
 }
 
-// complete removes the delivery with the given number, if there is one. The caller tidies the queue.
+// complete removes the delivery with the given number, if there is one. The caller compacts the queue.
 func (m *Machine) complete(q *queue, number uint64) {
 	if b, i := q.find(number); b != nil {
 		m.completeAt(b, i)
@@ -126,7 +126,7 @@ func (q *queue) search(number uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
 }
 
-// blockFor returns the block for a new delivery. If it has to create one, single says how that is stored.
+// blockFor returns the block for a new delivery, and creates it if necessary. With single, a new block is stored in the old format.
 func (s *session) blockFor(number uint64, single bool) *block {
 	q := &s.queue
 	i, found := q.search(number)

@@ -11,7 +11,7 @@ import (
 // recordQuota is the kind of a quota's record, see records.go.
 const recordQuota = 50
 
-// Values of a quota that are not amounts.
+// Special values of a quota.
 const (
 	NoQuota   = math.MaxInt64 // only the user's share applies
 	SameQuota = -1            // in SetQuota: it stays as it is
@@ -25,8 +25,8 @@ func AllAmounts(n int64) (all Amounts) {
 	return all
 }
 
-// SetQuota limits what a user may hold in the whole cluster. It is an operator's command. A quota never raises a share, and what the
-// user holds above it stays. The outcome is Full if Limits.Entries other users have quotas.
+// SetQuota limits what a user may hold in the whole cluster. It is an operator's command. A quota never raises a share, and nothing is
+// removed if the user already holds more. The outcome is Full if the number of other users with quotas has reached Limits.Entries.
 type SetQuota struct {
 	User   string // the name of a Holder; empty for anonymous clients
 	Limits Amounts
@@ -46,7 +46,7 @@ func (c *SetQuota) Append(dst []byte) []byte {
 	return appendQuota(append(dst, kindSetQuota), c.User, &c.Limits, SameQuota)
 }
 
-// appendQuota appends a user and pairs of a pool and its limit, except for limits with the value omitted.
+// appendQuota appends a user, and then each pool with its limit. It skips the limits that equal omitted.
 func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte {
 	dst = appendString(dst, user)
 	for p, limit := range limits {
@@ -134,12 +134,12 @@ func (m *Machine) ViewAccount(h Holder) AccountView {
 	return m.viewAccount(cmp.Or(m.accounts[h], &account{Holder: h}))
 }
 
-// ViewAccounts returns at most so many accounts, the fullest first, and how many there are.
+// ViewAccounts returns the fullest accounts, up to the number most, and the number of all accounts.
 func (m *Machine) ViewAccounts(most int) (list []AccountView, all int) {
 	order := func(a, b AccountView) int {
 		return cmp.Or(cmp.Compare(b.Fullest, a.Fullest), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	}
-	cut := false // the list begins with the fullest ones so far, in order
+	cut := false // the list was cut, so it begins with the fullest accounts so far, sorted
 	for _, a := range m.accounts {
 		if v := m.viewAccount(a); !cut || order(v, list[most-1]) < 0 {
 			list = append(list, v)

@@ -44,12 +44,13 @@ type Behind struct {
 // It is immutable.
 type Reading []Behind
 
-// Find returns the position of a filter, or -1.
+// Find returns the index of the subscription with the filter, or -1.
 func (r Reading) Find(filter string) int {
 	return slices.IndexFunc(r, func(b Behind) bool { return b.Filter == filter })
 }
 
-// With returns the Reading with one more subscription. One for the same filter takes the new options and keeps its place.
+// With returns a copy with one more subscription. If the filter is already there, it gets the new options and keeps its position in the
+// history.
 func (r Reading) With(b Behind) Reading {
 	if i := r.Find(b.Filter); i >= 0 {
 		b.From = r[i].From
@@ -62,7 +63,7 @@ func (r Reading) Without(filter string) Reading {
 	return slices.DeleteFunc(slices.Clone(r), func(b Behind) bool { return b.Filter == filter })
 }
 
-// Moved returns the Reading after everything before a place has been delivered.
+// Moved returns a copy in which everything before the given position counts as delivered.
 func (r Reading) Moved(to Start) Reading {
 	r = slices.Clone(r)
 	for i := range r {
@@ -73,12 +74,13 @@ func (r Reading) Moved(to Start) Reading {
 	return r
 }
 
-// Begun reports whether no subscription starts later than with the machine's next transaction.
+// Begun reports whether the stream has reached the start of every subscription, or will with the next transaction.
 func (r Reading) Begun(m *Machine) bool {
 	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
 }
 
-// Match returns how the client gets a message, if it does: once, for all matching subscriptions together [MQTT-3.3.4-2].
+// Match returns the delivery of a message from the history, if a subscription matches it. The client gets one delivery for all matching
+// subscriptions [MQTT-3.3.4-2].
 func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 	for i := range r {
 		b := &r[i]

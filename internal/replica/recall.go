@@ -9,18 +9,18 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The machine has no access to the history. For a lasting session it keeps a bookmark, and the connection's node submits the next
-// messages when the client has taken the last ones. They are queued like new ones, so QoS and takeover work as always.
+// The state machine cannot read the history. For a persistent session it keeps a bookmark, and the connection's node submits the next
+// messages in a Recall when the client has taken the last ones. They are queued like new messages, so QoS and takeover work as usual.
 //
-// The stream moves on while a Recall is ordered, so Recalls alone never catch up. Near the end the machine therefore parks new messages,
-// and sends them when the Recalls have reached the first of them. From then on the subscriptions are ordinary ones, until the
-// session's queue is full.
+// The stream grows while a Recall is ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
+// buffers ("parks") new messages, and sends them when the Recalls have reached the first of them. From then on the subscriptions get new
+// messages directly, until the session's queue is full.
 
-// MaxRecall is the most messages in a Recall.
+// MaxRecall is the maximum number of messages in a Recall.
 const MaxRecall = 4096
 
-// Limits of the parked messages in bytes, for a session and for all. Beyond them, or beyond its user's share, the session's are
-// dropped, and recalled later.
+// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or its user's share, its parked messages are
+// dropped, and it reads them from the history later.
 const (
 	maxParked      = 8 << 20
 	maxParkedTotal = 64 << 20
@@ -42,7 +42,7 @@ func (r *Recall) connection() uint64 { return r.Connection }
 type bookmark struct {
 	mark
 	session *session
-	reading Reading  // these subscriptions are not in Machine.plain
+	reading Reading  // these subscriptions are not in sessions.filters
 	live    []string // filters of those that have caught up
 	version uint64   // index of the last change of the subscriptions
 	parks   uint64   // the index from which messages are parked; 0: they are not
@@ -74,7 +74,7 @@ func (h *holding) behind(from Start) Behind {
 	return Behind{s, h.id, from}
 }
 
-// grantFrom is grant for a subscription that begins in the history. One that exists goes on where it is.
+// grantFrom creates a subscription that begins in the history, and returns its reason code. An existing subscription keeps its position.
 func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
 	if s.subscriptions[want.Filter] == nil {
 		reading, _ := m.Reading(s.client)
@@ -189,7 +189,7 @@ func (m *Machine) startParking(b *bookmark, from uint64) {
 	}
 }
 
-// stopParking drops what a bookmark has parked. It may be nil.
+// stopParking drops the messages that a bookmark has parked. The bookmark may be nil.
 func (m *Machine) stopParking(b *bookmark) {
 	if b == nil || b.parks == 0 {
 		return

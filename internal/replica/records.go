@@ -17,25 +17,25 @@ import (
 //	body          id                     a queued message, shared by all its deliveries
 //	retained      topic                  a retained message
 //	session       client id              the session's fields that are in no other record
-//	subscription  epoch, filter          options; position among the members if it is shared
-//	page          epoch, first           packet identifiers that wait for PUBREL, 256 a record
-//	queued        epoch, number          an unfinished delivery, with the ID of its body, from below level 6 (single.go)
-//	group         $share/group/filter    whose turn it is
+//	subscription  session, filter        options; the index at which it joined, if it is shared
+//	page          session, first          packet identifiers that wait for PUBREL, 256 a record
+//	queued        session, number         an unfinished delivery, with the ID of its body, from below level 6 (single.go)
+//	group         $share/group/filter    the next member in the round robin
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
-//	block         epoch, first number    up to 64 unfinished deliveries, in ranges (block.go)
-//	cursor        epoch, end of numbers  the retained messages that a subscription has yet to get (cursor.go)
+//	block         session, first number   up to 64 unfinished deliveries, in ranges (block.go)
+//	cursor        session, end number     the retained messages that a subscription has yet to get (cursor.go)
 //	bridge        name                   its configuration, owner, place, losses and offsets
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //	piece         member, number         a part of the Publish that the member is sending (piece.go)
 //	work queue    name                   its filter and settings (work_records.go)
-//	worker        epoch, name            a session's membership in one
-//	job           name, serial           a message in one, with the ID of its body, its failures and who has it
+//	worker        session, name          a session's membership in a work queue
+//	job           name, serial           a message in a work queue, with the ID of its body, its failures and who has it
 //	quota         user                   the limits that an operator has set for the user (quota.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with their holder (account.go).
 //
-// Numbers in keys have eight bytes in big-endian order.
+// Numbers in keys have eight bytes in big-endian order. A key names a session by its createdAt.
 const (
 	recordMeta = iota + 1
 	recordMember
@@ -59,7 +59,7 @@ const (
 	sessionConnected = 1 << iota
 	sessionLasting
 	sessionWill
-	sessionNoticed // its end is, see timer
+	sessionNoticed // timer.urgent of its end
 	sessionOvertook
 	sessionUser
 	sessionAnonymous

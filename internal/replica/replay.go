@@ -8,10 +8,10 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch
-// of them and leaves a cursor (cursor.go). The connection's node asks for the next batch when it has sent the last one.
+// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch of them and leaves a
+// cursor. The connection's node asks for the next batch when it has sent the last one.
 
-// Limits of a batch beside Limits.Replay: the size of its messages, and the topics examined.
+// Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of topics examined.
 const (
 	replayBytes = 1 << 20
 	replaySteps = 8192
@@ -36,7 +36,7 @@ func (d *decoder) replay() *Replay {
 	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
 }
 
-// batch is what a transaction may still spend on retained messages.
+// batch is the remaining budget of a transaction for sending retained messages.
 type batch struct{ messages, bytes, steps int }
 
 func (m *Machine) newBatch() batch {
@@ -90,7 +90,8 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	return Applied
 }
 
-// mayPause checks the user's share for a cursor that is new or has grown. If it does not fit, the replay ends like a refused one.
+// mayPause checks the user's share for a cursor that is new or has grown. If the cursor does not fit, the connection gets an Overflow, and
+// the replay ends.
 func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	e := m.exceedsSubscriptions(s.account, growth)
 	if e.found() {
@@ -124,7 +125,8 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	return more && !refused && c.next < c.end
 }
 
-// sendRetained is like send, but takes the number from the cursor. It returns false if the delivery is refused.
+// sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next number. It returns false if the delivery is
+// refused.
 func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	s := c.holding.session
 	switch {
@@ -149,8 +151,8 @@ type version struct {
 	index uint64
 }
 
-// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below level.Queues
-// the message's record names it, and so has to be hashed again.
+// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below level.Queues the retained message's
+// record contains the body's ID, so that record changes too.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
 	if e.body == nil && m.level < level.Queues {
 		e.body = m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))

@@ -7,15 +7,16 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ResendPrefix and a bridge's name are the topic on which a message that was set aside returns to the stream. Only that bridge reads it.
+// ResendPrefix, followed by a bridge's name, is the topic on which a refused message is put into the stream again. Only that bridge reads
+// it.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
 
-// Resend removes a message that a bridge has set aside and publishes another in its place, or does neither. It is an operator's
-// command. The outcome is Repeated if the first is gone, and Full or Refused as for a Publish.
+// Resend atomically removes a refused message of a bridge and publishes Message instead. It is an operator's command. The outcome is
+// Repeated if the refused message is gone, and Full or Refused as for a Publish.
 type Resend struct {
 	Name, ID string
-	// A message that leaves has the bridge's topic below ResendPrefix, and the outcome is Unknown unless the bridge sends.
-	// The topic of one that comes in does not begin with $.
+	// An outgoing message has the topic ResendPrefix + Name, and the outcome is Unknown if the bridge does not send. The topic of an incoming
+	// message must not begin with $.
 	Message Message
 }
 
@@ -52,7 +53,7 @@ func (c *Resend) apply(m *Machine, res *Result) Outcome {
 		}
 	case b == nil || !b.Sends:
 		return Unknown
-	default: // for the history alone: no session or queue gets it
+	default: // only the history gets the message, and the bridge reads it from there
 		m.published(Deliver, from, &c.Message, res)
 		m.messages++
 	}

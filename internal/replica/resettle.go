@@ -1,8 +1,7 @@
 package replica
 
-// Resettle adapts the state for use in another cluster with the given number of members. All connections end as if
-// their nodes had restarted, and all references to former members are removed. The result depends only on the state.
-// Flush must be called next.
+// Resettle adapts the state for use in another cluster with the given number of members. All connections end as if their nodes had
+// restarted, and all references to former members are removed. The result depends only on the state. Flush must be called next.
 func (m *Machine) Resettle(members int) {
 	var res Result
 	m.messages = 0 // not part of the state

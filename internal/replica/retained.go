@@ -47,7 +47,7 @@ func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() 
 // Moved implements queues.Item.
 func (e *retainedEntry) Moved(index int) { e.place = index }
 
-// growth returns what a message adds to the store in place of old, which may be nil.
+// growth returns how much the store grows if the message replaces old, which may be nil.
 func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 	if old == nil {
 		return 1, r.size()
@@ -55,14 +55,14 @@ func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 	return 0, r.size() - old.size()
 }
 
-// hasRoom reports whether the limits allow a message in place of old, which may be nil.
+// hasRoom reports whether the limits allow a message to replace old, which may be nil.
 func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	count, bytes := r.growth(old)
 	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
 }
 
-// exceedsRetained checks the account's shares for a message in place of old, which may be nil. A message of an unknown holder may be
-// its own.
+// exceedsRetained checks the account's shares for a message that replaces old, which may be nil. If the holder of old is unknown, old
+// counts as the account's own.
 func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) excess {
 	count, bytes := r.growth(old)
 	ownCount, ownBytes := count, bytes
@@ -81,7 +81,7 @@ func (s *retained) charge(a *account, r *Retained, sign int) {
 	s.accounts.tidy(a)
 }
 
-// put stores a message for an account, in place of the topic's present entry, which may be nil.
+// put stores a message and charges it to an account. It replaces old, the topic's present entry, which may be nil.
 func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntry {
 	s.charge(a, &r, 1)
 	e := old
@@ -132,8 +132,8 @@ func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 	m.retained.topics.Match(filter, after, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
 }
 
-// SomeRetained is like Retained, but examines at most *steps messages and subtracts their number from *steps. It
-// returns the last topic, from which the caller can continue, and whether there may be more.
+// SomeRetained calls f for retained messages as Retained does, but examines at most *steps messages and subtracts their number from *steps.
+// It returns the last topic, from which the caller can continue, and whether there may be more.
 func (m *Machine) SomeRetained(filter, after string, steps *int, f func(Retained) bool) (last string, more bool) {
 	return m.retained.topics.MatchSome(filter, after, steps, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Rise raises the machine to a higher level (package level), which applies from the next transaction on. A Rise without
-// sufficient words is Invalid, as it is on programs of the first release, which do not support the command.
+// Rise raises the state machine to a higher level (package level), which applies from the next transaction on. A Rise without enough level
+// promises is Invalid. So is every Rise on the first release, which does not know the command.
 type Rise struct {
 	Level uint64
 	Words []event.Word // by ascending creator
@@ -38,7 +38,7 @@ func (d *decoder) rise() *Rise {
 	return r
 }
 
-// Trust sets the function that verifies the signature of a member's word. Without it, the machine's level never rises.
+// Trust sets the function that verifies the signature of a level promise. Without it, the level never rises.
 func (m *Machine) Trust(signed func(*event.Word) bool) { m.signed = signed }
 
 // Level returns the machine's level. If it is above level.Highest, this program does not support it and must not apply

@@ -13,7 +13,7 @@ type session struct {
 	mark
 	client    string
 	user      string // of conn
-	anonymous bool   // conn was made at level.Shares, without a user
+	anonymous bool   // conn has no user, and was made at level.Shares or above
 	account   *account
 	epoch     uint64 // index of the CONNECT that created it; unique among sessions
 	conn      Conn   // the current connection, or the last one if disconnected
@@ -66,7 +66,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		if old.connected && old.user == c.User { // late messages are published under the session's user
 			overtaken = old.conn
 		}
-		if old.conn.Node == res.Node { // a client that comes to another node may have lost its node
+		if old.conn.Node == res.Node { // on another node it may reconnect because its node failed, which is no failure of its jobs
 			m.blame(old, old.queue.next)
 		}
 		m.succeed(old, present, res)
@@ -99,19 +99,19 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	return Applied
 }
 
-// roomForConnection reports whether the limits allow a node a new connection in place of that of old, which may be nil.
+// roomForConnection reports whether the limits allow the node a new connection that replaces the session old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
 	replaces := m.level >= level.Shares && old != nil && old.connected && old.conn.Node == node
 	return len(m.nodes[node].connections)-one(replaces) < m.limits.Connections
 }
 
-// roomForSession reports whether the limits allow a new lasting session in place of old, which may be nil.
+// roomForSession reports whether the limits allow a new persistent session that replaces old, which may be nil.
 func (m *Machine) roomForSession(old *session) bool {
 	return m.counts.Sessions-one(old != nil && old.lasting) < m.limits.Sessions
 }
 
-// roomForWill reports whether the limits allow the CONNECT's will and client ID in place of those of old, which may be
-// nil. A CONNECT that needs no space is never refused.
+// roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of old, which may be nil. A CONNECT that
+// needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
 	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	if old != nil {
@@ -205,13 +205,13 @@ func (m *Machine) endAll(n *node, res *Result) {
 	}
 }
 
-// leave removes the session's connection and adds an effect of the given kind.
+// endConnection removes the session's connection, marks it offline in its groups, and adds an effect of the given kind.
 func (m *Machine) leave(s *session, kind Kind, res *Result) {
 	m.disconnect(s, kind, res)
 	m.eachMembership(s, (*group).leave)
 }
 
-// disconnect is like leave, but does not update the groups.
+// detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the groups.
 func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below level.Queues each delivery has a record of its own. To replace millions of them at the rise would stop all
-// nodes for many seconds, so the transactions after it convert a few blocks each.
+// Below level.Queues each delivery has a record of its own. Converting millions of them to blocks at once would stop all nodes for many
+// seconds, so each transaction after the upgrade converts only a few blocks.
 const (
 	convertEvery = 2_000_000 // ns of the machine's time for each block
 	convertMost  = 4         // blocks in one transaction
@@ -52,7 +52,7 @@ func (s *single) appendValue(dst []byte) []byte {
 	return p.appendIDs(appendString(dst, p.group()))
 }
 
-// findUnconverted lists the blocks that convert has to handle, after a rise or Load.
+// findUnconverted lists the blocks that are still in the old format. It is called after the level has risen, and after Load.
 func (m *Machine) findUnconverted() {
 	if m.unconverted = nil; m.level < level.Queues {
 		return

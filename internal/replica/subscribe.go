@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// subscription has the options of a subscription.
+// subscriptionOptions are the options of a subscription.
 type subscription struct {
 	id                uint32 // subscription identifier; 0 is none
 	qos               byte
@@ -17,7 +17,7 @@ type subscription struct {
 	order             bool
 }
 
-// holding is a session's subscription.
+// storedSubscription is a session's subscription in the state.
 type holding struct {
 	mark
 	subscription
@@ -55,7 +55,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		mayReplay := waiting < m.limits.Queue && m.subscriptionBytes <= m.limits.SubscriptionBytes // only cursors exceed that
+		mayReplay := waiting < m.limits.Queue && m.subscriptionBytes <= m.limits.SubscriptionBytes // cursors can push the total above the limit
 		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
 	}
 	if last := s.lastCursor(); last != nil && last.index == m.index {

@@ -15,7 +15,7 @@ type tree struct {
 	mark
 	leaf.Tree
 
-	// Not part of the state:
+	// The following fields are not replicated.
 	event event.ID // see Enter
 	entry leaf.Entry
 }
@@ -49,7 +49,7 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (leaf.Salt{}) { // its node had not seen the rise yet; clients know only the start of an event's ID
+	if res.salt == (leaf.Salt{}) { // the submitter was still at a lower level; clients never see this part of the event's ID
 		res.salt = derive(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
@@ -59,7 +59,7 @@ func (t *tree) add(res *Result) {
 	}
 }
 
-// Entry sets e to what is kept of the result. It reuses the memory of e.Items, which share the messages' bytes.
+// Entry converts the result to its entry of the stream. It reuses the memory of e.Items, and the items refer to the messages' bytes.
 func (r *Result) Entry(e *leaf.Entry) {
 	clear(e.Items)
 	e.Time, e.Gaps, e.Event, e.Items = r.Time+r.Gaps, r.Gaps, r.Event, e.Items[:0]
@@ -110,7 +110,7 @@ func (d *decoder) salt() (s leaf.Salt) {
 	return s
 }
 
-// derive returns the nth of many salts that reveal neither the secret nor each other.
+// derive returns salt number n of a secret. No derived salt reveals the secret or another salt.
 func derive(secret leaf.Salt, n uint64) leaf.Salt {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
 	return leaf.Salt(sum[:])

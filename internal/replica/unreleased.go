@@ -14,8 +14,8 @@ type page struct {
 	ids     [4]uint64 // a bit each
 }
 
-// The pages of a session count in PoolWillBytes, except for as many as 1,024 consecutive identifiers need. They do not count towards
-// Limits.SessionBytes, which levels below level.Shares fill without them.
+// A session's pages count towards PoolWillBytes, except for the first freePages, which hold 1,024 consecutive identifiers. They do not
+// count towards Limits.SessionBytes, because a state from below level.Shares may have reached that limit without them.
 const (
 	freePages    = 5
 	pageOverhead = 192
@@ -90,7 +90,7 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	return Applied
 }
 
-// forgetPage removes an empty page. A map keeps its memory, so it is made anew when few pages are left.
+// forgetPage removes an empty page. A map never shrinks, so it is copied when few pages are left.
 func (s *session) forgetPage(p *page) {
 	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
 		s.unreleased = maps.Collect(maps.All(s.unreleased))

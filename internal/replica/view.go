@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// What operators see of the state. Nothing here changes it. Unless they say otherwise, the sequences have no order, and transactions
-// may be applied between two of their elements, as a map may change while it is ranged over.
+// This file has the views of the state for operators. Nothing here changes the state. Unless a function says otherwise, its sequence has no
+// order, and transactions may be applied while it is iterated, as with a Go map.
 
 // SessionView describes a session, local or lasting.
 type SessionView struct {

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs
-// (work_job.go), and its members are workers (work_member.go). A job stays in its queue until a worker has acknowledged it.
+// What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs, and its
+// members are workers. A job stays in its queue until a worker has acknowledged it.
 
 // QueueSettings are the settings of a work queue. In commands, a zero field means the present value, or else the default.
 type QueueSettings struct {
@@ -55,7 +55,7 @@ type work struct {
 	bytes int64 // of all jobs, as they count towards Limits.QueuedBytes
 
 	matched []*workQueue // empty between messages
-	due     []*lane      // where assignJobs may have something to do; empty between transactions
+	due     []*lane      // the lanes that assignJobs has to examine; empty between transactions
 }
 
 type workQueue struct {
@@ -66,19 +66,19 @@ type workQueue struct {
 	policy     QueuePolicy
 	filter     string
 	live, dead lane
-	serial     uint64 // the last number given to a job or a turn
+	serial     uint64 // the last value given to job.serial or worker.servedAt
 	idleSince  int64  // 0 while it has members
 	dropped    uint64 // messages for which a lane had no room
 	refusing   bool   // see reviewRoom
 }
 
-// lane has either the jobs of a queue or its dead letters, with the members that take them.
+// lane holds either the jobs of a work queue or its dead letters, and the workers that take them.
 type lane struct {
 	queue    *workQueue
 	name     string
 	waiting  container.Heap[*job]
 	assigned map[*job]struct{}
-	jobs     int // of both
+	jobs     int // number of waiting and assigned ones
 	bytes    int // their size
 	workers  map[*session]*worker
 	ready    container.Heap[*worker] // those that can take a job
@@ -136,7 +136,7 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *accou
 	return q
 }
 
-// watchIdle starts the expiry of a queue at the given time, or stops it if the queue has members.
+// watchIdle starts a queue's expiry timer at the given time, or stops it if the queue has members.
 func (m *Machine) watchIdle(q *workQueue, since int64) {
 	pull(&m.work.idle, q.heapIndex)
 	m.changes.touch(q)

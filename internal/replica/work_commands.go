@@ -33,7 +33,8 @@ func (*SetQueue) connection() uint64    { return 0 }
 func (*RemoveQueue) connection() uint64 { return 0 }
 
 func (c *SetQueue) apply(m *Machine) Outcome {
-	// Users fill the operator's queues. With one account for all of them, whoever fills one would take the room of the others.
+	// Each of the operator's queues has its own account. With one account for all, a user who fills one queue would take the room of the
+	// others.
 	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
 	defer m.accounts.unpin(operator)
 	switch {
@@ -46,13 +47,13 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
-	// The creator of a queue that refuses could stop all publishers by using up its own share.
+	// A queue that refuses is charged to the operator. Otherwise its creator could stop all publishers by using up its own share.
 	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= level.Shares) {
 		m.chargeQueue(q, -1)
 		q.account = operator
 		m.chargeQueue(q, 1)
 	}
-	pull(&m.work.idle, q.heapIndex) // before its order changes
+	pull(&m.work.idle, q.heapIndex) // before Expiry changes its order in the heap
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
 	m.setPolicy(q, c.AtLimit)
 	m.watchIdle(q, m.time)

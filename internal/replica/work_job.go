@@ -25,7 +25,7 @@ type job struct {
 // jobOverhead is the memory that a job takes beyond deliveryOverhead, in bytes.
 const jobOverhead = 160
 
-// Before implements queues.Item. A job that comes back goes before younger ones.
+// Before implements queues.Item. A job that is requeued goes before newer ones.
 func (j *job) Before(other *job) bool { return j.serial < other.serial }
 
 type jobExpiry struct {
@@ -37,7 +37,7 @@ type jobExpiry struct {
 // Before implements queues.Item. The order of equal times does not matter.
 func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
 
-// deliverToQueues adds the message of a Deliver to the work queues with a matching one of the filters.
+// deliverToQueues adds the message of a Deliver effect to each work queue in filters that matches its topic.
 func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, struct{}]) {
 	w := &m.work
 	filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
@@ -93,7 +93,7 @@ func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
 	m.lose(why, owner, 1)
 }
 
-// newJob returns a job, which the caller passes to shelve or entrust.
+// newJob returns a job, which the caller passes to queueJob or giveJob.
 func (m *Machine) newJob(l *lane, serial uint64, b *body) *job {
 	j := &job{lane: l, serial: serial, body: b}
 	if b.message.HasExpiry {
@@ -132,7 +132,7 @@ func (m *Machine) accountJob(j *job, sign int) {
 	}
 }
 
-// shelve makes a job wait.
+// queueJob adds a job to the waiting jobs of its lane.
 func (m *Machine) shelve(j *job) {
 	j.lane.waiting.Push(j)
 	if j.expiry != nil {
@@ -152,7 +152,7 @@ func (m *Machine) entrust(j *job, s *session, number uint64) {
 	m.review(j.lane.workers[s])
 }
 
-// detach undoes shelve or entrust.
+// detachJob removes a job from the waiting jobs, or from the session that it is assigned to.
 func (m *Machine) detach(j *job) {
 	s, l := j.holder, j.lane
 	if s == nil {
@@ -182,7 +182,8 @@ func (m *Machine) purge(l *lane, why loss.Reason) {
 	}
 }
 
-// takeBack makes an assigned job wait again. After its last failure it becomes a dead letter, which cannot fail.
+// requeue makes an assigned job wait again. A job that has used up its attempts becomes a dead letter. Failures of dead letters are not
+// counted.
 func (m *Machine) takeBack(j *job, failed bool) {
 	if j.expiry != nil && j.expiry.at <= m.time {
 		m.expireJob(j)
@@ -216,8 +217,8 @@ func (m *Machine) settleJobs(s *session, a *Ack) {
 	}
 }
 
-// blame counts the end of a connection as a failure of its oldest job from each queue, if that has a number below unsent. The
-// others were probably only prefetched, and must not become dead letters along with one that crashes every client.
+// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job's number is below unsent. The
+// other jobs were probably only prefetched, and must not become dead letters along with one that crashes every client.
 func (m *Machine) blame(s *session, unsent uint64) {
 	if s.duties == nil {
 		return
@@ -238,7 +239,7 @@ func (w *work) wake(l *lane) {
 	}
 }
 
-// assignJobs ends a transaction: it gives waiting jobs to the workers that can take them, in turn.
+// assignJobs runs at the end of a transaction. It gives waiting jobs to the workers that can take them, in round-robin order.
 func (m *Machine) assignJobs(res *Result) {
 	slices.SortFunc(m.work.due, func(a, b *lane) int { return strings.Compare(a.name, b.name) })
 	for _, l := range m.work.due {

@@ -27,14 +27,15 @@ func (w *worker) view() Subscription {
 	return Subscription{Filter: filter, QoS: w.qos, RetainAsPublished: w.retainAsPublished, Order: w.order}
 }
 
-// duties is what a session has to do with work queues. Its jobs outlast an UNSUBSCRIBE, but not its connection.
+// sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its jobs after an UNSUBSCRIBE, but not after
+// its connection ends.
 type duties struct {
 	workers map[*lane]*worker
 	jobs    map[uint64]*job // by delivery number
 	load    map[*lane]int   // how many of them each lane has
 }
 
-// employ returns the session's duties, and creates them if necessary.
+// ensureWork returns the session's sessionWork, and creates it if necessary.
 func (s *session) employ() *duties {
 	if s.duties == nil {
 		s.duties = &duties{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}}
@@ -68,7 +69,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	case l == nil:
 		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
 	}
-	if s.subscriptions[want.Filter] != nil { // an ordinary one from below level.Queues is replaced [MQTT-3.8.4-3]
+	if s.subscriptions[want.Filter] != nil { // it replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3]
 		m.drop(s, want.Filter)
 	}
 	if w == nil {
@@ -111,7 +112,7 @@ func (m *Machine) removeWorker(w *worker) {
 	m.changes.drop(w)
 }
 
-// takeTurn puts a worker behind all others. A review must follow.
+// moveToBack puts a worker last in the round robin. The caller must then call updateReady.
 func (m *Machine) takeTurn(w *worker) {
 	q := w.lane.queue
 	pull(&w.lane.ready, w.heapIndex)
@@ -121,7 +122,7 @@ func (m *Machine) takeTurn(w *worker) {
 	m.changes.touch(w)
 }
 
-// review updates whether a worker, which may be nil, can take a job.
+// updateReady adds a worker to its lane's ready workers or removes it, depending on whether it can take a job. The worker may be nil.
 func (m *Machine) review(w *worker) {
 	if w == nil {
 		return
@@ -136,7 +137,8 @@ func (m *Machine) review(w *worker) {
 	}
 }
 
-// reviewDuties follows the start or the end of a session's connection. The order of its steps does not matter.
+// updateWorkers requeues a session's jobs and updates its workers after its connection has begun or ended. The result does not depend on
+// the order of the maps.
 func (m *Machine) reviewDuties(s *session) {
 	if s.duties == nil {
 		return

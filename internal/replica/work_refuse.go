@@ -5,9 +5,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A work queue that refuses drops nothing for its own limits. A Publish that it has no room for is Refused, and has no effect at all.
-// What cannot be refused is taken beyond the limits: wills, imports, and dead letters. Full dead letters make it refuse too, which
-// bounds them.
+// A work queue with the policy RefuseNew never drops a message because of its own limits. A Publish that it has no room for is Refused, and
+// has no effect at all. Wills, imports and dead letters cannot be refused, so they may exceed the limits. The queue also refuses while its
+// dead letters are at the limit, which bounds their number.
 //
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
 
@@ -20,7 +20,7 @@ const (
 	RefuseNew
 )
 
-// QueuePolicies has the policies by the names that operators know.
+// QueuePolicies maps the names that operators use to the policies.
 var QueuePolicies = map[string]QueuePolicy{DropNew.String(): DropNew, RefuseNew.String(): RefuseNew}
 
 // String returns "drop" or "refuse".
@@ -64,14 +64,15 @@ func (d *decoder) policy() QueuePolicy {
 // full reports whether the lane has no room for another job of its average size.
 func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
 
-// reviewRoom updates whether a queue is known to refuse now.
+// updateRefusing records whether a queue is full and refuses publishers.
 func (m *Machine) reviewRoom(q *workQueue) {
 	m.counts.WorkRefusing -= one(q.refusing)
 	q.refusing = q.policy == RefuseNew && (q.live.full() || q.dead.full())
 	m.counts.WorkRefusing += one(q.refusing)
 }
 
-// refuses reports whether a queue that refuses has no room for the message, or the cluster has none for all its jobs.
+// refuses reports whether the message must be refused: a matching queue with the policy RefuseNew is full, or the cluster has no room for a
+// job in each such queue.
 func (m *Machine) refuses(msg *Message) bool {
 	var matched []*workQueue
 	full := false
@@ -96,7 +97,8 @@ func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int
 	return first
 }
 
-// RefusesImports reports whether a queue that refuses would get one of the Imports, and is full or has no share left for them all.
+// RefusesImports reports whether one of the Imports matches a queue with the policy RefuseNew that is full, or whose share cannot hold them
+// all.
 func (m *Machine) RefusesImports(imports []Command) (full bool) {
 	var matched []*workQueue
 	size := 0

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// fresh is how long a member's report is valid, in ns of the receiver's clock, and how long a newly connected
-	// member may take to send one.
+	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock, and how long a newly connected member may take to
+	// send one.
 	fresh = int64(3 * time.Second)
-	// calm is how long all reports must agree before a member seals, so that reports in transit have arrived.
+	// agreementDelay is how long all reports must agree before a member seals, so that reports in transit have arrived.
 	calm = int64(500 * time.Millisecond)
 )
 
-// Assembly tracks what each member reports about itself in the current epoch. Times are in ns of the local monotonic clock.
+// Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the local monotonic clock.
 type Assembly struct {
 	self   int
 	bound  int // the epoch continues if at most this many members have lost events
@@ -40,14 +40,14 @@ type other struct {
 // Self is the state that a member reports about itself.
 type Self struct {
 	Forgotten, Unsettled bool              // see event.Stand
-	Founding             bool              // it has no data, and knows of no member that has
-	Resettled            bool              // it has another cluster's state, which it must not build on before the others have it too
+	Founding             bool              // it has no data, and knows of no member that has any
+	Resettled            bool              // it was restored from another cluster, and must wait until the others have the same state
 	Round                uint64            // the latest round that it decided
 	State                [sha256.Size]byte // zero while it is still catching up
 }
 
-// New returns the assembly of member self in the epoch with the given domain. Ending tells whether the member has
-// already sealed a state in this epoch. Random is a value that it drew when it started.
+// New returns the Recovery of the member in slot self, in the epoch with the given domain. Ending tells whether the member has already
+// sealed a state in this epoch. Random is a value that it drew when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Assembly {
 	a := &Assembly{
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]other, members), ending: ending,
@@ -59,7 +59,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 	return a
 }
 
-// Came records that a member has connected. If the operator had given it up, that is revoked.
+// Connected records that a member has connected. If the operator had given the member up, that is revoked.
 func (a *Assembly) Came(member int, now int64) {
 	a.others[member].since = max(now, 1)
 	if a.GivenUp(member) {
@@ -74,7 +74,7 @@ func (a *Assembly) Left(member int) {
 	*o = other{stand: o.stand, used: o.used}
 }
 
-// Outdate records that a member's latest report does not hold any more, and reports whether it did until now.
+// Outdate marks a member's latest report as out of date, and reports whether it was valid until now.
 func (a *Assembly) Outdate(member int) bool {
 	held := a.others[member].at > 0
 	a.others[member].at = 0
@@ -96,7 +96,7 @@ func (a *Assembly) Hear(s *event.Stand, now int64) {
 // GiveUp records the members that the local operator has given up, in ascending order. An empty list revokes that.
 func (a *Assembly) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
-// Anew is like GiveUp, but for the case that no remaining member has any data: it also lets the cluster start again empty.
+// Anew gives up the listed members, and allows the cluster to start again empty. It is for the case that no remaining member has any data.
 func (a *Assembly) Anew(without []int) {
 	a.GiveUp(without)
 	a.own.Anew = true
@@ -138,7 +138,7 @@ func (a *Assembly) seal() {
 // Settled reports whether this member has sealed a state, or is about to unless a report changes.
 func (a *Assembly) Settled() bool { return a.alike > 0 }
 
-// standing returns the reports of all members that were not given up, by ascending number. Own is this member's report.
+// reports returns the reports of all members that were not given up, by ascending slot. Own is this member's report.
 func (a *Assembly) standing(own *event.Stand) (stands []event.Stand) {
 	for member := range a.others {
 		switch {
@@ -225,8 +225,8 @@ func (a *Assembly) Unasked(now int64) (members []int) {
 	return members
 }
 
-// heed adopts the decision of other members' operators that the cluster may start again empty. One operator is enough,
-// as when a new cluster is founded. Members that have connected since are not given up.
+// adoptRestart adopts another member's operator's decision that the cluster may start again empty. One operator is enough, as when a new
+// cluster is founded. Members that have connected since then are not given up.
 func (a *Assembly) heed(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
@@ -278,8 +278,8 @@ func (a *Assembly) anyOld() bool {
 	return slices.ContainsFunc(a.others, func(o other) bool { return o.old })
 }
 
-// Concerned reports whether this member has to send reports: some member may have lost events or waits for a new epoch, or a
-// connected one has not reported yet and may be in another epoch.
+// Concerned reports whether this member has to send reports. That is so if some member may have lost events or waits for a new epoch, or if
+// a connected member has not reported yet and may be in another epoch.
 func (a *Assembly) Concerned(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	silent := slices.ContainsFunc(a.others, func(o other) bool { return o.since > 0 && o.at == 0 && !o.old })

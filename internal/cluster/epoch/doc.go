@@ -6,7 +6,7 @@
 // new signature domain. The seals form the [Link] from one epoch to the next. [Notes] are what each member stores about this.
 // An epoch also ends when the members change (package membership), with a link of another kind in the same chain.
 //
-// An [Assembly] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
+// A [Recovery] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
 //
 // The package is pure: times are passed as arguments. Its callers are internal/node/recovery and internal/node.
 // docs/decisions/0008-epochs.md explains the design and why it is safe.

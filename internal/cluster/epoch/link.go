@@ -14,7 +14,7 @@ import (
 // Link proves the transition from one epoch to the next. It holds the members' seals, by ascending creator, on the state with
 // which the next epoch starts. At least a supermajority signed it, and they all gave up the members that did not.
 //
-// Where the epoch ended because the members changed, it holds that change instead.
+// If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
 	Seals  []event.Stand
 	Change *membership.Change

@@ -16,8 +16,8 @@ type Notes struct {
 	Links     []Link // from epoch 0 to the current one
 	Forgotten bool   // it lost events that it signed in this epoch, and has created none since
 	Sealed    bool   // it has sealed a state, and must not create events in this epoch any more
-	Anew      bool   // it has sealed that the current epoch starts empty
-	Behind    bool   // it has missed a change of members: data of an earlier epoch do not lead to the current one
+	Anew      bool   // it has sealed an empty state as the start of the current epoch
+	Behind    bool   // it has missed a change of members, so it cannot catch up from its old data
 }
 
 // Number returns the number of the current epoch.
@@ -52,9 +52,9 @@ func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 // List returns the members of the current epoch.
 func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(keys)[len(n.Links)] }
 
-// Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to
-// which they lead. The keys are those of the founding members. A member that has lost events may have made some after a
-// change of members, too, so that does not clear Forgotten.
+// Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to which they
+// lead. The keys are those of the founding members. A change of members does not clear Forgotten, because the lost events may be from after
+// the change.
 func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
 	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
 	for _, l := range links {

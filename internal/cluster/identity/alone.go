@@ -10,17 +10,17 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// aloneAddr is in the address book of a node that runs alone. It is never used.
+// aloneAddr is the address in the address book of a node that runs alone. Nothing listens on it or dials it.
 const aloneAddr = "127.0.0.1:19793"
 
-// aloneKey is the name of its key file.
+// aloneKey is the name of the key file of a node that runs alone.
 const aloneKey = "key_0.pem"
 
 // aloneFile returns the path of a file that a node without an address book has created for itself.
 func aloneFile(dataDir, name string) string { return filepath.Join(dataDir, "alone", name) }
 
-// loadAlone loads the cluster of a node that runs alone from its data directory, or creates it. The log is signed for
-// that cluster.
+// loadAlone loads the address book and key of a node that runs alone from its data directory, or creates them. The node's events are signed
+// for that cluster of one.
 func (id *Identity) loadAlone(cfg *Config) (err error) {
 	dir := cfg.nodeDataDir(0)
 	if err := mayBeAlone(cfg, dir); err != nil {
@@ -42,8 +42,8 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 	return err
 }
 
-// makeAlone creates the book and the key, unless they exist. Both appear at once: if two processes start at the same
-// time, one continues, and its events must be signed with the key that stays.
+// makeAlone creates the address book and the key, unless they exist. It creates both atomically: if two processes start at the same time,
+// only one continues, and it must sign with the key that stays on the disk.
 func makeAlone(dataDir string) (err error) {
 	path := aloneFile(dataDir, config.AddressBookFile)
 	if exists(path) {
@@ -60,7 +60,7 @@ func makeAlone(dataDir string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(made)) }() // if it was not used
+	defer func() { err = errors.Join(err, os.RemoveAll(made)) }() // it is still there if the rename failed
 	if err := addressbook.Write(made, book, keys, false); err != nil {
 		return err
 	}
@@ -70,7 +70,8 @@ func makeAlone(dataDir string) (err error) {
 	return addressbook.Write(filepath.Dir(path), book, keys, true) // the first release was killed before it wrote the book
 }
 
-// mayBeAlone refuses to start a node without an address book that belongs to a cluster, unless it ran alone before.
+// mayBeAlone returns an error if a node has no address book, but its data or key belong to a cluster. A node that ran alone before may
+// always start.
 func mayBeAlone(cfg *Config, dir string) error {
 	path := cfg.file(config.AddressBookFile)
 	remedy := "restore " + path + "; to run this node alone, "

@@ -5,13 +5,13 @@ import (
 	"strconv"
 )
 
-// Config says where to look. The fields are named and explained as in foxmq.Options.
+// Config says where a node's files are. The fields are named and explained as in foxmq.Options.
 type Config struct {
 	Dir           string
 	DataDir       string
 	SecretKeyFile string
 	SecretKey     string
-	LookOnly      bool // make nothing: a node that is to run alone for the first time has no book and no key then
+	LookOnly      bool // create no files; a new node that runs alone then has no address book and no key
 }
 
 func (c *Config) file(name string) string { return filepath.Join(c.Dir, name) }

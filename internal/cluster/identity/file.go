@@ -20,8 +20,8 @@ type note struct {
 	node     int
 }
 
-// noteFile is the form of the file. The book is in its canonical encoding, so that a search and replace of addresses on
-// the machine does not change it; comments show it to people.
+// noteFile is the format of the identity file. The address book is stored in base64, so that a search and replace of addresses on the host
+// does not change it. Comments in the file show it in readable form.
 type noteFile struct {
 	Node     int    `toml:"node"`
 	Founding string `toml:"founding-book"`
@@ -57,8 +57,8 @@ func decodeNote(path string, data []byte) (*note, error) {
 	return &note{founding, f.Node}, nil
 }
 
-// readNote returns the content of a data directory's identity file, or nil without a valid one. The events say the
-// same.
+// readNote returns the content of a data directory's identity file, or nil if it is missing or invalid. The caller can then identify the
+// cluster by the directory's events.
 func readNote(dir string) *note {
 	path := filepath.Join(dir, store.IdentityFile)
 	data, err := os.ReadFile(path)

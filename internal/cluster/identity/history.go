@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// history is a file beside a node's key, which says that the key has signed events. It lets a node without data tell
-// whether it is new or has lost them. A node that runs alone has none, since its key is part of its data.
+// usageFile is a file next to a node's key. It records that the key has signed events, so that a node without data can tell whether it is
+// new or has lost them. A node that runs alone has none, since its key is part of its data.
 type history struct {
 	Node    int    `toml:"node"`
 	Cluster string `toml:"cluster"`  // hash of the founding book
@@ -28,7 +28,7 @@ func (h *history) encode() []byte {
 	return b.Bytes()
 }
 
-// HistoryFile returns the path of the history file.
+// HistoryFile returns the path of the file that records that the node's key has signed events.
 func (id *Identity) HistoryFile() string {
 	return filepath.Join(id.KeyDir, "history_"+addressbook.Fingerprint(&id.Key.PublicKey)+".toml")
 }
@@ -47,7 +47,8 @@ func (id *Identity) Remember() error {
 	return files.Write(files.File{Path: path, Data: h.encode(), Mode: 0o600})
 }
 
-// Past returns where this node's data were, or "" if it never had any. An unreadable history file means that it had.
+// Past returns the data directory that this node has used before, or "" if it never had data. An unreadable history file counts as proof
+// that it had.
 func (id *Identity) Past() string {
 	path := id.HistoryFile()
 	if id.Book() == nil || !exists(path) {

@@ -1,13 +1,13 @@
 // Package identity determines which node of which cluster this is.
 //
-// A cluster is identified by the hash of its founding book, and its members by their keys and their places in that
-// book. Both are stored in the data directory, so that a later address book can only change addresses. Members change
-// by the links in the directory (package membership), and the address book follows them. The events in
-// the directory are signed for their cluster: if a file contradicts them, the events count.
+// A cluster is identified by the hash of its founding book, the address book with which it was first started. Its founding members are
+// identified by their keys and their order in that book. The book is stored in the data directory, so that a later address book can only
+// change addresses. Changes of members are stored in the directory too (package membership), and the address book is rewritten to match
+// them. The events in the directory are signed for their cluster, so they decide if a file contradicts them.
 //
 // # Concurrency
 //
-// Learn must not run beside any other use of an Identity. Everything else may be called from any goroutine.
+// Learn must not run concurrently with any other use of an Identity. Everything else may be called from any goroutine.
 package identity
 
 import (
@@ -39,7 +39,7 @@ type Identity struct {
 	mu    sync.Mutex
 	chain chain // guarded by mu
 
-	keyFile string                           // "": the key is in none
+	keyFile string                           // "": the key does not come from a file
 	present atomic.Pointer[addressbook.Book] // the address book as in the file; nil: none
 	file    *files.Watched
 	watcher *files.Watcher
@@ -84,12 +84,11 @@ func (id *Identity) Peers() bool {
 	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
 }
 
-// Spare reports whether the cluster can do without this node, and so has a certified state for it to fetch. That takes
-// four members.
+// Spare reports whether the cluster can continue without this node, and so can give it a certified state. That needs four members.
 func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
 
-// Moved reports whether the address book differs from the founding book in addresses or order. The first release would
-// take it for another cluster.
+// Moved reports whether the address book differs from the founding book in addresses or order. The first release would mistake such a book
+// for that of another cluster.
 func (id *Identity) Moved() bool {
 	b := id.present.Load()
 	return b != nil && b.Hash() != id.Founding.Hash()
@@ -98,7 +97,7 @@ func (id *Identity) Moved() bool {
 // Book returns the address book as it is in the file, or nil.
 func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
 
-// join makes the node a member of the cluster with that founding book, at the addresses of a later one.
+// join makes the node a member of the cluster with that founding book. The addresses come from the present book.
 func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
 	if err := lists.fits(founding, present); err != nil {
 		return err
@@ -189,7 +188,7 @@ func keyFiles(dir string) (keys []string, err error) {
 	return keys, nil
 }
 
-// exists reports whether the file exists. If that is unknown, opening it will tell.
+// exists reports whether the file exists. It returns true on other errors, so that opening the file reports them.
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// locate finds the node's data directory and, from its contents, the founding book. Without data that is the present
-// book. If the node seems new, but has data in a directory that does not match the present book, it is refused.
+// locate finds the node's data directory, and takes the founding book from its contents. A node without data takes it from the present
+// address book. Such a node is refused if one of its possible data directories does not match the present book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := survey(cfg, &id.Key.PublicKey, present)
 	if i := slices.IndexFunc(found, func(f finding) bool { return f.is(&id.Key.PublicKey, present) }); i >= 0 {
@@ -37,7 +37,7 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	return nil
 }
 
-// finding is a directory with data, and its owner or why it has none.
+// finding is a directory with data. It has the directory's owner, or the error that says why this node cannot use it.
 type finding struct {
 	dir string
 	owner
@@ -73,8 +73,8 @@ func survey(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found
 	return found
 }
 
-// dataDirs returns the directories that may have a node's data: the first one, and if that is the default,
-// data/<number>, those of other numbers, since the order in the present book may have changed.
+// dataDirs returns the directories that may have a node's data. If first is the default, data/<number>, they include those of other
+// numbers, since the order in the address book may have changed.
 func dataDirs(cfg *Config, first string) []string {
 	dirs := []string{first}
 	if cfg.DataDir != "" {
@@ -94,7 +94,7 @@ func dataDirs(cfg *Config, first string) []string {
 	return dirs
 }
 
-// numberOf returns the member whose data directory has that name by default.
+// numberOf parses the name of a default data directory, which is a member number.
 func numberOf(name string) (node int, ok bool) {
 	n, err := strconv.ParseUint(name, 10, 16)
 	return int(n), err == nil

@@ -38,10 +38,10 @@ func ListOf(b *addressbook.Book) *membership.List {
 	return l
 }
 
-// chain is the lists of a cluster that a node knows, from the founding one on.
+// chain holds the lists of members that a node knows, from the founding list on.
 type chain []*membership.List
 
-// chainOf returns the lists that a data directory knows.
+// chainOf returns the lists of members that are stored in a data directory.
 func chainOf(dir string, founding *addressbook.Book) chain {
 	notes := epochsOf(dir)
 	return notes.Lists(founding.Keys())
@@ -52,7 +52,7 @@ func (c chain) last() *membership.List { return c[len(c)-1] }
 // errOtherCluster means that an address book names another founding book.
 var errOtherCluster = errors.New("the address book is of another cluster")
 
-// fits returns nil if the book has the keys of one of the lists, or a list that may be still to come.
+// fits returns nil if the address book has the keys of one of the lists, or has a proposed or later list of the same cluster.
 func (c chain) fits(founding, book *addressbook.Book) error {
 	if l := book.Later; l != nil && l.Founding.Hash() != founding.Hash() {
 		return errOtherCluster
@@ -86,7 +86,7 @@ func (id *Identity) lists() chain {
 	return id.chain
 }
 
-// Expected returns the latest list that this node has heard of, also from its address book, and whether that is only proposed.
+// Expected returns the latest list that this node knows from its data or its address book, and whether that list is only proposed.
 func (id *Identity) Expected() (l *membership.List, proposed bool) {
 	l, b := id.lists().last(), id.present.Load()
 	if b != nil && b.Later != nil && b.Later.List > l.Number {
@@ -95,7 +95,7 @@ func (id *Identity) Expected() (l *membership.List, proposed bool) {
 	return l, false
 }
 
-// Locate returns the members at their present addresses: those of the address book, or else their own.
+// Locate returns the members with their present addresses. The address book overrides the address in the list.
 func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	members = slices.Clone(members)
 	b := id.present.Load()
@@ -109,8 +109,8 @@ func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	return members
 }
 
-// Follow takes note of the lists that the cluster has had, and brings the address book up to date. A book that cannot be
-// written is a warning, since the list in the data directory counts.
+// Follow records the lists that the cluster has had, and updates the address book. If the book cannot be written, it only logs a warning,
+// since the list in the data directory is the one that counts.
 func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	l := chain(lists).last()
 	id.mu.Lock()
@@ -133,7 +133,8 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	return nil
 }
 
-// writeBook replaces the address book, unless it has that list or a later one. A node that was alone gets its key beside it.
+// writeBook replaces the address book, unless it has that list or a later one. For a node that ran alone, it also writes the key next to
+// the book.
 func (id *Identity) writeBook(l *membership.List) error {
 	path := id.file.Path()
 	if b, err := addressbook.Load(path); err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
@@ -144,7 +145,7 @@ func (id *Identity) writeBook(l *membership.List) error {
 		keys = append(keys, id.Key)
 	}
 	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
-	if err := book.Validate(); err != nil { // an edited address may be a newcomer's, too
+	if err := book.Validate(); err != nil { // an operator may have edited an address to that of a joining member
 		return err
 	}
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
@@ -154,11 +155,11 @@ func (id *Identity) writeBook(l *membership.List) error {
 	return nil
 }
 
-// erased is what a key file holds after its node was removed.
+// erased is the content of a key file after its node was removed.
 const erased = "# This node was removed from its cluster, and has erased its key.\n"
 
-// EraseKey erases the key of a node that was removed: the keys of a former list could mislead a node that knows no later one.
-// Files that hold another key by now stay as they are.
+// EraseKey erases the key of a node that was removed, because the keys of a former list could be used to mislead a node that knows no later
+// list. Files that hold another key by now are not changed.
 func (id *Identity) EraseKey() (err error) {
 	if id.keyFile == "" {
 		return errors.New("the key is in no file")

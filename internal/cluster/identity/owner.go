@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// owner is the owner of a data directory, as far as its contents tell.
+// owner identifies the cluster and the member that a data directory belongs to, as far as its contents tell.
 type owner struct {
 	founding *addressbook.Book // of the cluster for which its events are signed; nil: none of the known books
 	chain    chain             // set by belongs
@@ -71,8 +71,8 @@ type contents struct {
 	epochs epoch.Notes
 }
 
-// epochsOf returns a data directory's notes about epochs, none if they are unreadable; then the node will refuse to
-// start later.
+// epochsOf returns a data directory's notes about epochs. If they are unreadable it returns empty notes, and the node reports the error
+// later, when it starts.
 func epochsOf(dir string) epoch.Notes {
 	b, _ := store.ReadNotes(dir)
 	notes, _ := epoch.DecodeNotes(b)
@@ -132,7 +132,8 @@ func (id *Identity) Ours(record []byte) bool {
 	return false
 }
 
-// First reports whether a record can begin the log of a node without data: an event made before any other was known.
+// First reports whether a record can be the first in the log of a node without data. That is so for a member's event of round 1 without
+// parents.
 func (id *Identity) First(record []byte) bool {
 	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
 	return isMembers(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0

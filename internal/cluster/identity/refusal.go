@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// Refusal explains why a node does not start with the given files, which are unchanged.
+// Refusal explains why a node does not start with the given files. The files have not been changed.
 type Refusal struct {
 	cause  string
 	remedy string

@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 )
 
-// Watch reads the address book when it changes, and on Reload, until ctx ends, which is not an error. It then calls
-// move, which applies id.Book. An unreadable book or one with other keys changes nothing.
+// Watch reads the address book when it changes, and on Reload, and then calls move to apply id.Book. An unreadable book, or one with other
+// keys, changes nothing. Watch returns nil when ctx ends.
 func (id *Identity) Watch(ctx context.Context, log *zap.Logger, move func() error) error {
 	id.file.Log = log
 	id.watcher.Run(ctx, func(force bool) { id.look(force, log, move) })

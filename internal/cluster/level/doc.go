@@ -1,15 +1,15 @@
 // Package level decides when a cluster upgrades the behaviour of the replicated machine.
 //
-// Every member must compute the same state from the same stream, so the machine's behaviour has a version, its level. A
-// program that supports a new level keeps to the old behaviour until all members have agreed to change. They agree with a
-// transaction that carries a signed promise (event.Word) of every member, checked by [Carried]; from the transaction's
-// index on, the machine is at the new level everywhere.
+// Every member must compute the same state from the same stream, so the state machine's behaviour has a version, its level. A program that
+// supports a new level keeps to the old behaviour until all members have agreed to change. They agree with a transaction that carries a
+// signed level promise of every member, checked by [PromisesSuffice]. From the transaction's index on, the state machine is at the new
+// level everywhere.
 //
-// A [Roster] tracks which levels the other members support, and so when this member may sign its promise. A promise is
+// A [Tracker] tracks which levels the other members support, and so when this member may sign its promise. A promise is
 // binding until it expires. Before signing one, a member must keep older programs from starting on its data directory.
 //
-// The package is pure: times are passed as arguments. Its caller is internal/node (levels.go), the transaction is in
-// internal/replica (rise.go), and docs/decisions/0007-machine-levels.md gives the reasons.
+// The package is pure: times are passed as arguments. Its caller is internal/node, the transaction is replica.Rise, and
+// docs/decisions/0007-machine-levels.md gives the reasons.
 package level
 
 import (
@@ -23,7 +23,7 @@ const (
 	Queues = 6 // of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
 	Shares = 7 // shares and quotas, queues that refuse, reports of progress, bridges that refresh and send again
 
-	Highest = Shares // that this program supports
+	Highest = Shares // the highest level that this program supports
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.

@@ -39,8 +39,8 @@ type heard struct {
 	at int64 // when the report arrived; 0: there is none
 }
 
-// NewRoster returns the roster of a member that supports levels up to highest. The cluster upgrades to a level once all
-// members have supported it for the delay.
+// NewTracker returns the Tracker of a member that supports the levels up to highest. The cluster upgrades to a level once all members have
+// supported it for the delay.
 func NewRoster(self, members int, highest uint64, delay time.Duration) *Roster {
 	r := &Roster{
 		self: self, heard: make([]heard, members), delay: int64(delay), next: First, mustHas: event.Members(members).Quorum(),
@@ -69,9 +69,9 @@ func (r *Roster) Self(now int64) Speaker {
 	return s
 }
 
-// look updates next and since. If the cluster has not upgraded within Lifetime of this member's first word, the delay
-// starts again when the last word has expired. An operator can therefore still downgrade most of the time, even if some
-// member keeps the upgrade from completing.
+// update recomputes next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay starts again
+// when the last promise has expired. An operator can therefore still downgrade most of the time, even if some member keeps the upgrade from
+// completing.
 func (r *Roster) look(now int64) {
 	if r.gave > 0 && now-r.gave > Lifetime {
 		r.since, r.gave = now+Lifetime, 0
@@ -114,7 +114,8 @@ func (r *Roster) without(member int, now int64) []int {
 	return r.heard[member].Without
 }
 
-// Next returns the highest level that all members but the excluded ones support, and when the last of them signs its word.
+// Next returns the highest level that all members except the excluded ones support, and the time at which the last of them will sign its
+// promise.
 func (r *Roster) Next(now int64) (level uint64, at int64) {
 	r.look(now)
 	at = r.since + r.delay

@@ -7,18 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Change is the end of one list's graph and the beginning of the next one's. With enough votes it proves that to anybody who
-// knows the old list.
+// Change describes the end of the old list's graph and the start of the new list's graph. With enough votes it proves the change to anybody
+// who knows the old list.
 type Change struct {
 	List  *List             // the new one
 	Round uint64            // the last of the old graph
-	State [sha256.Size]byte // digest of the position with which the new graph begins
-	Next  event.Domain      // of the new graph; members of the old list vote on it in place of their state after Round
+	State [sha256.Size]byte // digest of the state with which the new graph begins
+	Next  event.Domain      // of the new graph; after Round, the old members vote on this instead of their state
 	Votes []event.Vote      // by ascending place in the old list
 }
 
-// End returns the change, without votes, that ends the graph with that domain. The next domain is a hash over the old one and
-// the state, which has the hash of the whole stream: none comes twice.
+// End returns the change, without votes, that ends the graph with that domain. The next domain is a hash of the old domain and the state,
+// which includes the hash of the whole stream, so no domain occurs twice.
 func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
 	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)

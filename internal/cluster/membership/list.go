@@ -14,11 +14,11 @@ import (
 type Member struct {
 	Number int // stays the same in all lists; the replicated state and operators name members by it
 	Key    *ecdsa.PublicKey
-	Addr   string // where it was to be found when the list was made; "" in the founding list
+	Addr   string // its address when the list was made; "" in the founding list
 }
 
-// List is the members of a cluster between two changes. A member's index in it is its place, by which events and votes name
-// their creators. A List is immutable.
+// List holds the members of a cluster between two changes. A member's index in the list is its slot. Events and votes name their creators
+// by slot. A List is immutable.
 type List struct {
 	Number  uint64   // the founding list is 1
 	Members []Member // by ascending number
@@ -83,8 +83,8 @@ func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("fox
 // ID returns the start of the digest, by which operators compare lists.
 func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
-// Next returns the list that follows if the members with the numbers in leave go, and those in join come. A newcomer with
-// the number of a member replaces it. One with a negative number gets the lowest that is in neither list.
+// Next returns the list that results if the members with the numbers in leave are removed, and those in join are added. A joining member
+// with the number of a present member replaces it. One with a negative number gets the lowest number that is in neither list.
 func (l *List) Next(leave []int, join []Member) (*List, error) {
 	next := &List{Number: l.Number + 1, Members: slices.Clone(l.Members)}
 	leave = slices.Clone(leave)
@@ -112,7 +112,7 @@ func (l *List) Next(leave []int, join []Member) (*List, error) {
 	return next, next.Follows(l)
 }
 
-// Follows returns why the list cannot be the one after the present one, or nil.
+// Follows returns an error if the list cannot be the successor of the present one.
 func (l *List) Follows(present *List) error {
 	if l.Number != present.Number+1 {
 		return fmt.Errorf("list %d cannot follow list %d", l.Number, present.Number)
@@ -130,7 +130,7 @@ func (l *List) Follows(present *List) error {
 		}
 	}
 	switch {
-	case stay == 0: // newcomers know only the new list, and ask its members for the way there
+	case stay == 0: // joining members know only the new list, and fetch the state from its members
 		return errors.New("at least one member must stay; make the change in two steps")
 	case stay == len(l.Members) && stay == len(present.Members):
 		return errors.New("the list has the same members as the present one")
@@ -141,7 +141,7 @@ func (l *List) Follows(present *List) error {
 // maxAddr bounds an address in bytes: a host name and a port.
 const maxAddr = 253 + 6
 
-// check returns what is wrong with the list by itself, or nil.
+// check returns an error if the list is invalid in itself.
 func (l *List) check() error {
 	if len(l.Members) == 0 {
 		return errors.New("a cluster needs at least one member")

@@ -8,26 +8,26 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ReadyFor is how long a newcomer counts as ready, in ns from the consensus time that it had reached. So one that lags, or has
+// ReadyFor is how long a joining member counts as ready, in ns from the consensus time that it had reached. So one that lags, or has
 // stopped since, does not count.
 const ReadyFor = int64(10 * time.Second)
 
-// Poll is what members and newcomers have said about the list after the present one. Times are consensus times in ns. A Poll
-// is immutable: its methods return the next one, or nil if what was said does not count. The zero value is empty.
+// Poll is the vote on the next list: the approvals of present members, and the readiness of joining ones. Times are consensus times in ns.
+// A Poll is immutable: its methods return the updated poll, or nil if they reject their input. The zero value is empty.
 type Poll struct {
 	Approvals []Approval // by ascending member, one of each at most
 	Ready     []Ready    // in the order in which they came
-	Decided   *List      // nil: none yet; nothing counts after that
+	Decided   *List      // nil until a list is decided; the poll accepts nothing after that
 	Leaving   []int      // the numbers of the members whose keys are not in Decided
 }
 
-// Approval is the word of a member's operator for a list.
+// Approval says that a member's operator approves a list.
 type Approval struct {
 	Member int // by number
 	List   *List
 	Until  int64
 
-	digest event.Domain // of List, so that a liar cannot have a long one hashed with each transaction
+	digest event.Domain // of List; cached, so that a faulty member cannot make each transaction hash a long list
 }
 
 // Ready says that a newcomer has the state and follows the graph.
@@ -53,13 +53,13 @@ func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 	return next.At(now).decide(present, a.List)
 }
 
-// SignReady returns the word by which a newcomer of the list says that it has applied the stream up to a consensus time.
+// SignReady returns the signed statement of a joining member of the list that it has applied the stream up to a consensus time.
 func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.Word, error) {
 	w := &event.Word{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
 	return w, w.Sign(key, l.Digest())
 }
 
-// Confirm records the word of SignReady for the approved list with that digest.
+// Confirm records a statement from SignReady for the approved list with that digest.
 func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now int64) *Poll {
 	next := p.At(now)
 	l := next.approved(digest)
@@ -81,7 +81,7 @@ func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now in
 	return next.decide(present, l)
 }
 
-// At returns the poll without what has lapsed by that time.
+// At returns the poll without the approvals and statements that have expired by that time.
 func (p *Poll) At(now int64) *Poll {
 	next := *p
 	next.Approvals = slices.DeleteFunc(slices.Clone(p.Approvals), func(a Approval) bool { return a.Until <= now })
@@ -103,7 +103,8 @@ func (p *Poll) approved(digest event.Domain) *List {
 	return nil
 }
 
-// decide ends the poll if a supermajority of the present list has approved l, and one of l has approved it or is ready.
+// decide decides on l if a supermajority of the present list has approved it, and a supermajority of l's own members has approved it or is
+// ready.
 func (p *Poll) decide(present, l *List) *Poll {
 	t, leaving := p.tally(l), Numbers(present.Without(l))
 	able := len(t.Ready)
@@ -118,7 +119,7 @@ func (p *Poll) decide(present, l *List) *Poll {
 	return &Poll{Decided: l, Leaving: leaving}
 }
 
-// Tally is how a list stands in a poll.
+// Tally counts the support for a list in a poll.
 type Tally struct {
 	List     *List
 	Approved []int // numbers in the present list, ascending
@@ -141,7 +142,7 @@ func (p *Poll) tally(l *List) Tally {
 	return t
 }
 
-// Tallies returns how each approved list stands.
+// Tallies returns a Tally for each approved list.
 func (p *Poll) Tallies() (all []Tally) {
 	for _, a := range p.Approvals {
 		if !slices.ContainsFunc(all, func(t Tally) bool { return slices.Contains(t.Approved, a.Member) }) {
@@ -151,8 +152,8 @@ func (p *Poll) Tallies() (all []Tally) {
 	return all
 }
 
-// Admitted returns the lists whose newcomers may read the state and the graph at the member with that number: the decided
-// one, or those that its own operator or that of a correct member has approved.
+// Admitted returns the lists whose joining members may read the state and the graph from the member with the number self. That is the
+// decided list, or else each list that self has approved, or that more members have approved than may be faulty.
 func (p *Poll) Admitted(present *List, self int) (lists []*List) {
 	if p.Decided != nil {
 		return []*List{p.Decided}

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Status describes the list of members and the way to the next one.
+// Status describes the present list of members and the proposals for the next one.
 type Status struct {
 	Number      uint64     `json:"number" jsonschema:"of the present list; the founding one is 1"`
 	ID          string     `json:"id,omitempty" jsonschema:"the start of its hash, unless it is the founding one"`
@@ -16,11 +16,12 @@ type Status struct {
 	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
 	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
 
-	// For metrics: how many have not switched, have approved the leading proposal, and catch up for it.
+	// For metrics: the number of members that have not switched, that have approved the leading proposal, and that are catching up to join
+	// it.
 	Behind, Approvals, Learning int `json:"-"`
 }
 
-// Proposal is how a next list stands.
+// Proposal describes a proposed list and what it waits for.
 type Proposal struct {
 	ID         string `json:"id" jsonschema:"the start of the list's hash"`
 	Members    []int  `json:"members" jsonschema:"their numbers"`
@@ -83,7 +84,7 @@ func (s *Status) WaitsFor(p *Proposal) string {
 	ofPresent := "the approval of " + some(approvals, silent)
 	var ofNext string
 	switch {
-	case able <= max(0, approvals-(len(silent)-len(staying))): // whoever gives those approvals, enough of them stay
+	case able <= max(0, approvals-(len(silent)-len(staying))): // the missing approvals will also be enough for the new list
 		return ofPresent
 	case len(p.CatchingUp) == 0 && able >= approvals:
 		return "the approval of " + some(able, staying)
@@ -104,7 +105,7 @@ func except(members, others []int) []int {
 	return slices.DeleteFunc(slices.Clone(members), func(m int) bool { return slices.Contains(others, m) })
 }
 
-// some names any so many of the members.
+// some returns a text such as "2 of members 1, 3, 4".
 func some(count int, members []int) string {
 	if count >= len(members) {
 		return Name(members)

@@ -17,7 +17,7 @@ import (
 
 // Cluster is what an Issuer needs of its node.
 type Cluster interface {
-	// Reach returns when the node has applied the index. It fails if the cluster has not come so far.
+	// Reach waits until the node has applied the index. It fails if the cluster has not ordered that index yet.
 	Reach(ctx context.Context, index uint64) error
 	// Certify waits for a certificate whose tree ends at the index or later.
 	Certify(ctx context.Context, index uint64) (*Certificate, error)
@@ -33,7 +33,7 @@ type History interface {
 }
 
 const (
-	maxRequests = 32 // that are served at once, each of which holds a message in memory
+	maxRequests = 32 // served at once; each holds a message in memory
 	issueWithin = 20 * time.Second
 )
 
@@ -97,7 +97,7 @@ func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) e
 	return s.complete(r)
 }
 
-// find returns the part of a receipt that is within the index.
+// find returns a receipt with the message and its path within its entry, but without the path to the root of the stream.
 func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	s.working.Lock()
 	defer s.working.Unlock()

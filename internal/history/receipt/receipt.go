@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Receipt leads from a message to the members' signatures.
+// Receipt is the chain of hashes from a message to the members' signatures.
 type Receipt struct {
 	Detached bool // the payload is not in the encoding; never for an empty one
 	Index    uint64

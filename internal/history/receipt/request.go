@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Topics begins the topics to which clients subscribe for receipts.
+// Topics is the prefix of the topics to which clients subscribe for receipts.
 const Topics = "$SYS/receipts/"
 
 const detachedLevel = "/detached"

@@ -49,7 +49,7 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Keys of former members may be in anybody's hands. One signer must be a correct member of the trusted list.
+	// The keys of former members may have been stolen. So at least one signer must be a correct member of the trusted list.
 	if list.Number < trusted.Number && len(signers.Members)-len(signers.Without(trusted)) <= trusted.Size().Faulty() {
 		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d", list.Number, trusted.Number),
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
@@ -85,7 +85,8 @@ func (r *Receipt) included() bool {
 	return ok && root == r.Head.Root
 }
 
-// follow returns the list to which the links lead from the founding one. They must not bypass the trusted list.
+// follow applies the links to the founding list, and returns the resulting list. If they pass the trusted list's number, they must have its
+// members there.
 func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, error) {
 	same := func(a, b membership.Member) bool { return a.Number == b.Number && a.Key.Equal(b.Key) }
 	for _, l := range c.Links {

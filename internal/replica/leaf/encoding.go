@@ -19,7 +19,7 @@ const (
 	flagsEnd   = 1 << 7
 )
 
-// The byte behind a message's envelope says in which form its content follows.
+// The byte after a message's envelope says in which form its content follows.
 const (
 	formWhole = iota
 	formErased
@@ -93,7 +93,7 @@ var ErrMalformed = errors.New("malformed entry of the stream")
 // memory of e.Items; properties and payloads refer to b.
 func (e *Entry) Decode(b []byte) ([]byte, error) { return e.decode(b, math.MaxUint32) }
 
-// DecodeMessage is Decode for an entry whose only item must be a message that is not erased.
+// DecodeMessage decodes an entry, and fails unless its only item is a message that is not erased.
 func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
 	rest, err := e.decode(b, 1)
 	if err != nil || len(e.Items) == 0 || e.Items[0].Kind != Message || e.Items[0].Erased {

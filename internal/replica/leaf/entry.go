@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Level is the machine level from which on the stream has a tree.
+// Level equals level.Queues, from which on the stream has a tree.
 const Level = level.Queues
 
 // Entry is what happened at one index. The index itself is the entry's position in the tree.
@@ -53,7 +53,7 @@ type Item struct {
 	Payload    []byte
 
 	Erased  bool
-	Content merkle.Hash // stands for Salt, Properties and Payload if Erased
+	Content merkle.Hash // the hash of Salt, Properties and Payload; only if Erased
 }
 
 // Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays the same.

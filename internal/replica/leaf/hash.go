@@ -19,8 +19,8 @@ type Hasher struct {
 // Leaf returns the entry's leaf.
 func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
 
-// leafData returns the bytes that Leaf hashes, in the buffer. A single item is among them, which saves a hash for nearly every
-// message. Several form a tree of their own, so that the proof for one stays short and does not show the others.
+// leafData returns the bytes that Leaf hashes; they are valid until the next call. A single item is included directly, which saves a hash
+// for nearly every message. Several items form a tree of their own, so that the proof for one stays short and does not show the others.
 func (h *Hasher) leafData(e *Entry) []byte {
 	if len(e.Items) > 1 {
 		var items merkle.Edge
@@ -36,7 +36,7 @@ func (h *Hasher) leafData(e *Entry) []byte {
 	return h.buffer
 }
 
-// LeafOfEncoded is Leaf for an encoded entry that is not trusted yet. It holds one item at a time, since an item may take fifty
+// LeafOfEncoded returns the leaf of an encoded entry that is not trusted yet. It decodes one item at a time, since an item may take fifty
 // times as much memory as its encoding.
 func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 	d, e, it := newDecoder(b), Entry{}, &h.decoded[0]
@@ -86,7 +86,7 @@ func (h *Hasher) add(it *Item) {
 	}
 }
 
-// Erase is Item.Erase without an allocation.
+// Erase replaces a message's salt, properties and payload by their hash, without allocating.
 func (h *Hasher) Erase(it *Item) {
 	if it.Kind == Message {
 		it.Content = h.content(it)
@@ -97,7 +97,7 @@ func (h *Hasher) Erase(it *Item) {
 // copied is the size up to which it is faster to copy a message and hash it in one call.
 const copied = 1024
 
-// short reports whether the item is a message whose content is there, and is copied to be hashed.
+// short reports whether the item is a message that is not erased, and is short enough to be copied for hashing.
 func (it *Item) short() bool {
 	return it.Kind == Message && !it.Erased && len(it.Properties)+len(it.Payload) <= copied
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// batchEntries is how many entries are hashed together. Their bytes should stay in the processor's first cache.
+// batchEntries is how many entries are hashed together. Their bytes should fit into the processor's L1 cache.
 const batchEntries = 64
 
 // Tree grows the stream's tree. It hashes entries in batches, which is twice as fast as Hasher.Leaf and merkle.Edge.Add. The zero value
@@ -13,9 +13,9 @@ const batchEntries = 64
 // Concurrency: for one goroutine.
 type Tree struct {
 	edge     merkle.Edge  // without the batch
-	leaves   merkle.Batch // a message for each entry of the batch
-	contents merkle.Batch // of its short messages
-	holes    []int        // where the hash of each of those belongs in leaves
+	leaves   merkle.Batch // the hash input of each entry in the batch
+	contents merkle.Batch // the hash input of each short message in the batch
+	holes    []int        // the offsets in leaves where the hashes of those messages go
 	sums     []merkle.Hash
 	hasher   Hasher
 }
@@ -36,7 +36,7 @@ func (t *Tree) Add(e *Entry) {
 	}
 }
 
-// Edge returns the right edge, with all entries so far. The caller may replace it.
+// Edge hashes the current batch and returns the tree's right edge. The caller may overwrite the edge.
 func (t *Tree) Edge() *merkle.Edge {
 	t.sums = t.contents.Sum(t.sums)
 	for i, at := range t.holes {

@@ -16,7 +16,7 @@ const (
 	Pool   = "pool" // of a refusal
 )
 
-// Owner says whose messages were dropped: whom they were for, or else who sent them. Clients choose these names, so they must be
+// Owner identifies the recipient of dropped messages, or the sender if there is no recipient. Clients choose these names, so they must be
 // escaped wherever they are shown.
 type Owner struct {
 	Kind string `json:"kind" jsonschema:"queue, client, shared subscription, bridge or pool"`
@@ -53,7 +53,7 @@ type Total struct {
 	Owners []Tally   `json:"owners,omitzero" jsonschema:"the latest owners, the last one first"`
 }
 
-// Tally is one owner's part of a Total. It begins anew if the owner has been pushed out of the list.
+// Tally is one owner's part of a Total. Its count restarts if the owner was pushed out of the list.
 type Tally struct {
 	Owner
 	Count uint64    `json:"count"`

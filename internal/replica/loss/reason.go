@@ -1,6 +1,6 @@
 // Package loss names the reasons for which FoxMQ drops a message that it has acknowledged, and counts such messages.
 //
-// Whoever drops one makes a [Drop] of it, and the node's [Ledger] adds it up. Status, pages, log and alerts all read the ledger.
+// Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, pages, log and alerts all read the ledger.
 //
 // Every node applies the same stream, so every node counts what queues, persistent sessions, shared subscriptions and bridges
 // drop. What happens on a connection is counted only by the node that has it. The counts of several nodes must not be added.
@@ -45,8 +45,8 @@ const (
 type Description struct {
 	Name    string // in JSON, metrics and logs
 	Fault   bool   // nobody asked for the loss, so it deserves a warning
-	Refusal bool   // nothing was lost: requests are counted whose clients were told
-	AtMost  bool   // positions of the stream are counted, and not every position has a message for the owner
+	Refusal bool   // the count is of refused requests; nothing was lost, since the clients were told
+	AtMost  bool   // the count is of stream indexes, which is an upper bound on the messages
 	Cause   string // a sentence that says what happened
 	Remedy  string // a sentence that says what prevents it
 }
