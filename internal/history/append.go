@@ -12,8 +12,8 @@ import (
 
 const (
 	// A segment is sealed at maxSegment bytes, or when it reaches 1/segmentsPerLimit of the limit on size or age.
-	maxSegment = 1 << 20
-	shares     = 16
+	maxSegment       = 1 << 20
+	segmentsPerLimit = 16
 	// maxUnsaved is how many bytes may wait for the disk.
 	maxUnsaved = 128 << 20
 )
@@ -22,7 +22,7 @@ func (s *Store) segmentSize() int64 {
 	if s.cfg.Size == 0 {
 		return maxSegment
 	}
-	return min(maxSegment, s.cfg.Size/shares)
+	return min(maxSegment, s.cfg.Size/segmentsPerLimit)
 }
 
 // Resume cuts the history back to the state that the node starts with. It is called once, before Append.
@@ -33,10 +33,10 @@ func (s *Store) Resume(m *replica.Machine) {
 		if g.first > m.Index() {
 			s.drop(g)
 		} else if err := s.rewrite(g, m.Index(), unchanged); err != nil {
-			s.lose(g, err)
+			s.dropDamaged(g, err)
 		}
 	}
-	s.join(m.Index()+1, m.Tree())
+	s.dropIfOtherStream(m.Index()+1, m.Tree())
 	m.Entries(s.noteErasure)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +46,7 @@ func (s *Store) Resume(m *replica.Machine) {
 
 // dropIfOtherStream removes all segments before an index if the last of them does not lead to the tree's edge. That happens when the
 // cluster was restored to an earlier state and has used indexes again. The caller holds disk.
-func (s *Store) join(index uint64, edge merkle.Edge) {
+func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)
 	if i == len(s.segments) || s.segments[i].last != index-1 {

@@ -13,7 +13,7 @@ import (
 var errWithheld = errors.New("it lacks payloads that this node keeps")
 
 // answers collects the segments that members have sent for the end of a gap.
-type offers struct {
+type answers struct {
 	gap    Range
 	edge   merkle.Edge // after the gap
 	enough int         // the number of members that includes at least one correct one
@@ -24,7 +24,7 @@ type offers struct {
 
 // check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. The result is nil if more
 // members have to send the same. No entry is decoded as a whole before it is proven.
-func (f *Filler) check(o *offers, p *piece) (*segment, error) {
+func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
 	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
 		return nil, errMalformed
@@ -58,7 +58,7 @@ func (f *Filler) check(o *offers, p *piece) (*segment, error) {
 }
 
 // prove returns the first index from which a member's segment is known to be correct, or 0.
-func (o *offers) prove(g *segment) (first uint64, err error) {
+func (o *answers) prove(g *segment) (first uint64, err error) {
 	if first = max(o.gap.First, g.first); !g.inTree() {
 		o.unproven = append(o.unproven, g)
 		first = o.common(o.unproven)
@@ -92,7 +92,7 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 
 // bestPartial returns a segment for which enough members lack the same payloads, or nil. That happens when a topic was left out when it was
 // published, and a bridge or a new setting needs it now.
-func (o *offers) bestPartial() *segment {
+func (o *answers) bestPartial() *segment {
 	common := Range{o.common(o.partial), o.gap.Last}
 	for i, g := range o.partial {
 		o.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
@@ -106,7 +106,7 @@ func (o *offers) bestPartial() *segment {
 }
 
 // common returns the first index of the gap that all the segments have.
-func (o *offers) common(segments []*segment) uint64 {
+func (o *answers) common(segments []*segment) uint64 {
 	first := o.gap.First
 	for _, g := range segments {
 		first = max(first, g.first)
@@ -115,7 +115,7 @@ func (o *offers) common(segments []*segment) uint64 {
 }
 
 // agree reports whether enough of the segments are the same.
-func (o *offers) agree(segments []*segment, same func(*segment) bool) bool {
+func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
 	count := 0
 	for _, g := range segments {
 		if same(g) {

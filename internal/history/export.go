@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// exportPatience is how long an export waits in all for indexes that are being fetched from other members.
-const exportPatience = 10 * time.Second
+// exportWait is how long an export waits in all for indexes that are being fetched from other members.
+const exportWait = 10 * time.Second
 
 // Export is the part of a history that goes into a backup (docs/disk.md).
 type Export struct {
@@ -47,9 +47,9 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 	}
 	settings, _ := json.Marshal(x.all) // cannot fail: it has only strings
 	_ = w.Block(settings)              // later calls return the error
-	ctx, cancel := context.WithTimeout(ctx, exportPatience)
+	ctx, cancel := context.WithTimeout(ctx, exportWait)
 	defer cancel()
-	s, t := x.store, newTrail(m)
+	s, t := x.store, newVerifier(m)
 	for index := t.next - 1; from > 0 && index >= from && w.Err() == nil; {
 		_ = s.Read(index).Wait(ctx) // load reports the error
 		g, err := s.load(index)

@@ -135,7 +135,7 @@ func (s *Store) load(index uint64) (*segment, error) {
 			return &snapshot, err
 		}
 		s.disk.Lock()
-		s.lose(g, err)
+		s.dropDamaged(g, err)
 		s.disk.Unlock()
 	}
 }
@@ -151,8 +151,8 @@ func (s *Store) drop(g *segment) bool {
 	return found
 }
 
-// lose drops a segment because of an error. The caller holds disk.
-func (s *Store) lose(g *segment, err error) {
+// dropDamaged drops a segment because of an error. The caller holds disk.
+func (s *Store) dropDamaged(g *segment, err error) {
 	if s.drop(g) {
 		s.cfg.Log.Warn("segment of the history is unusable; removed it", zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))
 		s.count(&s.counts.Lost, 1)

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// patience is how long readers wait for a gap while some member does not answer.
-	patience = 20 * time.Second
+	// gapWait is how long readers wait for a gap while some member does not answer.
+	gapWait = 20 * time.Second
 	// retryUnavailable is the pause before the members are asked again for a gap that none could fill.
-	retryHopeless = 15 * time.Second
+	retryUnavailable = 15 * time.Second
 )
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their requests.
@@ -29,17 +29,17 @@ type Filler struct {
 	store    *Store
 	members  *rpc.Members
 	do       func(func(*replica.Machine)) error
-	question *rpc.Question[wish, piece]
+	question *rpc.Question[segmentRequest, segmentAnswer]
 	source   int // the member that is asked first: the last one that helped
 }
 
 // segmentRequest asks for the segment that contains an index.
-type wish struct {
+type segmentRequest struct {
 	Index uint64 `json:"index"`
 }
 
 // segmentAnswer is a member's segment. It is zero if the member has none.
-type piece struct {
+type segmentAnswer struct {
 	First uint64 `json:"first"`
 	Data  []byte `json:"data"`
 }
@@ -52,14 +52,14 @@ func NewFiller(s *Store, members *rpc.Members, do func(func(*replica.Machine)) e
 	return &Filler{store: s, members: members, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
 }
 
-func (s *Store) serve(_ context.Context, w *wish) (piece, error) {
+func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, error) {
 	g, err := s.load(w.Index)
 	if gap := (*GapError)(nil); errors.As(err, &gap) {
-		return piece{}, nil
+		return segmentAnswer{}, nil
 	} else if err != nil {
-		return piece{}, err
+		return segmentAnswer{}, err
 	}
-	return piece{g.first, g.data}, nil
+	return segmentAnswer{g.first, g.data}, nil
 }
 
 // wants reports whether an index would be kept. The caller holds mu.
@@ -71,7 +71,7 @@ func (s *Store) wants(index uint64) bool {
 // fetching reports whether a missing index is worth waiting for. The caller holds mu.
 func (s *Store) fetching(index uint64) bool {
 	i := s.search(index)
-	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].hopeless
+	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
 }
 
 // nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a snapshot of that segment. The segments are nil
@@ -110,13 +110,13 @@ var errNobody = errors.New("no member has it")
 // postpone notes a failed attempt to fill the gap before a segment.
 func (s *Store) postpone(gap Range, g *segment, err error) {
 	s.mu.Lock()
-	was, now := g.hopeless, time.Now()
-	if g.sought.IsZero() {
-		g.sought = now
+	was, now := g.unavailable, time.Now()
+	if g.firstFailure.IsZero() {
+		g.firstFailure = now
 	}
-	hopeless := was || errors.Is(err, errNobody) || now.Sub(g.sought) > patience
-	if g.hopeless, g.retry = hopeless, now.Add(tick/2); hopeless {
-		g.retry = now.Add(retryHopeless)
+	hopeless := was || errors.Is(err, errNobody) || now.Sub(g.firstFailure) > gapWait
+	if g.unavailable, g.retry = hopeless, now.Add(tick/2); hopeless {
+		g.retry = now.Add(retryUnavailable)
 	}
 	s.notify()
 	s.mu.Unlock()
@@ -135,9 +135,9 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	if err != nil {
 		return err
 	}
-	failure, offered := errNobody, offers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
+	failure, offered := errNobody, answers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
 	for _, member := range f.peers() {
-		p, err := f.question.One(ctx, member, &wish{gap.Last})
+		p, err := f.question.One(ctx, member, &segmentRequest{gap.Last})
 		if err != nil {
 			failure = err
 		}
@@ -147,10 +147,10 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		switch g, err := f.check(&offered, &p); {
 		case g != nil:
 			f.source = member
-			return f.store.adopt(g)
+			return f.store.addFetched(g)
 		case err != nil:
 			f.store.count(&f.store.counts.Refused, 1)
-			if above.sought.IsZero() && !errors.Is(err, errWithheld) {
+			if above.firstFailure.IsZero() && !errors.Is(err, errWithheld) {
 				f.store.cfg.Log.Warn("history from a member is refused", zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
 			}
 		}
@@ -159,7 +159,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		return failure
 	}
 	if g := offered.bestPartial(); g != nil {
-		return f.store.adopt(g)
+		return f.store.addFetched(g)
 	}
 	return fmt.Errorf("%w with the payloads that this node keeps", errNobody)
 }
@@ -168,14 +168,14 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 func (f *Filler) peers() []int {
 	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(shares) > 0 { // not always, since a faulty member may answer slowly on purpose
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(segmentsPerLimit) > 0 { // not always, since a faulty member may answer slowly on purpose
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers
 }
 
-// adopt adds a fetched segment.
-func (s *Store) adopt(g *segment) error {
+// addFetched adds a fetched segment.
+func (s *Store) addFetched(g *segment) error {
 	edge, err := g.tree(g.first, nil)
 	if err != nil {
 		return err
@@ -183,7 +183,7 @@ func (s *Store) adopt(g *segment) error {
 	g.dateByFirst()
 	s.disk.Lock()
 	defer s.disk.Unlock()
-	s.join(g.first, edge)
+	s.dropIfOtherStream(g.first, edge)
 	s.mu.Lock()
 	s.insert(g)
 	s.counts.Fetched += g.last - g.first + 1

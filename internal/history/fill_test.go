@@ -91,10 +91,10 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 	s.until(20)
 	store := s.open(small)
 	s.until(24)
-	p, err := store.serve(t.Context(), &wish{24})
+	p, err := store.serve(t.Context(), &segmentRequest{24})
 	must(t, err)
 	check := func(first uint64, data []byte) error {
-		_, err := (&Filler{store: store}).check(&offers{gap: Range{1, 24}, edge: s.m.Tree()}, &piece{first, data})
+		_, err := (&Filler{store: store}).check(&answers{gap: Range{1, 24}, edge: s.m.Tree()}, &segmentAnswer{first, data})
 		return err
 	}
 	must(t, check(p.First, p.Data))
@@ -125,10 +125,10 @@ func TestForgedPieceIsNotDecoded(t *testing.T) {
 	for size := range uint64(2) {
 		g := newSegment(1, 0, size > 0, &merkle.Edge{})
 		g.add(&e, nil)
-		f, o := &Filler{store: Open(Config{Dir: t.TempDir()})}, &offers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
+		f, o := &Filler{store: Open(Config{Dir: t.TempDir()})}, &answers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		taken, _ := f.check(o, &piece{1, g.data})
+		taken, _ := f.check(o, &segmentAnswer{1, g.data})
 		runtime.ReadMemStats(&after)
 		if used := after.TotalAlloc - before.TotalAlloc; taken != nil || used > uint64(len(g.data)) {
 			t.Errorf("taken: %t; %d bytes allocated for %d", taken != nil, used, len(g.data))

@@ -105,7 +105,7 @@ func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := s.counts
-	stats.Bytes, stats.Low = s.size(), s.low
+	stats.Bytes, stats.Low = s.size(), s.diskLow
 	for i, r := range ranges {
 		if i == 0 {
 			stats.First = r.First

@@ -32,7 +32,7 @@ func (r *Reader) Wait(ctx context.Context) error {
 		if r.at != nil && r.next <= r.at.last {
 			return nil
 		}
-		if changed := r.store.expect(r.next); changed != nil {
+		if changed := r.store.waitChannel(r.next); changed != nil {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -42,15 +42,15 @@ func (r *Reader) Wait(ctx context.Context) error {
 		g, err := r.store.load(r.next)
 		if err == nil {
 			r.enter(g)
-		} else if gap := (*GapError)(nil); !errors.As(err, &gap) || r.store.expect(r.next) == nil {
+		} else if gap := (*GapError)(nil); !errors.As(err, &gap) || r.store.waitChannel(r.next) == nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// expect returns a channel to wait on if the index is not here, but may come.
-func (s *Store) expect(index uint64) <-chan struct{} {
+// waitChannel returns a channel to wait on if the index is not here, but may come.
+func (s *Store) waitChannel(index uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, err := s.find(index); err == nil || !errors.Is(err, ErrNotYet) && !s.fetching(index) {

@@ -28,7 +28,7 @@ const maxSettings, maxExported = 1 << 20, 1 << 30
 // is proven to be part of the state's stream.
 type Restore struct {
 	machine  *replica.Machine
-	trail    trail
+	verifier verifier
 	old, new *Store // a store without a directory is empty, and nothing is written to it
 	settings Settings
 	contents Contents
@@ -37,7 +37,7 @@ type Restore struct {
 // NewRestore begins to build the history for a restored state in dir. Old is the directory of the previous history, which is not changed.
 // If both are empty strings, the Restore only verifies an export.
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
-	r := &Restore{machine: m, trail: newTrail(m), new: Open(Config{Dir: dir})}
+	r := &Restore{machine: m, verifier: newVerifier(m), new: Open(Config{Dir: dir})}
 	if old != "" {
 		r.settings, _ = LoadSettings(old) // a node goes on without unreadable settings, too
 	}
@@ -103,9 +103,9 @@ func readSegment(in *bufio.Reader) (g *segment, err error) {
 
 // keep adds the provable parts of a store's segments, from an index on.
 func (r *Restore) keep(s *Store, from uint64) error {
-	for i := min(s.search(r.trail.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
+	for i := min(s.search(r.verifier.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
 		g := *s.segments[i]
-		if last, _ := r.trail.reach(g.last); last < max(from, g.first) || s.read(&g) != nil {
+		if last, _ := r.verifier.reach(g.last); last < max(from, g.first) || s.read(&g) != nil {
 			continue
 		}
 		if _, err := r.take(&g, from); err != nil {
@@ -119,7 +119,7 @@ func (r *Restore) keep(s *Store, from uint64) error {
 // erased, even if the backup is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
-	made := r.trail.prove(g, from, func(p Place, item *leaf.Item) {
+	made := r.verifier.prove(g, from, func(p Place, item *leaf.Item) {
 		content, found := gone[p]
 		if !found || item.Erased && r.old.LeavesOut(item.Topic) {
 			return

@@ -32,8 +32,8 @@ type segment struct {
 	file         string // name of the file with the data, or with its first part; "": none
 
 	// These fields describe the gap before the segment, if there is one.
-	sought, retry time.Time // the first failed attempt to fetch its end, and the next one
-	hopeless      bool      // no member has it, so readers do not wait for it
+	firstFailure, retry time.Time // the first failed attempt to fetch its end, and the next one
+	unavailable         bool      // no member has it, so readers do not wait for it
 }
 
 func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {
@@ -80,14 +80,14 @@ func (g *segment) seek(index uint64) *scanner {
 	if !g.inTree() && !bytes.HasPrefix(g.data, []byte(magicPlain)) {
 		c.err = errMalformed
 	}
-	for c.edge = c.take(); c.index < index && c.err == nil; {
+	for c.edge = c.nextFrame(); c.index < index && c.err == nil; {
 		c.skip()
 	}
 	return c
 }
 
-// take returns the next frame.
-func (c *scanner) take() []byte {
+// nextFrame returns the next frame.
+func (c *scanner) nextFrame() []byte {
 	if c.err != nil {
 		return nil
 	}
@@ -103,9 +103,9 @@ func (c *scanner) take() []byte {
 
 // skip returns the next entry without decoding it.
 func (c *scanner) skip() []byte {
-	frame := c.take()
+	frame := c.nextFrame()
 	if c.index++; (c.index-c.first)%stride == 0 {
-		c.edge = c.take()
+		c.edge = c.nextFrame()
 	}
 	return frame
 }

@@ -89,7 +89,7 @@ type Store struct {
 	cached   *segment   // saved last, and still in memory for readers near the end
 	sealed   int64      // size of all but the open one
 	floor    uint64     // the highest index that was removed for a limit
-	low      bool       // the disk is nearly full
+	diskLow  bool       // the disk is nearly full
 	fetches  bool       // there is a Filler
 	erased   map[Place]bool
 	erasing  []uint64      // indexes whose segments may still have erased payloads

@@ -88,7 +88,7 @@ func TestLimitOnAge(t *testing.T) {
 	for last := uint64(20); last <= 300; last += 20 {
 		s.until(last)
 		now = at(last)
-		store.age()
+		store.onTick()
 		store.flush(false)
 	}
 	if first := gapAt(t, store, 1); first != 121 {

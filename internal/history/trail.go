@@ -6,23 +6,23 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// trail proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
+// verifier proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
 // proven if its entries lead to the tree's edge after it, and that also proves the edge before it.
-type trail struct {
+type verifier struct {
 	next uint64      // the lowest proven index; initially the state's index + 1
 	edge merkle.Edge // before next
 }
 
-func newTrail(m *replica.Machine) trail {
+func newVerifier(m *replica.Machine) verifier {
 	if edge := m.Tree(); edge.Size > 0 {
-		return trail{m.Index() + 1, edge}
+		return verifier{m.Index() + 1, edge}
 	}
-	return trail{next: 1} // without a tree nothing can be proven
+	return verifier{next: 1} // without a tree nothing can be proven
 }
 
 // reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. Below a
 // gap, an edge is known only where one of the full subtrees of t.edge ends.
-func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
+func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	if limit+1 >= t.next {
 		return t.next - 1, t.edge
 	}
@@ -34,7 +34,7 @@ func (t *trail) reach(limit uint64) (uint64, merkle.Edge) {
 }
 
 // prove returns a copy of the provable part of a segment from the given index on, or nil. Edit may erase messages in the copy.
-func (t *trail) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *segment {
+func (t *verifier) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
 		return nil

@@ -17,20 +17,20 @@ const (
 )
 
 // onTick records the bridges' current position, and seals the open segment if it spans 1/segmentsPerLimit of the limit on age.
-func (s *Store) age() {
+func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()
 	copy(s.holds[1:], s.holds[:])
 	s.holds[0] = s.held.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.cfg.Now()-g.after > int64(s.cfg.Age/shares) {
+	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.cfg.Now()-g.after > int64(s.cfg.Age/segmentsPerLimit) {
 		s.rotate()
 	}
 }
 
-// hold returns the first index that is kept for bridges, or for an export of their backlog. The caller holds disk.
-func (s *Store) hold() uint64 {
+// firstHeld returns the first index that is kept for bridges, or for an export of their backlog. The caller holds disk.
+func (s *Store) firstHeld() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, held := range append(s.holds[:], s.held.Load(), s.exported.Load()) {
 		if held > 0 {
@@ -50,13 +50,13 @@ func (s *Store) trim() {
 		free = math.MaxInt64 / 2
 	}
 	s.mu.Lock()
-	was, low := s.low, free < keepFree || s.low && free < keepFree+shares*maxSegment
-	s.low = low
+	was, low := s.diskLow, free < keepFree || s.diskLow && free < keepFree+segmentsPerLimit*maxSegment
+	s.diskLow = low
 	s.mu.Unlock()
 	if low && !was {
 		s.cfg.Log.Warn("disk is nearly full; giving up the oldest history", zap.Int64("free", free))
 	}
-	for g := s.surplus(free); g != nil && s.drop(g); g = s.surplus(free) {
+	for g := s.nextToRemove(free); g != nil && s.drop(g); g = s.nextToRemove(free) {
 		if g.file != "" {
 			free += g.size
 		}
@@ -69,8 +69,8 @@ func (s *Store) idle() bool {
 	return !s.resumed || len(s.segments) == 0
 }
 
-// surplus returns the oldest segment if it has to go. The caller holds disk.
-func (s *Store) surplus(free int64) *segment {
+// nextToRemove returns the oldest segment if it has to go. The caller holds disk.
+func (s *Store) nextToRemove(free int64) *segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.segments) == 0 || s.segments[0] == s.open {
@@ -79,7 +79,7 @@ func (s *Store) surplus(free int64) *segment {
 	g := s.segments[0]
 	old := s.cfg.Age > 0 && s.cfg.Now()-g.until > int64(s.cfg.Age)
 	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size // a segment that is written again is there twice for a moment
-	if free < keepFreeHeld || g.last < s.hold() && (old || large || free < keepFree || !s.Keeps()) {
+	if free < keepFreeHeld || g.last < s.firstHeld() && (old || large || free < keepFree || !s.Keeps()) {
 		s.floor = max(s.floor, g.last)
 		return g
 	}

@@ -27,7 +27,7 @@ func (s *Store) Run(ctx context.Context) {
 			s.flush(true)
 			close(done)
 		case <-ticker.C:
-			s.age()
+			s.onTick()
 			s.flush(false)
 		case <-s.work:
 			s.flush(false)
@@ -73,7 +73,7 @@ func (s *Store) flush(all bool) {
 func (s *Store) save(g *segment) bool {
 	s.mu.Lock()
 	snapshot, open := *g, g == s.open
-	wanted := open && (!s.low || s.held.Load() > 0) || len(s.unsaved) > 0 && s.unsaved[0] == g
+	wanted := open && (!s.diskLow || s.held.Load() > 0) || len(s.unsaved) > 0 && s.unsaved[0] == g
 	s.mu.Unlock()
 	if !wanted {
 		return true

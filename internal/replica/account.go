@@ -102,11 +102,11 @@ func (all accounts) pin(h Holder) *account {
 
 func (all accounts) unpin(a *account) {
 	a.pins--
-	all.tidy(a)
+	all.removeIfUnused(a)
 }
 
-// tidy removes an account if nothing refers to it.
-func (all accounts) tidy(a *account) {
+// removeIfUnused removes an account if nothing refers to it.
+func (all accounts) removeIfUnused(a *account) {
 	if a.pins == 0 && a.quota == nil && a.held == (Amounts{}) {
 		delete(all, a.Holder)
 	}

@@ -28,12 +28,12 @@ func (m *Machine) Bars(c *Connect) bool {
 func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
 	var here, connected, wasPersistent, had int
 	if old != nil {
-		here, connected, wasPersistent, had = one(old.connected && old.conn.Node == node), one(old.connected), one(old.lasting), old.cost()
+		here, connected, wasPersistent, had = oneIf(old.connected && old.conn.Node == node), oneIf(old.connected), oneIf(old.persistent), old.cost()
 	}
-	own, wants := one(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
+	own, wants := oneIf(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	return cmp.Or(
 		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.nodes[node].connections)), 1-here, 1-own*connected),
-		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), one(persistent)-wasPersistent, one(persistent)-own*wasPersistent),
+		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), oneIf(persistent)-wasPersistent, oneIf(persistent)-own*wasPersistent),
 		m.exceeds(a, PoolWillBytes, m.willPool(), wants-had, wants-own*had))
 }
 
@@ -51,7 +51,7 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	for _, p := range s.queue.from(0) {
 		if !p.body.message.Direct { // see discardDirect
 			waiting++
-			size += p.own() + deliveryOverhead + one(!p.body.claims.has(a))*p.body.message.size()
+			size += p.ownBytes() + deliveryOverhead + oneIf(!p.body.claims.has(a))*p.body.message.size()
 		}
 	}
 	count, bytes := m.waitingPools()
@@ -64,16 +64,16 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 func (m *Machine) chargeSession(s *session, sign int) {
 	for _, p := range s.queue.from(0) {
 		if p.body.sender == nil {
-			m.chargeWaiting(s.account, p.body, p.own(), sign)
+			m.chargeWaiting(s.account, p.body, p.ownBytes(), sign)
 		}
 	}
-	m.counts.Sessions += sign * one(s.lasting)
-	s.account.add(PoolSessions, sign*one(s.lasting))
+	m.counts.Sessions += sign * oneIf(s.persistent)
+	s.account.add(PoolSessions, sign*oneIf(s.persistent))
 	s.account.add(PoolSubscriptionBytes, sign*s.subscriptionBytes)
 	m.chargeWill(s, sign*s.cost())
 	m.chargePages(s, sign*s.pageCost())
 	s.account.pins += sign
-	m.accounts.tidy(s.account)
+	m.accounts.removeIfUnused(s.account)
 }
 
 // chargeWill counts bytes towards Limits.SessionBytes.

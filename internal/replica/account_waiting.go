@@ -68,7 +68,7 @@ func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
 	a.add(p, sign)
 	a.add(p+1, sign*(own+deliveryOverhead))
 	if b.sender != nil {
-		m.accounts.tidy(a)
+		m.accounts.removeIfUnused(a)
 	}
 }
 
@@ -87,7 +87,7 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	if a.quota == nil && count.Plenty(int64(n)) && bytes.Plenty(int64(size+own)) {
 		return excess{}
 	}
-	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+one(b.uses == 0)*size, own+one(!b.claims.has(a))*size))
+	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
 // exceedsDelivery checks the shares for one more delivery to a session. The sender of a direct message may also use only its share of that
@@ -109,7 +109,7 @@ func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	bytes = share.Of(bytes.Size-bytes.Reserve, m.work.bytes)
 	size, all := b.message.size(), n*(own+deliveryOverhead)
 	return cmp.Or(m.exceedsWaiting(a, b, n, own), m.exceeds(a, PoolWaiting, count, n, n),
-		m.exceeds(a, PoolWaitingBytes, bytes, all+one(b.jobs == 0)*size, all+one(!b.claims.has(a))*size))
+		m.exceeds(a, PoolWaitingBytes, bytes, all+oneIf(b.jobs == 0)*size, all+oneIf(!b.claims.has(a))*size))
 }
 
 // chargeJob counts a job that is added (sign 1) or removed (sign -1).
@@ -117,7 +117,7 @@ func (m *Machine) chargeJob(j *job, sign int) {
 	b := j.body
 	m.chargeWaiting(j.lane.queue.account, b, jobOverhead, sign)
 	b.jobs += sign
-	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + one(b.jobs == max(sign, 0))*b.message.size()))
+	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + oneIf(b.jobs == max(sign, 0))*b.message.size()))
 }
 
 // chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them (sign -1).
@@ -133,7 +133,7 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	m.subscriptionBytes += sign * SubscriptionCost(q.filter)
 	q.account.add(PoolSubscriptionBytes, sign*SubscriptionCost(q.filter))
 	q.account.add(PoolQueues, sign)
-	m.accounts.tidy(q.account)
+	m.accounts.removeIfUnused(q.account)
 }
 
 // mayCreateQueue checks the account's shares for a new queue and its first member.

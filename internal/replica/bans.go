@@ -15,9 +15,9 @@ type bans struct {
 
 // ban is a ban in the state.
 type ban struct {
-	mark
+	recordState
 	*BanEntry
-	place int // in bans.ending, if the ban expires
+	heapIndex int // in bans.ending, if the ban expires
 }
 
 func (b *ban) ends() bool { return b.Until != math.MaxInt64 }
@@ -31,7 +31,7 @@ func (b *ban) Before(other *ban) bool {
 }
 
 // Moved implements queues.Item.
-func (b *ban) Moved(index int) { b.place = index }
+func (b *ban) Moved(index int) { b.heapIndex = index }
 
 // put adds a ban, replacing an older one of the same target, and returns it.
 func (s *bans) put(e *BanEntry) *ban {
@@ -40,7 +40,7 @@ func (s *bans) put(e *BanEntry) *ban {
 		b = &ban{}
 		s.byTarget[e.BanTarget] = b
 	} else if b.ends() {
-		s.ending.Remove(b.place)
+		s.ending.Remove(b.heapIndex)
 	}
 	b.BanEntry = e
 	if b.ends() {
@@ -52,7 +52,7 @@ func (s *bans) put(e *BanEntry) *ban {
 
 func (s *bans) remove(b *ban) {
 	if b.ends() {
-		s.ending.Remove(b.place)
+		s.ending.Remove(b.heapIndex)
 	}
 	delete(s.byTarget, b.BanTarget)
 	s.changes.drop(b)

@@ -12,7 +12,7 @@ const blockSize = 64
 // block holds a session's unfinished deliveries within a range of blockSize numbers. It is stored and hashed as one record, except in the
 // old format (see single). An empty block is deleted.
 type block struct {
-	mark
+	recordState
 	session *session
 	first   uint64    // a multiple of blockSize
 	list    []pending // by ascending offset
@@ -66,7 +66,7 @@ func (b *block) intern(v *via) *via {
 func (b *block) touch(i int, c *changes) {
 	if b.singles != nil {
 		c.touch(b.single(i))
-	} else if b.place == 0 {
+	} else if b.changeIndex == 0 {
 		c.touch(b)
 	}
 }
@@ -91,13 +91,13 @@ func shrunk[T any](list []T) []T {
 }
 
 func (b *block) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordBlock, b.session), b.first)
+	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
 }
 
 // appendValue writes ranges of consecutive deliveries that differ only in their bodies. A range has its offset, length, flags and via. Each
 // body follows as the difference between its ID and the previous one, which is usually one byte.
 func (b *block) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.session.epoch, b.first)
+	dst = appendNumbers(dst, b.session.createdAt, b.first)
 	id := uint64(0)
 	for rest := b.list; len(rest) > 0; {
 		p, n := &rest[0], rangeLength(rest)

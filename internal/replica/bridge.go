@@ -94,7 +94,7 @@ type bridges struct {
 
 // bridge is a bridge in the state.
 type bridge struct {
-	mark
+	recordState
 	Bridge
 	offsets   map[string]Offset   // the last one that took effect, by source
 	inStep    bool                // each Advance updates InStepAt

@@ -197,7 +197,7 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 		}
 		m.lose(loss.RetainedFull, b.owner(), 1)
 	} else if c.Message.Retain {
-		m.forget(b, c.Message.Topic)
+		m.forgetRemote(b, c.Message.Topic)
 	}
 	if strings.HasPrefix(c.Message.Topic, RefusedPrefix) {
 		m.lose(loss.BridgeRefused, b.owner(), 1)

@@ -142,7 +142,7 @@ func (l *loader) bridge() record {
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
 	l.check(b.Place <= m.index+1 && b.Sends == (b.Place != 0), "place of a bridge")
 	for range d.count(maxLosses) {
-		b.Losses = append(b.Losses, Loss{l.past(), l.past(), d.lossCause()})
+		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), d.lossCause()})
 	}
 	l.check((b.Lost == 0) == (b.Losses == nil), "losses of a bridge")
 	for range d.count(MaxBridgeSources) {

@@ -49,12 +49,12 @@ func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 		return
 	}
 	if name, ok := strings.CutPrefix(old.ClientID, BridgeClient("")); ok && m.bridges.byName[name] != nil {
-		m.remember(m.bridges.byName[name], old.Message, m.index)
+		m.rememberRemote(m.bridges.byName[name], old.Message, m.index)
 	}
 }
 
-// remember records a message as the other side's value.
-func (m *Machine) remember(b *bridge, theirs *Message, index uint64) {
+// rememberRemote records a message as the other side's value.
+func (m *Machine) rememberRemote(b *bridge, theirs *Message, index uint64) {
 	b.replaced[shortHash([]byte(theirs.Topic))] = replaced{shortHash(theirs.Payload), index}
 	if len(b.replaced) > MaxBridgeReplaced {
 		delete(b.replaced, slices.MinFunc(slices.Collect(maps.Keys(b.replaced)), func(x, y uint64) int {
@@ -65,7 +65,7 @@ func (m *Machine) remember(b *bridge, theirs *Message, index uint64) {
 }
 
 // forgetRemote forgets the remote value of a topic, because the local value equals it again.
-func (m *Machine) forget(b *bridge, name string) {
+func (m *Machine) forgetRemote(b *bridge, name string) {
 	if before := len(b.replaced); before > 0 {
 		if delete(b.replaced, shortHash([]byte(name))); len(b.replaced) < before {
 			m.changes.touch(b)
@@ -80,7 +80,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	own := retained && ours.ClientID == b.publisher.client
 	if retained && bytes.Equal(ours.Message.Payload, theirs.Payload) {
 		if !own && c.Refresh == OneWay { // noteReplaced would miss the next publish
-			m.remember(b, theirs, m.index)
+			m.rememberRemote(b, theirs, m.index)
 		}
 		return false
 	}
@@ -97,7 +97,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	}
 	if published >= c.Since {
 		if c.Refresh == OneWay || c.Since == 0 { // otherwise the bridge is about to send the local value
-			m.remember(b, theirs, cmp.Or(last.index, m.index))
+			m.rememberRemote(b, theirs, cmp.Or(last.index, m.index))
 		}
 		return false
 	}
@@ -126,6 +126,6 @@ func (l *loader) refresh(b *bridge) {
 	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "last contact of a bridge")
 	for range d.count(MaxBridgeReplaced) {
 		name := d.Uvarint()
-		b.replaced[name] = replaced{d.Uvarint(), l.past()}
+		b.replaced[name] = replaced{d.Uvarint(), l.pastIndex()}
 	}
 }

@@ -13,12 +13,12 @@ import (
 // skipped, since the session got them as new messages. Deliveries are sent in the order of their numbers, so the cursor reserves a number
 // for every message that was retained at the SUBSCRIBE, and later messages wait behind these.
 type cursor struct {
-	mark
-	holding   *holding
-	options   subscription // as of the SUBSCRIBE
-	index     uint64       // of the SUBSCRIBE
-	after     string       // the last topic examined
-	next, end uint64       // the reserved numbers that are unused: next to end-1
+	recordState
+	sub       *storedSubscription
+	options   subscriptionOptions // as of the SUBSCRIBE
+	index     uint64              // of the SUBSCRIBE
+	after     string              // the last topic examined
+	next, end uint64              // the reserved numbers that are unused: next to end-1
 }
 
 // PausedReplay is a Subscribe whose retained messages have not all been sent. See Replay.
@@ -31,14 +31,14 @@ type PausedReplay struct {
 func (c *cursor) cost() int { return levelOverhead + len(c.after) }
 
 func (m *Machine) addCursor(c *cursor) {
-	s := c.holding.session
-	c.holding.cursor, s.cursors = c, append(s.cursors, c)
+	s := c.sub.session
+	c.sub.cursor, s.cursors = c, append(s.cursors, c)
 	m.chargeSubscription(s, c.cost())
 	m.changes.touch(c)
 }
 
 // dropCursor removes the subscription's cursor, if it has one.
-func (m *Machine) dropCursor(h *holding) {
+func (m *Machine) dropCursor(h *storedSubscription) {
 	c, s := h.cursor, h.session
 	if c == nil {
 		return
@@ -68,29 +68,29 @@ func (s *session) pauses() (list []PausedReplay) {
 }
 
 func (c *cursor) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordCursor, c.holding.session), c.end)
+	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordCursor, c.sub.session), c.end)
 }
 
 func (c *cursor) appendValue(dst []byte) []byte {
 	o := c.options
-	dst = appendNumbers(dst, c.holding.session.epoch, c.index, c.next, c.end, uint64(o.id))
-	s := Subscription{Filter: c.holding.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order}
+	dst = appendNumbers(dst, c.sub.session.createdAt, c.index, c.next, c.end, uint64(o.id))
+	s := Subscription{Filter: c.sub.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order}
 	return appendString(s.append(dst), c.after)
 }
 
 func (l *loader) cursor() record {
 	d := &l.decoder
-	s := l.epoch()
-	c := &cursor{index: l.past(), next: d.Uvarint(), end: d.Uvarint()}
+	s := l.sessionRef()
+	c := &cursor{index: l.pastIndex(), next: d.Uvarint(), end: d.Uvarint()}
 	id, sub := d.uint32(), d.subscription()
-	c.options = subscription{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
+	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
 	c.after = string(d.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier")
 	if !l.check(l.machine.level >= level.Queues, "cursor below its level") {
 		return nil
 	}
-	c.holding = s.subscriptions[sub.Filter]
-	l.check(c.holding != nil && c.holding.joined == 0 && c.holding.cursor == nil, "cursor without a subscription of its own")
+	c.sub = s.subscriptions[sub.Filter]
+	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil, "cursor without a subscription of its own")
 	unused := c.next
 	if last := s.lastCursor(); last != nil {
 		l.check(last.index <= c.index && last.end <= c.next, "cursors out of order")

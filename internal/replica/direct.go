@@ -16,7 +16,7 @@ import (
 // A full recipient gets no Overflow, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
-	to, b := m.clients[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.place())
+	to, b := m.clients[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())
 	if m.level >= level.Shares {
 		b.sender = from.account
 	}
@@ -29,12 +29,12 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 	}
 	if to == nil {
 		m.counts.DirectUnknown++
-		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(one(msg.QoS > 0)))
-		m.published(Undeliverable, from, msg, res)
+		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(oneIf(msg.QoS > 0)))
+		m.addPublishEffect(Undeliverable, from, msg, res)
 		return nil, nil
 	}
 	m.counts.Direct++
-	m.published(Direct, from, msg, res)
+	m.addPublishEffect(Direct, from, msg, res)
 	m.send(to, pending{body: b, qos: msg.QoS}, res)
 	return nil, nil
 }
@@ -46,5 +46,5 @@ func (m *Machine) discardDirect(s *session) {
 		m.complete(&s.queue, p.number)
 		m.counts.DirectDiscarded++
 	}
-	s.queue.tidy()
+	s.queue.compact()
 }

@@ -37,7 +37,7 @@ func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {
 	if s == nil || !s.connected {
 		return Unknown
 	}
-	m.leave(s, Dismissed, res)
-	m.linger(s, true, res)
+	m.endConnection(s, Dismissed, res)
+	m.afterDisconnect(s, true, res)
 	return Applied
 }

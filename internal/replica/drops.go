@@ -67,7 +67,7 @@ func (m *Machine) loseShared(g *group, b *body) {
 	}
 }
 
-// loseQueue reports what is left in the queue of a session that ends, after handOn.
+// loseQueue reports what is left in the queue of a session that ends, after reassignShared.
 func (m *Machine) loseQueue(s *session) {
 	reason := loss.SessionEnded
 	if s.endAt.in != nil && s.endAt.at <= m.time {

@@ -80,23 +80,23 @@ func validEntryKey(key string) bool {
 	return space != "" && strings.Trim(space, "abcdefghijklmnopqrstuvwxyz") == "" && validClientID([]byte(name))
 }
 
-// entries holds the entries.
-type entries struct {
+// keyValues holds the entries.
+type keyValues struct {
 	changes *changes
-	byKey   map[string]*storedEntry
+	byKey   map[string]*storedKeyValue
 	bytes   int // of keys and values
 }
 
-// storedEntry is an entry in the state.
-type storedEntry struct {
-	mark
+// storedKeyValue is an entry in the state.
+type storedKeyValue struct {
+	recordState
 	*Entry
 }
 
 func (e *Entry) size() int { return len(e.Key) + len(e.Value) }
 
 // put stores an entry, replacing an older one with the same key. It returns nil if a limit is exceeded.
-func (s *entries) put(e *Entry, limits *Limits) *storedEntry {
+func (s *keyValues) put(e *Entry, limits *Limits) *storedKeyValue {
 	old, count, bytes := s.byKey[e.Key], len(s.byKey)+1, s.bytes+e.size()
 	if old != nil {
 		count, bytes = count-1, bytes-old.size()
@@ -105,7 +105,7 @@ func (s *entries) put(e *Entry, limits *Limits) *storedEntry {
 		return nil
 	}
 	if old == nil {
-		old = &storedEntry{}
+		old = &storedKeyValue{}
 		s.byKey[e.Key] = old
 	}
 	old.Entry, s.bytes = e, bytes
@@ -113,14 +113,14 @@ func (s *entries) put(e *Entry, limits *Limits) *storedEntry {
 	return old
 }
 
-func (s *entries) remove(e *storedEntry) {
+func (s *keyValues) remove(e *storedKeyValue) {
 	delete(s.byKey, e.Key)
 	s.bytes -= e.size()
 	s.changes.drop(e)
 }
 
 func (m *Machine) put(c *Put, res *Result) Outcome {
-	old := m.entries.byKey[c.Key]
+	old := m.keyValues.byKey[c.Key]
 	switch {
 	case old == nil && (c.If != 0 && c.If != Always || len(c.Value) == 0):
 		return Unknown
@@ -129,8 +129,8 @@ func (m *Machine) put(c *Put, res *Result) Outcome {
 	}
 	e := &Entry{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
 	if len(c.Value) == 0 {
-		m.entries.remove(old)
-	} else if m.entries.put(e, &m.limits) == nil {
+		m.keyValues.remove(old)
+	} else if m.keyValues.put(e, &m.limits) == nil {
 		m.counts.EntriesRefused++
 		return Full
 	}
@@ -143,7 +143,7 @@ func (m *Machine) KeepsEntries() bool { return m.level >= level.Queues }
 
 // Entries calls f for each entry, in no particular order.
 func (m *Machine) Entries(f func(*Entry)) {
-	for _, e := range m.entries.byKey {
+	for _, e := range m.keyValues.byKey {
 		f(e.Entry)
 	}
 }

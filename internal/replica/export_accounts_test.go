@@ -20,7 +20,7 @@ func (m *Machine) Audit() error {
 			h, count, bytes = b.sender.Holder, PoolDirect, PoolDirectBytes
 		}
 		add(h, count, 1)
-		add(h, bytes, own+deliveryOverhead+one(!charged[[2]any{h, b}])*b.message.size())
+		add(h, bytes, own+deliveryOverhead+oneIf(!charged[[2]any{h, b}])*b.message.size())
 		charged[[2]any{h, b}] = true
 	}
 	parked, pageBytes := map[Holder]int{}, 0
@@ -29,11 +29,11 @@ func (m *Machine) Audit() error {
 		if s.bookmark != nil {
 			parked[h] += s.bookmark.bytes
 		}
-		add(h, PoolConnections, one(s.connected))
-		add(h, PoolSessions, one(s.lasting))
+		add(h, PoolConnections, oneIf(s.connected))
+		add(h, PoolSessions, oneIf(s.persistent))
 		pages := 0
 		for _, p := range s.unreleased {
-			pages += one(!p.gone)
+			pages += oneIf(!p.deleted)
 		}
 		pageBytes += max(0, pages-freePages) * pageOverhead
 		add(h, PoolWillBytes, s.cost()+max(0, pages-freePages)*pageOverhead)
@@ -45,7 +45,7 @@ func (m *Machine) Audit() error {
 			add(h, PoolSubscriptionBytes, c.cost())
 		}
 		for _, p := range s.queue.from(0) {
-			wait(h, p.body, p.own())
+			wait(h, p.body, p.ownBytes())
 		}
 	}
 	for _, e := range m.retained.topics.All() {
@@ -63,7 +63,7 @@ func (m *Machine) Audit() error {
 			}
 			for j := range all {
 				wait(q.account.Holder, j.body, jobOverhead)
-				jobBytes += jobOverhead + deliveryOverhead + one(!jobs[j.body])*j.body.message.size()
+				jobBytes += jobOverhead + deliveryOverhead + oneIf(!jobs[j.body])*j.body.message.size()
 				jobs[j.body] = true
 			}
 		}

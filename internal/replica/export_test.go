@@ -48,8 +48,8 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(b.Value)
 		d.text(b.Reason)
 	}
-	for _, key := range slices.Sorted(maps.Keys(m.entries.byKey)) {
-		e := m.entries.byKey[key]
+	for _, key := range slices.Sorted(maps.Keys(m.keyValues.byKey)) {
+		e := m.keyValues.byKey[key]
 		d.numbers(e.Index, uint64(e.Node))
 		d.text(key)
 		d.text(string(e.Value))
@@ -124,30 +124,30 @@ func (d *stateDigest) session(s *session) {
 	d.text(s.client)
 	d.text(s.user)
 	d.conn(s.conn)
-	d.bits(s.connected, s.lasting, s.anonymous)
+	d.bits(s.connected, s.persistent, s.anonymous)
 	d.conn(s.overtaken)
-	d.numbers(s.epoch, uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at))
+	d.numbers(s.createdAt, uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at))
 	d.message(s.will)
 	d.numbers(uint64(len(s.subscriptions)))
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
 		d.text(filter)
-		d.subscription(s.subscriptions[filter].subscription)
+		d.subscription(s.subscriptions[filter].subscriptionOptions)
 	}
-	ids := s.waiting()
+	ids := s.unreleasedIDs()
 	d.numbers(uint64(len(ids)))
 	for _, id := range ids {
 		d.numbers(uint64(id))
 	}
 	d.queue(&s.queue)
 	for _, c := range s.cursors {
-		d.text(c.holding.filter)
+		d.text(c.sub.filter)
 		d.text(c.after)
 		d.numbers(c.index, c.next, c.end, uint64(c.options.id), uint64(c.options.qos))
 		d.bits(c.options.noLocal, c.options.order)
 	}
 }
 
-func (d *stateDigest) subscription(s subscription) {
+func (d *stateDigest) subscription(s subscriptionOptions) {
 	d.numbers(uint64(s.id), uint64(s.qos))
 	d.bits(s.noLocal, s.retainAsPublished, s.order)
 }
@@ -160,7 +160,7 @@ func (d *stateDigest) queue(q *queue) {
 			d.numbers(uint64(id))
 		}
 		d.bits(p.retain, p.received, p.replayed, p.order)
-		d.numbers(p.body.place.Index, uint64(p.body.place.Gaps), uint64(p.body.place.Number))
+		d.numbers(p.body.position.Index, uint64(p.body.position.Gaps), uint64(p.body.position.Number))
 		d.text(p.group())
 		d.message(p.body.message)
 		d.body(p.body)
@@ -170,9 +170,9 @@ func (d *stateDigest) queue(q *queue) {
 
 func (d *stateDigest) group(g *group) {
 	d.text(g.name)
-	d.numbers(uint64(g.turn), uint64(len(g.members)))
+	d.numbers(uint64(g.next), uint64(len(g.members)))
 	for _, to := range g.members {
 		d.text(to.session.client)
-		d.subscription(to.subscription)
+		d.subscription(to.subscriptionOptions)
 	}
 }

@@ -13,20 +13,20 @@ import (
 // record is a part of the state that is stored and hashed as a unit. Its key follows from its value. See records.go for
 // the kinds.
 type record interface {
-	tracked() *mark
+	tracked() *recordState
 	appendKey(dst []byte) []byte
 	appendValue(dst []byte) []byte
 }
 
 // recordState tracks whether a record has changed, and what it contributes to the hash.
-type mark struct {
-	seed     lthash.Seed // of the record as it is in the hash; only if recorded
-	place    int32       // 1 + its index in changes; 0: it has not changed
-	recorded bool        // Flush has returned it, or Load has read it
-	gone     bool        // the record was deleted
+type recordState struct {
+	seed        lthash.Seed // of the record as it is in the hash; only if recorded
+	changeIndex int32       // 1 + its index in changes; 0: it has not changed
+	recorded    bool        // Flush has returned it, or Load has read it
+	deleted     bool        // the record was deleted
 }
 
-func (k *mark) tracked() *mark { return k }
+func (k *recordState) tracked() *recordState { return k }
 
 // changes lists the records that changed since the last Flush, each once. Records that were created and deleted since
 // then are not listed.
@@ -34,9 +34,9 @@ type changes []record
 
 // touch records that a record is new or has changed.
 func (c *changes) touch(r record) {
-	if k := r.tracked(); k.place == 0 && !k.gone {
+	if k := r.tracked(); k.changeIndex == 0 && !k.deleted {
 		*c = append(*c, r)
-		k.place = int32(len(*c))
+		k.changeIndex = int32(len(*c))
 	}
 }
 
@@ -46,33 +46,33 @@ func (c *changes) drop(r record) {
 	switch {
 	case k.recorded:
 		c.touch(r)
-	case k.place > 0:
+	case k.changeIndex > 0:
 		c.forget(k)
 	}
-	k.gone = true
+	k.deleted = true
 }
 
 // revive records that a record exists, although it may have been deleted before.
 func (c *changes) revive(r record) {
-	r.tracked().gone = false
+	r.tracked().deleted = false
 	c.touch(r)
 }
 
 // forget removes a record from the list by moving the last one to its index.
-func (c *changes) forget(k *mark) {
+func (c *changes) forget(k *recordState) {
 	last := len(*c) - 1
 	moved := (*c)[last]
-	(*c)[k.place-1] = moved
-	moved.tracked().place = k.place
+	(*c)[k.changeIndex-1] = moved
+	moved.tracked().changeIndex = k.changeIndex
 	(*c)[last] = nil
 	*c = (*c)[:last]
-	k.place = 0
+	k.changeIndex = 0
 }
 
 // reset forgets all changes.
 func (c *changes) reset() {
 	for _, r := range *c {
-		r.tracked().place = 0
+		r.tracked().changeIndex = 0
 	}
 	*c = nil
 }
@@ -82,10 +82,10 @@ func (c *changes) reset() {
 //
 // The machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
 func (m *Machine) Flush(f func(key, value []byte)) {
-	m.gather()
+	m.addUntracked()
 	list := make([]change, 0, len(m.changes))
 	for _, r := range m.changes {
-		if k := r.tracked(); k.recorded || !k.gone {
+		if k := r.tracked(); k.recorded || !k.deleted {
 			list = append(list, m.encode(r))
 		}
 	}
@@ -94,7 +94,7 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 	for i := range list {
 		c := &list[i]
 		if i+1 < len(list) && bytes.Equal(c.key, list[i+1].key) {
-			list[i+1].succeed(c.mark)
+			list[i+1].replace(c.recordState)
 		} else if m.rehash(c) {
 			f(c.key, c.value)
 		}
@@ -108,7 +108,7 @@ func (m *Machine) Hash() [sha256.Size]byte { return m.sum }
 
 // addUntracked adds the changes that are not tracked when they happen, because they happen with every transaction or are often undone
 // before the next Flush.
-func (m *Machine) gather() {
+func (m *Machine) addUntracked() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
 	}
@@ -121,7 +121,7 @@ func (m *Machine) gather() {
 		}
 	}
 	for _, r := range m.changes {
-		if p, ok := r.(*page); ok && p.gone {
+		if p, ok := r.(*page); ok && p.deleted {
 			p.session.forgetPage(p)
 		}
 	}
@@ -129,19 +129,19 @@ func (m *Machine) gather() {
 
 // change is a changed record.
 type change struct {
-	*mark
+	*recordState
 	element    []byte // the hashed bytes: length of the key, key, value
 	key, value []byte // parts of element; the value is nil if the record was deleted
 }
 
 func (m *Machine) encode(r record) change {
-	c := change{mark: r.tracked()}
+	c := change{recordState: r.tracked()}
 	m.scratch = appendElement(m.scratch[:0], r)
 	c.element = bytes.Clone(m.scratch)
 	length, n := binary.Uvarint(c.element)
 	end := n + int(length)
 	c.key = c.element[n:end:end]
-	if !c.gone {
+	if !c.deleted {
 		c.value = c.element[end:]
 	}
 	return c
@@ -153,7 +153,7 @@ func appendElement(dst []byte, r record) []byte {
 	start := len(dst)
 	dst = r.appendKey(dst)
 	dst = slices.Insert(dst, start, binary.AppendUvarint(length[:0], uint64(len(dst)-start))...)
-	if r.tracked().gone {
+	if r.tracked().deleted {
 		return dst
 	}
 	return r.appendValue(dst)
@@ -168,11 +168,11 @@ func Seed(key, value []byte) lthash.Seed {
 
 // compare sorts changes by key. If a record was deleted and another one with the same key created, the new one comes last.
 func (c change) compare(other change) int {
-	return cmp.Or(bytes.Compare(c.key, other.key), one(other.gone)-one(c.gone))
+	return cmp.Or(bytes.Compare(c.key, other.key), oneIf(other.deleted)-oneIf(c.deleted))
 }
 
 // replace makes the record take over from a deleted one with the same key.
-func (k *mark) succeed(old *mark) {
+func (k *recordState) replace(old *recordState) {
 	k.seed, k.recorded = old.seed, true
 	old.recorded = false
 }
@@ -180,16 +180,16 @@ func (k *mark) succeed(old *mark) {
 // rehash updates the hash, and reports whether the record really differs from its last flushed version.
 func (m *Machine) rehash(c *change) bool {
 	old := c.seed
-	if !c.gone {
+	if !c.deleted {
 		c.seed = lthash.SeedOf(c.element)
 	}
-	if c.recorded && !c.gone && c.seed == old {
+	if c.recorded && !c.deleted && c.seed == old {
 		return false
 	}
 	if c.recorded {
 		m.hash.Remove(&old)
 	}
-	if c.recorded = !c.gone; c.recorded {
+	if c.recorded = !c.deleted; c.recorded {
 		m.hash.Add(&c.seed)
 	}
 	return true

@@ -8,7 +8,7 @@ import "github.com/foxmq/foxmq/internal/cluster/level"
 // timer is set, members submit transactions often enough (see Deadline).
 const (
 	shortestGap = 3600 * 1_000_000_000 // ns between two transactions
-	stirEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
+	tickEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
 )
 
 // advance sets the machine's time to that of a transaction.
@@ -27,7 +27,7 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 
 // nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The result only
 // changes when that time is reached, to avoid unnecessary wakeups.
-func (m *Machine) stir() (at int64, ok bool) {
-	waits := len(m.noticed) + len(m.unnoticed) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
-	return m.time - m.time%stirEvery + stirEvery, m.level >= level.Queues && waits > 0
+func (m *Machine) nextTick() (at int64, ok bool) {
+	waits := len(m.urgentTimers) + len(m.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
+	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
 }

@@ -10,15 +10,15 @@ import (
 // group is a shared subscription. Each message is sent to one of its members, which may be connected to any node. A
 // group always has at least one member.
 type group struct {
-	mark
-	name    string     // $share/group/filter
-	members []*holding // in the order in which they joined
-	online  []*holding // the connected members, in the same order
-	turn    int        // index of the member that is tried first for the next message
+	recordState
+	name    string                // $share/group/filter
+	members []*storedSubscription // in the order in which they joined
+	online  []*storedSubscription // the connected members, in the same order
+	next    int                   // index of the member that is tried first for the next message
 }
 
 // join adds a subscription to its group, and creates the group if necessary.
-func (m *Machine) join(h *holding) {
+func (m *Machine) join(h *storedSubscription) {
 	g := m.groups[h.filter]
 	if g == nil {
 		g = &group{name: h.filter}
@@ -29,31 +29,31 @@ func (m *Machine) join(h *holding) {
 	}
 	g.members = append(g.members, h)
 	if h.session.connected {
-		g.come(h)
+		g.markOnline(h)
 	}
 }
 
 // searchJoined returns the index of the first member in the list that joined at the given stream index or later.
-func from(list []*holding, joined uint64) (index int, found bool) {
-	return slices.BinarySearchFunc(list, joined, func(h *holding, joined uint64) int { return cmp.Compare(h.joined, joined) })
+func searchJoined(list []*storedSubscription, joined uint64) (index int, found bool) {
+	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int { return cmp.Compare(h.joined, joined) })
 }
 
-// come records that a member has connected.
-func (g *group) come(h *holding) {
-	if index, found := from(g.online, h.joined); !found {
+// markOnline records that a member has connected.
+func (g *group) markOnline(h *storedSubscription) {
+	if index, found := searchJoined(g.online, h.joined); !found {
 		g.online = slices.Insert(g.online, index, h)
 	}
 }
 
-// leave records that a member has disconnected.
-func (g *group) leave(h *holding) {
-	if index, found := from(g.online, h.joined); found {
+// markOffline records that a member has disconnected.
+func (g *group) markOffline(h *storedSubscription) {
+	if index, found := searchJoined(g.online, h.joined); found {
 		g.online = slices.Delete(g.online, index, index+1)
 	}
 }
 
 // eachMembership calls f for each shared subscription of a session.
-func (m *Machine) eachMembership(s *session, f func(*group, *holding)) {
+func (m *Machine) eachMembership(s *session, f func(*group, *storedSubscription)) {
 	for _, h := range s.subscriptions {
 		if h.joined > 0 {
 			f(m.groups[h.filter], h)
@@ -61,17 +61,17 @@ func (m *Machine) eachMembership(s *session, f func(*group, *holding)) {
 	}
 }
 
-// quit ends a membership.
-func (m *Machine) quit(h *holding) {
+// leave ends a membership.
+func (m *Machine) leave(h *storedSubscription) {
 	g := m.groups[h.filter]
-	index, _ := from(g.members, h.joined)
-	g.leave(h)
+	index, _ := searchJoined(g.members, h.joined)
+	g.markOffline(h)
 	g.members = slices.Delete(g.members, index, index+1)
-	if index < g.turn {
-		g.turn--
+	if index < g.next {
+		g.next--
 	}
 	if len(g.members) > 0 {
-		m.give(g, g.turn)
+		m.setNext(g, g.next)
 		return
 	}
 	delete(m.groups, g.name)
@@ -81,8 +81,8 @@ func (m *Machine) quit(h *holding) {
 }
 
 // setNext sets the member that is tried first for the next message. An index past the end wraps around.
-func (m *Machine) give(g *group, index int) {
-	g.turn = index % len(g.members)
+func (m *Machine) setNext(g *group, index int) {
+	g.next = index % len(g.members)
 	m.changes.touch(g)
 }
 
@@ -95,22 +95,22 @@ const (
 
 // choose returns the member that gets a message, or nil if none can take it, and advances the round robin. It ignores members whose ability
 // is below least.
-func (m *Machine) choose(g *group, b *body, least int) *holding {
-	to := m.first(g, g.online, able, b)
+func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
+	to := m.firstAble(g, g.online, able, b)
 	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
-		to = m.first(g, g.members, waiting, b)
+		to = m.firstAble(g, g.members, waiting, b)
 	}
 	if to != nil {
-		index, _ := from(g.members, to.joined)
-		m.give(g, index+1)
+		index, _ := searchJoined(g.members, to.joined)
+		m.setNext(g, index+1)
 	}
 	return to
 }
 
 // firstAble returns the next member of the list in round-robin order that has the given ability, or nil. Connected members have a list of
 // their own, so that they are found quickly even if most members are not connected.
-func (m *Machine) first(g *group, list []*holding, ability int, b *body) *holding {
-	start, _ := from(list, g.members[g.turn].joined)
+func (m *Machine) firstAble(g *group, list []*storedSubscription, ability int, b *body) *storedSubscription {
+	start, _ := searchJoined(list, g.members[g.next].joined)
 	for i := range list {
 		if h := list[(start+i)%len(list)]; m.ability(h, b) == ability {
 			return h
@@ -119,10 +119,10 @@ func (m *Machine) first(g *group, list []*holding, ability int, b *body) *holdin
 	return nil
 }
 
-func (m *Machine) ability(to *holding, b *body) int {
+func (m *Machine) ability(to *storedSubscription, b *body) int {
 	kept := min(to.qos, b.message.QoS) > 0
 	switch {
-	case kept && !m.fits(to.session, b, ownBytes(to.filter, one(to.id != 0))):
+	case kept && !m.fits(to.session, b, ownBytes(to.filter, oneIf(to.id != 0))):
 		return unable
 	case to.session.connected:
 		return able
@@ -142,15 +142,15 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	m.counts.SharedLost++
 	m.loseShared(g, b)
 	if len(g.online) > 0 {
-		start, _ := from(g.online, g.members[g.turn].joined)
+		start, _ := searchJoined(g.online, g.members[g.next].joined)
 		next := g.online[start%len(g.online)]
-		at, _ := from(g.members, next.joined)
-		m.give(g, at+1)
-		m.refuse(next.session, res)
+		at, _ := searchJoined(g.members, next.joined)
+		m.setNext(g, at+1)
+		m.overflow(next.session, res)
 	}
 }
 
-func (m *Machine) sendToMember(g *group, to *holding, b *body, res *Result) {
+func (m *Machine) sendToMember(g *group, to *storedSubscription, b *body, res *Result) {
 	m.send(to.session, pending{
 		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain, order: to.order,
 	}, res)
@@ -166,17 +166,17 @@ func (s *session) shares() bool {
 	return len(s.queue.fromGroups()) > 0
 }
 
-// handOn moves the QoS 1 deliveries from shared subscriptions of a disconnected session to other members: to connected
+// reassignShared moves the QoS 1 deliveries from shared subscriptions of a disconnected session to other members: to connected
 // ones or, if the session ends, to any. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when
 // it ends [MQTT-4.8.2-5].
-func (m *Machine) handOn(s *session, res *Result) {
+func (m *Machine) reassignShared(s *session, res *Result) {
 	m.expireQueue(s)
 	least, ends := able, s.expiry == 0
 	if ends {
 		least = waiting
 	}
-	m.handing = s.account
-	defer func() { m.handing = nil }()
+	m.reassigning = s.account
+	defer func() { m.reassigning = nil }()
 	q := &s.queue
 	refused := map[string]int{} // by group: size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {
@@ -184,7 +184,7 @@ func (m *Machine) handOn(s *session, res *Result) {
 		smallest, known := refused[p.group()]
 		hopeless := p.qos != 1 || known && size >= smallest
 		switch {
-		case !hopeless && m.handTo(m.groups[p.group()], p.body, least, res):
+		case !hopeless && m.reassignToGroup(m.groups[p.group()], p.body, least, res):
 			m.complete(q, p.number)
 			continue
 		case !hopeless:
@@ -194,12 +194,12 @@ func (m *Machine) handOn(s *session, res *Result) {
 			m.counts.SharedLost++
 		}
 	}
-	q.tidy()
+	q.compact()
 }
 
-// handTo sends a message to another member of the group and reports whether one can take it. The group is nil if it no
+// reassignToGroup sends a message to another member of the group and reports whether one can take it. The group is nil if it no
 // longer exists.
-func (m *Machine) handTo(g *group, b *body, least int, res *Result) bool {
+func (m *Machine) reassignToGroup(g *group, b *body, least int, res *Result) bool {
 	if g == nil {
 		return false
 	}

@@ -21,7 +21,7 @@ func (t *interner) lookup(b []byte) (string, bool) {
 	if t == nil || len(b) == 0 || len(b) > internLength {
 		return "", false
 	}
-	s := t.slots[slot(b)]
+	s := t.slots[internSlot(b)]
 	return s, s == string(b)
 }
 
@@ -30,11 +30,11 @@ func (t *interner) keep(s string) {
 	if t == nil || len(s) == 0 || len(s) > internLength {
 		return
 	}
-	t.slots[slot([]byte(s))] = s
+	t.slots[internSlot([]byte(s))] = s
 }
 
-// slot hashes eight bytes at a time. Colliding topics only make the cache less effective.
-func slot(b []byte) uint64 {
+// internSlot hashes eight bytes at a time. Colliding topics only make the cache less effective.
+func internSlot(b []byte) uint64 {
 	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio: the highest bits of a product depend on all bits
 	var h, rest uint64
 	for ; len(b) >= 8; b = b[8:] {

@@ -10,7 +10,7 @@ func TestSimilarTopicsSpread(t *testing.T) {
 	for _, pattern := range []string{"%d", "robot/%d", "robot/%d/position", "factory/hall/7/%04d/temperature", "%04d/a/long/way/to/go"} {
 		taken := map[uint64]bool{}
 		for i := range 1000 {
-			taken[slot(fmt.Appendf(nil, pattern, i))] = true
+			taken[internSlot(fmt.Appendf(nil, pattern, i))] = true
 		}
 		if len(taken) < 700 {
 			t.Errorf("%s: %d slots", pattern, len(taken))

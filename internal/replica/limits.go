@@ -68,7 +68,7 @@ const messageOverhead = 256
 const deliveryOverhead = 96
 
 // overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
-func (m *Machine) overhead() int { return one(m.level >= level.Queues) * deliveryOverhead }
+func (m *Machine) overhead() int { return oneIf(m.level >= level.Queues) * deliveryOverhead }
 
 // size returns the size of the message that counts towards Limits.
 func (m *Message) size() int {
@@ -160,6 +160,6 @@ func (m *Machine) Counts() Counts {
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
 	c.Groups, c.WorkQueues = len(m.groups), len(m.work.byName)
 	c.Bans = len(m.bans.byTarget)
-	c.Entries, c.EntryBytes = len(m.entries.byKey), m.entries.bytes
+	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }

@@ -26,9 +26,9 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 			return nil, fmt.Errorf("load record %.32x: %w", key, err)
 		}
 	}
-	if l.unused > 0 || l.unturned > 0 {
+	if l.unused > 0 || l.missingGroups > 0 {
 		return nil, fmt.Errorf("load records: %w: %d messages without use, %d groups without record",
-			ErrMalformed, l.unused, l.unturned)
+			ErrMalformed, l.unused, l.missingGroups)
 	}
 	m.findUnconverted()
 	m.changes.reset() // what was loaded counts as flushed
@@ -38,16 +38,16 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 
 // loader is the state of Load.
 type loader struct {
-	machine  *Machine
-	decoder  decoder // of the current record
-	read     []byte  // the current record as it was read, in the form that is hashed
-	element  []byte  // the same as Flush would write it
-	last     []byte  // the previous key
-	clients  interner
-	bodies   map[uint64]*body    // by id
-	sessions map[uint64]*session // by epoch
-	unused   int                 // bodies with a record that no queue has used so far
-	unturned int                 // groups that have members, but whose own record has not been read yet
+	machine       *Machine
+	decoder       decoder // of the current record
+	read          []byte  // the current record as it was read, in the form that is hashed
+	element       []byte  // the same as Flush would write it
+	last          []byte  // the previous key
+	clients       interner
+	bodies        map[uint64]*body    // by id
+	sessions      map[uint64]*session // by epoch
+	unused        int                 // bodies with a record that no queue has used so far
+	missingGroups int                 // groups that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {
@@ -63,7 +63,7 @@ func (l *loader) load(key, value []byte) error {
 	if d.Err != nil {
 		return d.Err
 	}
-	return l.enter(r, key, value)
+	return l.addToHash(r, key, value)
 }
 
 // check records a failure if the condition is false. It reports whether there was no failure so far.
@@ -74,9 +74,9 @@ func (l *loader) check(holds bool, what string) bool {
 	return l.decoder.Err == nil
 }
 
-// enter adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
+// addToHash adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
 // one encoding.
-func (l *loader) enter(r record, key, value []byte) error {
+func (l *loader) addToHash(r record, key, value []byte) error {
 	l.element = appendElement(l.element[:0], r)
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
 	l.read = append(append(l.read, key...), value...)
@@ -142,8 +142,8 @@ func (l *loader) record(kind byte) record {
 	return nil
 }
 
-// past reads the index of a transaction that was already applied.
-func (l *loader) past() uint64 {
+// pastIndex reads the index of a transaction that was already applied.
+func (l *loader) pastIndex() uint64 {
 	index := l.decoder.Uvarint()
 	l.check(index > 0 && index <= l.machine.index, "index")
 	return index
@@ -197,7 +197,7 @@ func (l *loader) bodyID() uint64 {
 
 func (l *loader) body() record {
 	sender := l.holder()
-	b := &body{place: l.placed(), id: l.bodyID(), time: l.time(), message: l.message()}
+	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.message()}
 	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "sender of a message that is not direct") {
 		b.sender = l.machine.accounts.of(sender)
 	}
@@ -210,7 +210,7 @@ func (l *loader) body() record {
 func (l *loader) retained() record {
 	d, s := &l.decoder, &l.machine.retained
 	holder := l.holder()
-	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.past(), Time: l.time()}
+	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.pastIndex(), Time: l.time()}
 	id := l.bodyID()
 	r.ClientID = l.client()
 	r.Message = l.message()
@@ -242,12 +242,12 @@ func (l *loader) client() string {
 
 // share returns the body with the given ID, which must have the same message as the retained one.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
-	b, position := l.bodies[id], l.machine.placeOf(&e.Retained)
+	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
 	if b == nil {
-		b = &body{id: id, message: e.Message, time: e.Time, place: position}
+		b = &body{id: id, message: e.Message, time: e.Time, position: position}
 		l.bodies[id] = b
 	}
-	same := b.time == e.Time && b.place == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
+	same := b.time == e.Time && b.position == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
 	l.check(same, "a body that is another message")
 	e.Message = b.message
 	return b
@@ -260,18 +260,18 @@ func (l *loader) group() record {
 		return nil
 	}
 	l.check(turn < uint64(len(g.members)), "turn of nobody")
-	g.turn = int(turn)
-	slices.SortFunc(g.members, func(a, b *holding) int { return cmp.Compare(a.joined, b.joined) })
+	g.next = int(turn)
+	slices.SortFunc(g.members, func(a, b *storedSubscription) int { return cmp.Compare(a.joined, b.joined) })
 	for i, h := range g.members[1:] {
 		l.check(h.joined > g.members[i].joined, "two members in one place")
 	}
-	l.unturned--
+	l.missingGroups--
 	return g
 }
 
 func (l *loader) ban() record {
 	d, m := &l.decoder, l.machine
-	e := &BanEntry{Index: l.past(), Node: l.node(), Until: l.time()}
+	e := &BanEntry{Index: l.pastIndex(), Node: l.node(), Until: l.time()}
 	e.BanTarget, e.Reason = d.banTarget(), d.banReason()
 	l.check(len(m.bans.byTarget) < m.limits.Bans, "too many bans")
 	if !l.check(m.bans.byTarget[e.BanTarget] == nil, "two bans of one target") {
@@ -282,13 +282,13 @@ func (l *loader) ban() record {
 
 func (l *loader) entry() record {
 	d, m := &l.decoder, l.machine
-	e := &Entry{Index: l.past(), Node: l.node(), Key: d.entryKey()}
+	e := &Entry{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
-	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.entries.byKey[e.Key] == nil, "an entry that cannot be")
+	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "an entry that cannot be")
 	if d.Err != nil {
 		return nil
 	}
-	stored := m.entries.put(e, &m.limits)
+	stored := m.keyValues.put(e, &m.limits)
 	if !l.check(stored != nil, "too many entries") {
 		return nil
 	}

@@ -9,14 +9,14 @@ import (
 func (l *loader) single() record {
 	d := &l.decoder
 	p := l.flags()
-	s, number := l.epoch(), d.Uvarint()
+	s, number := l.sessionRef(), d.Uvarint()
 	p.body = l.bodies[d.Uvarint()]
 	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
 	if d.Err != nil {
 		return nil
 	}
 	b := s.blockFor(number, true)
-	if !l.wait(b, number, p) {
+	if !l.addDelivery(b, number, p) {
 		return nil
 	}
 	return b.single(len(b.list) - 1)
@@ -24,7 +24,7 @@ func (l *loader) single() record {
 
 func (l *loader) block() record {
 	d := &l.decoder
-	s, first := l.epoch(), d.Uvarint()
+	s, first := l.sessionRef(), d.Uvarint()
 	if !l.check(l.machine.level >= level.Queues, "block below its level") {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (l *loader) block() record {
 			step := d.Uvarint()
 			id += step>>1 ^ -(step & 1) // as binary.Varint
 			p.body = l.bodies[id]
-			l.wait(b, b.first+offset+i, p)
+			l.addDelivery(b, b.first+offset+i, p)
 		}
 	}
 	b.list = shrunk(b.list)
@@ -61,7 +61,7 @@ func (l *loader) flags() pending {
 
 // addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without deliveryOverhead, because
 // deliveries that were queued below level.Queues may exceed them.
-func (l *loader) wait(b *block, number uint64, p pending) bool {
+func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Queues {
 		m.reserve(b.session, 1)
@@ -69,10 +69,10 @@ func (l *loader) wait(b *block, number uint64, p pending) bool {
 	i, _ := b.search(number)
 	ok := l.check(p.body != nil && p.body.recorded, "no such body") &&
 		l.check(i == len(b.list) && number < q.next, "number of a delivery") &&
-		l.check(m.roomInAll(p.body, p.own(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.own())), "too much in queues")
+		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())), "too much in queues")
 	if ok {
-		l.unused -= one(p.body.uses == 0)
-		m.admit(b, number, p)
+		l.unused -= oneIf(p.body.uses == 0)
+		m.addDelivery(b, number, p)
 	}
 	return ok
 }

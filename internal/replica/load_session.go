@@ -9,7 +9,7 @@ import (
 func (l *loader) session() record {
 	d := &l.decoder
 	flags := d.flags(sessionEnd)
-	s := &session{connected: flags&sessionConnected != 0, lasting: flags&sessionLasting != 0, epoch: l.past()}
+	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
 	s.conn.Node = l.node()
 	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
 	s.expiry, s.willDelay = d.uint32(), d.uint32()
@@ -25,19 +25,19 @@ func (l *loader) session() record {
 		s.will = l.message()
 	}
 	l.check(s.queue.offered <= s.queue.next, "offered what there is not")
-	l.check(s.lasting || s.expiry == 0 && s.connected, "local session without a connection")
-	l.check(l.sessions[s.epoch] == nil && l.machine.clients[s.client] == nil, "two sessions in one place")
+	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
+	l.check(l.sessions[s.createdAt] == nil && l.machine.clients[s.client] == nil, "two sessions in one place")
 	if d.Err != nil {
 		return nil
 	}
-	l.settle(s)
+	l.addSession(s)
 	if s.hasOvertaken() {
 		l.overtake(s)
 	}
 	if s.connected {
 		l.connect(s)
 	} else {
-		l.disconnect(s, willAt, endAt, flags&sessionNoticed != 0)
+		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
 	}
 	return s
 }
@@ -51,9 +51,9 @@ func (l *loader) node() int {
 	return int(number)
 }
 
-func (l *loader) settle(s *session) {
+func (l *loader) addSession(s *session) {
 	m := l.machine
-	l.sessions[s.epoch] = s
+	l.sessions[s.createdAt] = s
 	m.clients[s.client] = s
 	s.account = m.accounts.of(holderOf(s.client, s.user))
 	m.chargeSession(s, 1)
@@ -83,17 +83,17 @@ func (l *loader) overtake(s *session) {
 func (l *loader) disconnect(s *session, willAt, endAt int64, noticed bool) {
 	l.check(s.expiry > 0, "session without a connection that does not last")
 	if s.will != nil {
-		s.willAt = timer{session: s, at: willAt, noticed: true}
-		l.machine.wait(&s.willAt)
+		s.willAt = timer{session: s, at: willAt, urgent: true}
+		l.machine.startTimer(&s.willAt)
 	}
 	if s.expiry != Never {
-		s.endAt = timer{session: s, at: endAt, ends: true, noticed: noticed}
-		l.machine.wait(&s.endAt)
+		s.endAt = timer{session: s, at: endAt, ends: true, urgent: noticed}
+		l.machine.startTimer(&s.endAt)
 	}
 }
 
 // sessionRef reads the createdAt of a session and returns that session, or nil if there is none.
-func (l *loader) epoch() *session {
+func (l *loader) sessionRef() *session {
 	s := l.sessions[l.decoder.Uvarint()]
 	l.check(s != nil, "no such session")
 	return s
@@ -101,7 +101,7 @@ func (l *loader) epoch() *session {
 
 func (l *loader) subscription() record {
 	d, m := &l.decoder, l.machine
-	h := &holding{session: l.epoch(), joined: d.Uvarint()}
+	h := &storedSubscription{session: l.sessionRef(), joined: d.Uvarint()}
 	h.id = d.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier")
 	sub := d.subscription()
@@ -111,21 +111,21 @@ func (l *loader) subscription() record {
 		return nil
 	}
 	s := h.session
-	l.check(s.lasting || h.joined > 0, "subscription of a local session")
+	l.check(s.persistent || h.joined > 0, "subscription of a local session")
 	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter), "too many subscriptions") {
 		return nil
 	}
-	l.unturned += one(h.joined > 0 && m.groups[h.filter] == nil)
-	m.obtain(h)
+	l.missingGroups += oneIf(h.joined > 0 && m.groups[h.filter] == nil)
+	m.addSubscription(h)
 	if h.joined == 0 {
-		m.plain.Subscribe(h.filter, s, h.subscription)
+		m.plain.Subscribe(h.filter, s, h.subscriptionOptions)
 	}
 	return h
 }
 
 func (l *loader) page() record {
 	d := &l.decoder
-	p := &page{session: l.epoch(), number: d.Byte()}
+	p := &page{session: l.sessionRef(), number: d.Byte()}
 	for i := range p.ids {
 		if l.check(len(d.Rest) >= 8, "truncated") {
 			p.ids[i] = binary.BigEndian.Uint64(d.Rest)

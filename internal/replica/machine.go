@@ -14,29 +14,29 @@ import (
 // Machine is the replicated state machine. See the package comment.
 type Machine struct {
 	meta
-	limits   Limits
-	signed   func(*event.Word) bool // see Trust
-	list     *membership.List       // see Seat
-	nodes    []*node                // by number, also of former members
-	clients  map[string]*session    // by client id
-	retained retained
-	bans     bans
-	bridges  bridges
-	entries  entries
-	tree     tree
-	work     work
-	accounts accounts
-	quotas   int      // accounts that have one
-	handing  *account // during handOn; what moves between its sessions adds nothing to what it holds
+	limits      Limits
+	signed      func(*event.Word) bool // see Trust
+	list        *membership.List       // see Seat
+	nodes       []*node                // by number, also of former members
+	clients     map[string]*session    // by client id
+	retained    retained
+	bans        bans
+	bridges     bridges
+	keyValues   keyValues
+	tree        tree
+	work        work
+	accounts    accounts
+	quotas      int      // accounts that have one
+	reassigning *account // during reassignShared; what moves between its sessions adds nothing to what it holds
 
 	pageBytes int // of all sessions, see session.pageCost
 
 	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
 
 	// Timers of sessions without a connection. Those in noticed have effects that a client may be waiting for.
-	noticed, unnoticed schedule
+	urgentTimers, otherTimers schedule
 
-	plain             topic.Trie[*session, subscription] // subscriptions of lasting sessions, except shared ones
+	plain             topic.Trie[*session, subscriptionOptions] // subscriptions of lasting sessions, except shared ones
 	shared            topic.Trie[*group, struct{}]
 	subscriptionBytes int // see Limits.SubscriptionBytes
 
@@ -59,7 +59,7 @@ type Machine struct {
 
 // meta is the part of the state that every transaction changes.
 type meta struct {
-	mark
+	recordState
 	index  uint64 // of the last transaction
 	time   int64  // of the last transaction: consensus time without gaps
 	gaps   int64  // total length of the gaps, in ns
@@ -73,7 +73,7 @@ type meta struct {
 
 // node is the state of one member: its counters and the live connections of its latest incarnation.
 type node struct {
-	mark
+	recordState
 	member      int
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
@@ -92,12 +92,12 @@ func New(members int, limits Limits) *Machine {
 		clients: map[string]*session{},
 		groups:  map[string]*group{},
 	}
-	m.found(members)
+	m.resetMembers(members)
 	m.replayed = map[version]*body{}
 	m.accounts = accounts{}
 	m.retained.limits, m.retained.changes, m.retained.accounts = limits, &m.changes, m.accounts
 	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
-	m.entries.byKey, m.entries.changes = map[string]*storedEntry{}, &m.changes
+	m.keyValues.byKey, m.keyValues.changes = map[string]*storedKeyValue{}, &m.changes
 	m.sum = m.hash.Sum()
 	m.matching.init()
 	return m
@@ -131,12 +131,12 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
 	m.expireBans(res)
-	m.expire(res)
+	m.runTimers(res)
 	if len(m.work.expiring)+len(m.work.idle) > 0 {
 		m.expireWork()
 	}
 	if m.switching() {
-		m.enter(res)
+		m.switchList(res)
 	}
 	d := newDecoder(tx, m.level, &m.topics)
 	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Queues
@@ -144,7 +144,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		res.salt = d.salt()
 	}
 	res.Header = d.header()
-	if d.Err == nil && m.inTurn(res) {
+	if d.Err == nil && m.acceptNext(res) {
 		cmd := m.decode(&d)
 		res.Outcome = Invalid
 		if d.Err == nil {
@@ -163,10 +163,10 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 }
 
-// inTurn reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher
+// acceptNext reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher
 // incarnation shows that the node has restarted, so its earlier connections have ended. Any transaction ends the
 // suspicions against its node.
-func (m *Machine) inTurn(res *Result) bool {
+func (m *Machine) acceptNext(res *Result) bool {
 	n := m.nodes[res.Node]
 	switch {
 	case res.Header.Incarnation < n.incarnation:
@@ -175,7 +175,7 @@ func (m *Machine) inTurn(res *Result) bool {
 		if res.Header.Number != 0 {
 			return false
 		}
-		m.bury(n, res)
+		m.releaseMember(n, res)
 		n.incarnation, n.next = res.Header.Incarnation, 0
 	}
 	if res.Header.Number != n.next {
@@ -189,7 +189,7 @@ func (m *Machine) inTurn(res *Result) bool {
 func (m *Machine) execute(cmd Command, res *Result) Outcome {
 	s := m.nodes[res.Node].connections[cmd.connection()]
 	if s == nil {
-		return m.executeAlone(cmd, res)
+		return m.executeWithoutSession(cmd, res)
 	}
 	switch c := cmd.(type) {
 	case *Publish:
@@ -213,8 +213,8 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 	return Invalid // a second CONNECT on the same connection
 }
 
-// executeAlone executes a command that has no live connection.
-func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
+// executeWithoutSession executes a command that has no live connection.
+func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	switch c := cmd.(type) {
 	case *Connect:
 		return m.connect(c, res)
@@ -237,9 +237,9 @@ func (m *Machine) executeAlone(cmd Command, res *Result) Outcome {
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:
-		return m.polled(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
+		return m.updatePoll(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
-		return m.polled(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
+		return m.updatePoll(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
 	case *Piece:
 		return m.piece(c, res)
 	case *Rise:

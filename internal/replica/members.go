@@ -83,21 +83,21 @@ func (m *Machine) switching() bool { return m.list.Number > m.switches+1 }
 
 // switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all suspicions, since
 // the size of a supermajority may have changed.
-func (m *Machine) enter(res *Result) {
+func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
-		m.bury(m.nodes[member], res)
+		m.releaseMember(m.nodes[member], res)
 		m.changes.drop(m.nodes[member])
 		m.nodes[member] = newNode(member) // a faulty member may have used up the incarnations
 	}
 	for i := range m.nodes {
 		m.nodes[i].suspectedBy = nil
 	}
-	m.widen(m.list.Members[len(m.list.Members)-1].Number + 1)
+	m.grow(m.list.Members[len(m.list.Members)-1].Number + 1)
 	m.switches, m.poll = m.list.Number-1, noPoll
 }
 
-// widen makes room for members with numbers below width.
-func (m *Machine) widen(width int) {
+// grow makes room for members with numbers below width.
+func (m *Machine) grow(width int) {
 	for len(m.nodes) < width {
 		m.nodes = append(m.nodes, newNode(len(m.nodes)))
 	}
@@ -105,10 +105,10 @@ func (m *Machine) widen(width int) {
 }
 
 // resetMembers replaces all members by the given number of founding members.
-func (m *Machine) found(members int) {
+func (m *Machine) resetMembers(members int) {
 	m.nodes, m.switches, m.poll = nil, 0, noPoll
 	m.list = membership.Founding(make([]*ecdsa.PublicKey, members))
-	m.widen(members)
+	m.grow(members)
 }
 
 // get returns the state of a member. It is empty for a joining member until the first transaction under the new list.
@@ -120,7 +120,7 @@ func (m *Machine) member(number int) *node {
 }
 
 // updatePoll stores the poll that Approve or Confirm has returned. Nil means that the command was not accepted.
-func (m *Machine) polled(next *membership.Poll) Outcome {
+func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	if next == nil {
 		return Stale
 	}
@@ -144,7 +144,7 @@ func (l *loader) members() {
 	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "members") {
 		return
 	}
-	m.widen(int(width))
+	m.grow(int(width))
 	for _, member := range poll.Leaving {
 		l.check(member < m.width, "unknown member")
 	}

@@ -221,7 +221,7 @@ func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, plac
 	return false
 }
 
-// handOn gives away what a session had from groups at QoS 1.
+// reassignShared gives away what a session had from groups at QoS 1.
 func (o *oracle) handOn(s *oracleSession, ends bool) {
 	s.forgetExpired(o.now)
 	o.leaving = s

@@ -24,7 +24,7 @@ type numbered struct {
 func (p *pending) delivery(number uint64) *Delivery {
 	b := p.body
 	return &Delivery{
-		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Place: b.place,
+		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Place: b.position,
 	}
 }
 
@@ -43,7 +43,7 @@ func newVia(group string, ids []uint32) *via {
 }
 
 // via returns the via for a delivery that only this subscription has caused.
-func (s *subscription) via(group string) *via {
+func (s *subscriptionOptions) via(group string) *via {
 	if s.id == 0 {
 		return newVia(group, nil)
 	}
@@ -68,32 +68,32 @@ func (p *pending) ids() []uint32 {
 	return p.via.ids
 }
 
-// own returns the size of a delivery without its message: the subscription identifiers and the name of the shared
+// ownBytes returns the size of a delivery without its message: the subscription identifiers and the name of the shared
 // subscription.
-func (p *pending) own() int { return ownBytes(p.group(), len(p.ids())) }
+func (p *pending) ownBytes() int { return ownBytes(p.group(), len(p.ids())) }
 
 func ownBytes(group string, ids int) int { return len(group) + 4*ids }
 
 // body is a queued message. It is shared by all pending deliveries of the message, whose records refer to it by its ID.
 type body struct {
-	mark
-	id      uint64
-	message *Message
-	time    int64 // start of its expiry interval
-	place   Place
-	uses    int // number of pending deliveries and jobs
-	jobs    int // number of jobs
-	claims  claims
-	sender  *account // of a direct message, from level.Shares on; else nil
+	recordState
+	id       uint64
+	message  *Message
+	time     int64 // start of its expiry interval
+	position Place
+	uses     int // number of pending deliveries and jobs
+	jobs     int // number of jobs
+	claims   claims
+	sender   *account // of a direct message, from level.Shares on; else nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, position Place) *body {
 	m.bodies++
-	return &body{id: m.bodies, message: msg, time: time, place: position}
+	return &body{id: m.bodies, message: msg, time: time, position: position}
 }
 
-// use counts a new delivery of a body. The first one makes the body part of the state.
-func (m *Machine) use(p *pending) {
+// addUse counts a new delivery of a body. The first one makes the body part of the state.
+func (m *Machine) addUse(p *pending) {
 	b := p.body
 	if b.uses++; b.uses > 1 {
 		return
@@ -101,12 +101,12 @@ func (m *Machine) use(p *pending) {
 	m.counts.QueuedBytes += b.message.size()
 	m.changes.revive(b)
 	if p.replayed {
-		m.replayed[version{b.message.Topic, b.place.Index}] = b
+		m.replayed[version{b.message.Topic, b.position.Index}] = b
 	}
 }
 
 // removeUse counts the end of a delivery of a body. The last one removes the body from the state.
-func (m *Machine) disuse(p *pending) {
+func (m *Machine) removeUse(p *pending) {
 	b := p.body
 	if b.uses--; b.uses > 0 {
 		return
@@ -114,6 +114,6 @@ func (m *Machine) disuse(p *pending) {
 	m.counts.QueuedBytes -= b.message.size()
 	m.changes.drop(b)
 	if p.replayed {
-		delete(m.replayed, version{b.message.Topic, b.place.Index})
+		delete(m.replayed, version{b.message.Topic, b.position.Index})
 	}
 }

@@ -105,7 +105,7 @@ func (m *Machine) dropPieces(n *node) {
 
 // storedPiece is the record of a piece. Each piece has its own record, so that it is hashed at most once.
 type storedPiece struct {
-	mark
+	recordState
 	member int
 	Piece
 }

@@ -13,16 +13,16 @@ type Place struct {
 	Number uint32 // among the messages of that index
 }
 
-// place returns the place of the next message of the transaction being applied.
-func (m *Machine) place() Place {
+// position returns the place of the next message of the transaction being applied.
+func (m *Machine) position() Place {
 	if m.level < level.Queues {
 		return Place{}
 	}
 	return Place{m.index, m.gaps, m.messages}
 }
 
-// placeOf returns the place of a retained message.
-func (m *Machine) placeOf(r *Retained) Place {
+// positionOf returns the place of a retained message.
+func (m *Machine) positionOf(r *Retained) Place {
 	if m.level < level.Queues {
 		return Place{}
 	}
@@ -31,7 +31,7 @@ func (m *Machine) placeOf(r *Retained) Place {
 
 // resetRetainedBodies drops the bodies that retained messages got below level.Queues, which have no position. Messages that are already
 // queued do not change.
-func (m *Machine) placeRetained() {
+func (m *Machine) resetRetainedBodies() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {
 			e.body = nil
@@ -42,7 +42,7 @@ func (m *Machine) placeRetained() {
 
 // appendWithPosition appends the numbers with which a record starts. If the position is known, a 0 and the position precede them. The first
 // number is never 0, so a reader can tell.
-func appendPlaced(dst []byte, p Place, numbers ...uint64) []byte {
+func appendWithPosition(dst []byte, p Place, numbers ...uint64) []byte {
 	if (p != Place{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
 	}
@@ -67,14 +67,14 @@ func (l *loader) number() uint32 {
 	return d.uint32()
 }
 
-// placed reads the place that appendPlaced may have written before the numbers.
-func (l *loader) placed() (p Place) {
+// position reads the place that appendWithPosition may have written before the numbers.
+func (l *loader) position() (p Place) {
 	number := l.number()
 	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
 		return Place{}
 	}
 	l.decoder.Uvarint()
-	p = Place{l.past(), l.time(), number}
+	p = Place{l.pastIndex(), l.time(), number}
 	l.check(l.machine.level >= level.Queues, "place below its level")
 	return p
 }

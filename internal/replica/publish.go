@@ -7,11 +7,11 @@ import (
 )
 
 func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
-	once := p.PacketID != 0 && s.lasting
-	if once && s.holds(p.PacketID) {
+	once := p.PacketID != 0 && s.persistent
+	if once && s.isUnreleased(p.PacketID) {
 		return Repeated
 	}
-	if once && !m.mayHold(s, p.PacketID) {
+	if once && !m.mayAddUnreleased(s, p.PacketID) {
 		return Full
 	}
 	switch msg := &p.Message; {
@@ -31,13 +31,13 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		m.deliver(s, msg, res)
 	}
 	if once {
-		m.hold(s, p.PacketID)
+		m.addUnreleased(s, p.PacketID)
 	}
 	return Applied
 }
 
-// published adds the effect that says who has published a message.
-func (m *Machine) published(kind Kind, from *session, msg *Message, res *Result) {
+// addPublishEffect adds the effect that says who has published a message.
+func (m *Machine) addPublishEffect(kind Kind, from *session, msg *Message, res *Result) {
 	res.Effects = append(res.Effects, Effect{})
 	e := &res.Effects[len(res.Effects)-1]
 	e.Kind, e.Number, e.Conn, e.ClientID, e.User, e.Message = kind, m.messages, from.conn, from.client, from.user, msg
@@ -46,7 +46,7 @@ func (m *Machine) published(kind Kind, from *session, msg *Message, res *Result)
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
 // that would exceed a limit or a share.
 func (m *Machine) retain(s *session, msg *Message) bool {
-	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.place().Gaps, Number: m.place().Number, ClientID: s.client}
+	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.position().Gaps, Number: m.position().Number, ClientID: s.client}
 	old, _ := m.retained.topics.Get(msg.Topic)
 	if len(msg.Payload) == 0 {
 		m.noteReplaced(old, s.client)
@@ -68,12 +68,12 @@ type matching struct {
 	serial    uint64 // of the message
 	sessions  []*session
 	groups    []*group
-	onSession func(*session, subscription)
+	onSession func(*session, subscriptionOptions)
 	onGroup   func(*group, struct{})
 }
 
-// hit combines a session's subscriptions that match the message with the given serial number.
-type hit struct {
+// match combines a session's subscriptions that match the message with the given serial number.
+type match struct {
 	serial uint64
 	qos    byte
 	retain bool // one of them has Retain As Published
@@ -87,13 +87,13 @@ func (g *matching) init() {
 }
 
 // session adds a matching subscription of a session.
-func (g *matching) session(s *session, sub subscription) {
+func (g *matching) session(s *session, sub subscriptionOptions) {
 	if sub.noLocal && s.client == g.publisher { // [MQTT-3.8.3-3]
 		return
 	}
-	h := &s.hit
+	h := &s.match
 	if h.serial != g.serial {
-		*h = hit{serial: g.serial}
+		*h = match{serial: g.serial}
 		g.sessions = append(g.sessions, s)
 	}
 	h.qos = max(h.qos, sub.qos)
@@ -108,12 +108,12 @@ func (g *matching) session(s *session, sub subscription) {
 // match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
-	m.published(Deliver, from, msg, res)
+	m.addPublishEffect(Deliver, from, msg, res)
 	if m.work.refusing.Len() > 0 { // first, so that sessions cannot take the room that publish has checked for
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.plain.Len() > 0 || m.shared.Len() > 0 {
-		m.deliverByName(from, res.Effects[at].Message, res)
+		m.deliverToSessions(from, res.Effects[at].Message, res)
 	}
 	if m.work.dropping.Len() > 0 {
 		m.deliverToQueues(&res.Effects[at], &m.work.dropping)
@@ -124,10 +124,10 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	m.messages++
 }
 
-// deliverByName sends the message to lasting sessions and groups. A session gets it once for all its matching
+// deliverToSessions sends the message to lasting sessions and groups. A session gets it once for all its matching
 // subscriptions, at their highest QoS and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. Its shared
 // subscriptions are independent of that.
-func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
+func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	g := &m.matching
 	g.publisher = from.client
 	g.serial++
@@ -138,14 +138,14 @@ func (m *Machine) deliverByName(from *session, msg *Message, res *Result) {
 	}
 	msg = msg.Keep()
 	res.Effects[len(res.Effects)-1].Message = msg // of the Deliver
-	b := m.newBody(msg, m.time, m.place())
-	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.epoch, b.epoch) })
+	b := m.newBody(msg, m.time, m.position())
+	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.createdAt, b.createdAt) })
 	for _, s := range g.sessions {
-		h := &s.hit
+		h := &s.match
 		slices.Sort(h.ids)
 		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
 		if s.bookmark != nil && m.fallBehind(s, &p) {
-			m.refuse(s, res)
+			m.overflow(s, res)
 		} else {
 			m.send(s, p, res)
 		}
@@ -165,9 +165,9 @@ func (m *Machine) send(s *session, p pending, res *Result) {
 	switch {
 	case p.qos == 0:
 		res.send(s, 0, &p)
-	case !m.fits(s, p.body, p.own()):
-		m.loseOverflow(s, p.body, p.own())
-		m.refuse(s, res)
+	case !m.fits(s, p.body, p.ownBytes()):
+		m.loseOverflow(s, p.body, p.ownBytes())
+		m.overflow(s, res)
 	default:
 		number := m.reserve(s, 1)
 		m.enqueue(s, number, p)
@@ -182,8 +182,8 @@ func (r *Result) send(s *session, number uint64, p *pending) {
 	}
 }
 
-// refuse counts a delivery that exceeds a limit. If the session is connected, its connection is closed with an Overflow.
-func (m *Machine) refuse(s *session, res *Result) {
+// overflow counts a delivery that exceeds a limit. If the session is connected, its connection is closed with an Overflow.
+func (m *Machine) overflow(s *session, res *Result) {
 	m.counts.QueueRefused++
 	if s.connected {
 		res.effect(Overflow, s)

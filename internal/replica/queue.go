@@ -31,7 +31,7 @@ type queue struct {
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
 	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
-		(s.account == m.handing || !m.exceedsDelivery(s, b, own).found())
+		(s.account == m.reassigning || !m.exceedsDelivery(s, b, own).found())
 }
 
 // roomInQueue reports whether the limits for one queue allow one more delivery.
@@ -45,7 +45,7 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 
 // roomInAll reports whether the limits for all queues together allow one more delivery, if each has the given overhead.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
-	fresh := one(b.uses == 0)*b.message.size() + own
+	fresh := oneIf(b.uses == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
@@ -59,7 +59,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	case m.level >= level.Queues:
 		q.implied += count
 	}
-	if q.implied == 0 && s.place == 0 { // checking here saves a call of touch for each delivery
+	if q.implied == 0 && s.changeIndex == 0 { // checking here saves a call of touch for each delivery
 		m.changes.touch(s)
 	}
 	return q.next - count
@@ -67,14 +67,14 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 
 // enqueue queues a delivery under a number that was reserved for it.
 func (m *Machine) enqueue(s *session, number uint64, p pending) {
-	m.admit(s.blockFor(number, m.level < level.Queues), number, p)
+	m.addDelivery(s.blockFor(number, m.level < level.Queues), number, p)
 }
 
-// admit adds a delivery to its block, and counts it.
-func (m *Machine) admit(b *block, number uint64, p pending) {
+// addDelivery adds a delivery to its block, and counts it.
+func (m *Machine) addDelivery(b *block, number uint64, p pending) {
 	b.watch(b.insert(number, p, &m.changes))
-	m.account(b.session, &p, 1)
-	m.use(&p)
+	m.countDelivery(b.session, &p, 1)
+	m.addUse(&p)
 }
 
 // complete removes the delivery with the given number, if there is one. The caller compacts the queue.
@@ -90,18 +90,18 @@ func (m *Machine) completeAt(b *block, i int) {
 		q.implied = 0
 		m.changes.touch(b.session)
 	}
-	m.account(b.session, &b.list[i], -1)
-	m.disuse(&b.list[i])
+	m.countDelivery(b.session, &b.list[i], -1)
+	m.removeUse(&b.list[i])
 	b.remove(i, &m.changes)
-	if b.gone {
+	if b.deleted {
 		q.emptied++
 		b.unwatch()
 	}
 }
 
-// account updates the counts for a delivery that is added (sign 1) or removed (sign -1).
-func (m *Machine) account(s *session, p *pending, sign int) {
-	q, own := &s.queue, p.own()
+// countDelivery updates the counts for a delivery that is added (sign 1) or removed (sign -1).
+func (m *Machine) countDelivery(s *session, p *pending, sign int) {
+	q, own := &s.queue, p.ownBytes()
 	q.live += sign
 	m.counts.Queued += sign
 	m.counts.QueuedBytes += sign * own
@@ -133,7 +133,7 @@ func (s *session) blockFor(number uint64, single bool) *block {
 	switch {
 	case !found:
 		q.blocks = slices.Insert(q.blocks, i, nil)
-	case q.blocks[i].gone:
+	case q.blocks[i].deleted:
 		q.emptied--
 	default:
 		return q.blocks[i]
@@ -166,22 +166,22 @@ func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
 	}
 }
 
-// tidy removes the empty blocks once they are the majority.
-func (q *queue) tidy() {
+// compact removes the empty blocks once they are the majority.
+func (q *queue) compact() {
 	if 2*q.emptied > len(q.blocks) {
-		q.blocks, q.emptied = shrunk(slices.DeleteFunc(q.blocks, func(b *block) bool { return b.gone })), 0
+		q.blocks, q.emptied = shrunk(slices.DeleteFunc(q.blocks, func(b *block) bool { return b.deleted })), 0
 		q.expiring = shrunk(q.expiring)
 	}
 }
 
-// empty removes all deliveries.
-func (m *Machine) empty(q *queue) {
+// clearQueue removes all deliveries.
+func (m *Machine) clearQueue(q *queue) {
 	for _, b := range q.blocks {
-		for !b.gone {
+		for !b.deleted {
 			m.completeAt(b, len(b.list)-1)
 		}
 	}
-	q.tidy()
+	q.compact()
 }
 
 // unfinished lists the deliveries in the queue.
@@ -209,8 +209,8 @@ func (q *queue) where(meets func(*pending) bool) (list []numbered) {
 }
 
 func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
-	if s.duties != nil {
-		m.settleJobs(s, a)
+	if s.work != nil {
+		m.acknowledgeJobs(s, a)
 	}
 	q := &s.queue
 	for _, number := range a.Received {
@@ -222,6 +222,6 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 	for _, number := range a.Done {
 		m.complete(q, number)
 	}
-	q.tidy()
+	q.compact()
 	return Applied
 }

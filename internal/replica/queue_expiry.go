@@ -47,7 +47,7 @@ func (m *Machine) expireQueue(s *session) {
 			}
 		}
 	}
-	q.tidy()
+	q.compact()
 }
 
 // deadline returns when a delivery expires, if it can.

@@ -34,7 +34,7 @@ type SetQuota struct {
 
 // quota has a user's quotas, of which at least one is not NoQuota.
 type quota struct {
-	mark
+	recordState
 	user   string
 	limits Amounts
 }
@@ -82,13 +82,13 @@ func (c *SetQuota) apply(m *Machine) Outcome {
 	}
 	switch {
 	case q.limits == AllAmounts(NoQuota):
-		m.quotas -= one(a.quota != nil)
+		m.quotas -= oneIf(a.quota != nil)
 		m.changes.drop(q)
 		a.quota = nil
 	case a.quota == nil && m.quotas >= m.limits.Entries:
 		return Full
 	default:
-		m.quotas += one(a.quota == nil)
+		m.quotas += oneIf(a.quota == nil)
 		m.changes.touch(q)
 		a.quota = q
 	}

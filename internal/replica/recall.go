@@ -40,7 +40,7 @@ func (r *Recall) connection() uint64 { return r.Connection }
 
 // bookmark is a lasting session's place in the history.
 type bookmark struct {
-	mark
+	recordState
 	session *session
 	reading Reading  // these subscriptions are not in sessions.filters
 	live    []string // filters of those that have caught up
@@ -69,7 +69,7 @@ func (m *Machine) Reading(client string) (r Reading, version uint64) {
 	return nil, 0
 }
 
-func (h *holding) behind(from Start) Behind {
+func (h *storedSubscription) behind(from Start) Behind {
 	s := Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
 	return Behind{s, h.id, from}
 }
@@ -84,12 +84,12 @@ func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Star
 		}
 		m.setReading(s, reading.With(Behind{Subscription: *want, From: from}))
 	}
-	m.set(s, want.Filter, subscription{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order})
+	m.setSubscription(s, want.Filter, subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order})
 	return mqtt.ReasonCode(want.QoS)
 }
 
-// staysBehind passes new options of a subscription to the bookmark, and reports whether the subscription is in it.
-func (m *Machine) staysBehind(h *holding) bool {
+// updateBookmark passes new options of a subscription to the bookmark, and reports whether the subscription is in it.
+func (m *Machine) updateBookmark(h *storedSubscription) bool {
 	b := h.session.bookmark
 	if b == nil || b.reading.Find(h.filter) < 0 {
 		return false
@@ -99,7 +99,7 @@ func (m *Machine) staysBehind(h *holding) bool {
 }
 
 // stopReading removes a subscription from the bookmark, if it is in it.
-func (m *Machine) stopReading(h *holding) {
+func (m *Machine) stopReading(h *storedSubscription) {
 	if b := h.session.bookmark; b != nil && (b.reading.Find(h.filter) >= 0 || slices.Contains(b.live, h.filter)) {
 		b.live = slices.DeleteFunc(b.live, func(filter string) bool { return filter == h.filter })
 		m.setReading(h.session, b.reading.Without(h.filter))
@@ -110,7 +110,7 @@ func (m *Machine) stopReading(h *holding) {
 // It reports whether the session will read the message from there.
 func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	b := s.bookmark
-	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.own()) {
+	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.ownBytes()) {
 		return false
 	}
 	reading := slices.Clone(b.reading)
@@ -156,7 +156,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 		m.startParking(b, m.index+1)
 	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, res):
 		for _, one := range b.reading {
-			m.plain.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscription)
+			m.plain.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscriptionOptions)
 			b.live = append(b.live, one.Filter)
 		}
 		m.setReading(s, nil)
@@ -173,7 +173,7 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 			continue
 		}
 		p := pending{body: m.newBody(d.Message, d.Time, d.Place), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
-		if p.qos > 0 && !m.fits(s, p.body, p.own()) {
+		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
 			b.reading = b.reading.Moved(messages[i].Start())
 			return false
 		}
@@ -207,10 +207,10 @@ func (m *Machine) stopParking(b *bookmark) {
 func (m *Machine) park(from *session, msg *Message) {
 	var matched []*bookmark
 	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })
-	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.epoch, b.session.epoch) })
+	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.createdAt, b.session.createdAt) })
 	for _, b := range slices.Compact(matched) {
 		msg = msg.Keep()
-		p := Past{m.place(), m.time, from.client, msg}
+		p := Past{m.position(), m.time, from.client, msg}
 		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
 		if m.changes.touch(b); !admitted || !m.parking.add(b, p) {
 			m.stopParking(b)

@@ -77,10 +77,12 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 // recordBookmark is the kind of a bookmark's record. It refers to a session and its subscriptions.
 const recordBookmark = 31
 
-func (b *bookmark) appendKey(dst []byte) []byte { return appendEpoch(dst, recordBookmark, b.session) }
+func (b *bookmark) appendKey(dst []byte) []byte {
+	return appendSessionKey(dst, recordBookmark, b.session)
+}
 
 func (b *bookmark) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.session.epoch, b.version, b.parks, uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
+	dst = appendNumbers(dst, b.session.createdAt, b.version, b.parks, uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
 	for _, filter := range b.live {
 		dst = appendString(dst, filter)
 	}
@@ -92,7 +94,7 @@ func (b *bookmark) appendValue(dst []byte) []byte {
 
 func (l *loader) bookmark() record {
 	d, m := &l.decoder, l.machine
-	b := &bookmark{session: l.epoch(), version: l.past()}
+	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
 	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
 	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
 		return nil

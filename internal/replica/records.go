@@ -57,9 +57,9 @@ const (
 // The flags of a session's record.
 const (
 	sessionConnected = 1 << iota
-	sessionLasting
+	sessionPersistent
 	sessionWill
-	sessionNoticed // timer.urgent of its end
+	sessionUrgent // timer.urgent of its end
 	sessionOvertook
 	sessionUser
 	sessionAnonymous
@@ -88,8 +88,8 @@ func appendName(dst []byte, name string) []byte {
 	return append(append(dst, 0), sum[:]...)
 }
 
-func appendEpoch(dst []byte, kind byte, s *session) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, kind), s.epoch)
+func appendSessionKey(dst []byte, kind byte, s *session) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, kind), s.createdAt)
 }
 
 func appendNumbers(dst []byte, numbers ...uint64) []byte {
@@ -126,7 +126,7 @@ func (b *body) appendKey(dst []byte) []byte {
 }
 
 func (b *body) appendValue(dst []byte) []byte {
-	return b.message.append(appendPlaced(appendHolder(dst, b.sender), b.place, b.id, uint64(b.time)))
+	return b.message.append(appendWithPosition(appendHolder(dst, b.sender), b.position, b.id, uint64(b.time)))
 }
 
 func (e *retainedEntry) appendKey(dst []byte) []byte {
@@ -151,10 +151,10 @@ func (s *session) appendKey(dst []byte) []byte {
 }
 
 func (s *session) appendValue(dst []byte) []byte {
-	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.lasting, sessionLasting)|
-		bit(s.will != nil, sessionWill)|bit(s.endAt.noticed, sessionNoticed)|bit(s.hasOvertaken(), sessionOvertook)|
+	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.persistent, sessionPersistent)|
+		bit(s.will != nil, sessionWill)|bit(s.endAt.urgent, sessionUrgent)|bit(s.hasOvertaken(), sessionOvertook)|
 		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous))
-	dst = appendNumbers(dst, s.epoch, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
+	dst = appendNumbers(dst, s.createdAt, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
 		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
 	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
@@ -166,22 +166,22 @@ func (s *session) appendValue(dst []byte) []byte {
 	return dst
 }
 
-func (h *holding) appendKey(dst []byte) []byte {
-	return appendName(appendEpoch(dst, recordSubscription, h.session), h.filter)
+func (h *storedSubscription) appendKey(dst []byte) []byte {
+	return appendName(appendSessionKey(dst, recordSubscription, h.session), h.filter)
 }
 
-func (h *holding) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, h.session.epoch, h.joined, uint64(h.id))
+func (h *storedSubscription) appendValue(dst []byte) []byte {
+	dst = appendNumbers(dst, h.session.createdAt, h.joined, uint64(h.id))
 	s := Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
 	return s.append(dst)
 }
 
 func (p *page) appendKey(dst []byte) []byte {
-	return append(appendEpoch(dst, recordPage, p.session), p.number)
+	return append(appendSessionKey(dst, recordPage, p.session), p.number)
 }
 
 func (p *page) appendValue(dst []byte) []byte {
-	dst = append(appendNumbers(dst, p.session.epoch), p.number)
+	dst = append(appendNumbers(dst, p.session.createdAt), p.number)
 	for _, word := range p.ids {
 		dst = binary.BigEndian.AppendUint64(dst, word)
 	}
@@ -203,7 +203,7 @@ func (p *pending) appendIDs(dst []byte) []byte {
 func (g *group) appendKey(dst []byte) []byte { return appendName(append(dst, recordGroup), g.name) }
 
 func (g *group) appendValue(dst []byte) []byte {
-	return appendString(appendNumbers(dst, uint64(g.turn)), g.name)
+	return appendString(appendNumbers(dst, uint64(g.next)), g.name)
 }
 
 func (b *ban) appendKey(dst []byte) []byte {
@@ -215,10 +215,10 @@ func (b *ban) appendValue(dst []byte) []byte {
 	return appendString(b.appendTarget(dst), b.Reason)
 }
 
-func (e *storedEntry) appendKey(dst []byte) []byte {
+func (e *storedKeyValue) appendKey(dst []byte) []byte {
 	return appendName(append(dst, recordEntry), e.Key)
 }
 
-func (e *storedEntry) appendValue(dst []byte) []byte {
+func (e *storedKeyValue) appendValue(dst []byte) []byte {
 	return append(appendString(appendNumbers(dst, e.Index, uint64(e.Node)), e.Key), e.Value...)
 }

@@ -3,17 +3,17 @@ package replica
 // EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly
 // after a Flush. F may keep key and value, which are not modified later. It must not call the machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
-	w := walk{machine: m, visit: f, bodies: map[*body]struct{}{}}
-	w.give(&m.meta)
-	w.give(&m.tree)
+	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
+	w.emit(&m.meta)
+	w.emit(&m.tree)
 	for i := range m.nodes {
-		w.give(m.nodes[i])
+		w.emit(m.nodes[i])
 		for _, p := range m.nodes[i].partial.pieces {
-			w.give(p)
+			w.emit(p)
 		}
 	}
 	for _, e := range m.retained.topics.All() {
-		w.give(e)
+		w.emit(e)
 	}
 	for _, s := range m.clients {
 		w.session(s)
@@ -22,20 +22,20 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 		w.workQueue(q)
 	}
 	for _, g := range m.groups {
-		w.give(g)
+		w.emit(g)
 	}
 	for _, b := range m.bans.byTarget {
-		w.give(b)
+		w.emit(b)
 	}
 	for _, b := range m.bridges.byName {
-		w.give(b)
+		w.emit(b)
 	}
-	for _, e := range m.entries.byKey {
-		w.give(e)
+	for _, e := range m.keyValues.byKey {
+		w.emit(e)
 	}
 	for _, a := range m.accounts {
 		if a.quota != nil {
-			w.give(a.quota)
+			w.emit(a.quota)
 		}
 	}
 }
@@ -43,32 +43,32 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 // walk is the state of EachRecord.
 type walk struct {
 	machine *Machine
-	visit   func(key, value []byte)
+	f       func(key, value []byte)
 	bodies  map[*body]struct{} // bodies that were already passed to f
 }
 
-// give passes a record to f. It skips parts of the state without a record, such as a member that has not submitted anything.
-func (w *walk) give(r record) {
-	if k := r.tracked(); k.recorded && !k.gone {
+// emit passes a record to f. It skips parts of the state without a record, such as a member that has not submitted anything.
+func (w *walk) emit(r record) {
+	if k := r.tracked(); k.recorded && !k.deleted {
 		c := w.machine.encode(r)
-		w.visit(c.key, c.value)
+		w.f(c.key, c.value)
 	}
 }
 
 // session passes all records of a session to f.
 func (w *walk) session(s *session) {
-	w.give(s)
+	w.emit(s)
 	if s.bookmark != nil {
-		w.give(s.bookmark)
+		w.emit(s.bookmark)
 	}
 	for _, h := range s.subscriptions {
-		w.give(h)
+		w.emit(h)
 	}
 	for _, p := range s.unreleased {
-		w.give(p)
+		w.emit(p)
 	}
 	for _, c := range s.cursors {
-		w.give(c)
+		w.emit(c)
 	}
 	for _, b := range s.queue.blocks {
 		w.block(b)
@@ -77,9 +77,9 @@ func (w *walk) session(s *session) {
 
 // block passes the records of a block's deliveries to f, and those of the messages that no earlier block had.
 func (w *walk) block(b *block) {
-	w.give(b)
+	w.emit(b)
 	for _, s := range b.singles {
-		w.give(s)
+		w.emit(s)
 	}
 	for _, p := range b.list {
 		w.body(p.body)
@@ -90,6 +90,6 @@ func (w *walk) block(b *block) {
 func (w *walk) body(b *body) {
 	if _, had := w.bodies[b]; !had {
 		w.bodies[b] = struct{}{}
-		w.give(b)
+		w.emit(b)
 	}
 }

@@ -50,10 +50,10 @@ func (b *batch) spent() bool { return b.messages <= 0 || b.bytes <= 0 || b.steps
 
 // startReplay sends the retained messages for a subscription that was just made, and leaves a cursor if they exceed the
 // batch. It replaces an unfinished replay for the same filter.
-func (m *Machine) startReplay(h *holding, left *batch, res *Result) {
+func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
 	m.dropCursor(h)
 	s := h.session
-	c := &cursor{holding: h, options: h.subscription, index: m.index, next: s.queue.next}
+	c := &cursor{sub: h, options: h.subscriptionOptions, index: m.index, next: s.queue.next}
 	c.end = c.next + uint64(m.retained.topics.Len())
 	if m.replay(c, left, res) && m.mayPause(s, c.cost(), res) {
 		m.addCursor(c)
@@ -84,7 +84,7 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 			res.effect(Paused, s)
 			break
 		}
-		m.dropCursor(c.holding)
+		m.dropCursor(c.sub)
 		done = c
 	}
 	return Applied
@@ -96,7 +96,7 @@ func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	e := m.exceedsSubscriptions(s.account, growth)
 	if e.found() {
 		m.lose(e.reason, s.owner(), 1)
-		m.refuse(s, res)
+		m.overflow(s, res)
 	}
 	return !e.found()
 }
@@ -107,8 +107,8 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	if c.next == c.end || left.spent() {
 		return c.next < c.end
 	}
-	s, via, refused := c.holding.session, c.options.via(""), false
-	c.after, more = m.retained.topics.MatchSome(c.holding.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
+	s, via, refused := c.sub.session, c.options.via(""), false
+	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
 		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
 			return true
 		}
@@ -128,13 +128,13 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 // sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next number. It returns false if the delivery is
 // refused.
 func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
-	s := c.holding.session
+	s := c.sub.session
 	switch {
 	case p.qos == 0:
 		res.send(s, 0, &p)
-	case !m.roomInAll(p.body, p.own(), m.overhead()) || m.exceedsDelivery(s, p.body, p.own()).found():
-		m.lose(m.shortage(s, p.body, p.own()), s.owner(), 1)
-		m.refuse(s, res)
+	case !m.roomInAll(p.body, p.ownBytes(), m.overhead()) || m.exceedsDelivery(s, p.body, p.ownBytes()).found():
+		m.lose(m.shortage(s, p.body, p.ownBytes()), s.owner(), 1)
+		m.overflow(s, res)
 		return false
 	default:
 		s.queue.offered = max(s.queue.offered, c.next+1)
@@ -155,7 +155,7 @@ type version struct {
 // record contains the body's ID, so that record changes too.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
 	if e.body == nil && m.level < level.Queues {
-		e.body = m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
+		e.body = m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))
 		m.changes.touch(e)
 	}
 	if e.body != nil {
@@ -164,5 +164,5 @@ func (m *Machine) bodyOf(e *retainedEntry) *body {
 	if b := m.replayed[version{e.Message.Topic, e.Index}]; b != nil {
 		return b
 	}
-	return m.newBody(e.Message, e.Time, m.placeOf(&e.Retained))
+	return m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))
 }

@@ -27,13 +27,13 @@ func (c *Resend) Append(dst []byte) []byte {
 	return c.Message.append(appendString(appendString(append(dst, kindResend), c.Name), c.ID))
 }
 
-func (c *Resend) leaves() bool { return c.Message.Topic == ResendPrefix+c.Name }
+func (c *Resend) outgoing() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
 	d.require(level.Shares)
 	const longestID = 256
 	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
-	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.leaves() || c.Message.Retain) {
+	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.outgoing() || c.Message.Retain) {
 		d.Fail("reserved topic")
 	}
 	return c
@@ -47,14 +47,14 @@ func (c *Resend) apply(m *Machine, res *Result) Outcome {
 	switch b := m.bridges.byName[c.Name]; {
 	case kept == nil:
 		return Repeated
-	case !c.leaves():
+	case !c.outgoing():
 		if outcome := m.publish(from, &Publish{Message: c.Message}, res); outcome != Applied {
 			return outcome
 		}
 	case b == nil || !b.Sends:
 		return Unknown
 	default: // only the history gets the message, and the bridge reads it from there
-		m.published(Deliver, from, &c.Message, res)
+		m.addPublishEffect(Deliver, from, &c.Message, res)
 		m.messages++
 	}
 	m.retained.remove(kept)

@@ -6,12 +6,12 @@ func (m *Machine) Resettle(members int) {
 	var res Result
 	m.messages = 0 // not part of the state
 	for i := range m.nodes {
-		m.bury(m.nodes[i], &res)
+		m.releaseMember(m.nodes[i], &res)
 	}
 	for i := range m.nodes {
 		m.changes.drop(m.nodes[i])
 	}
-	m.found(members)
+	m.resetMembers(members)
 	for _, s := range m.clients {
 		s.conn = Conn{Number: 1} // incarnation 0 is never used by a node
 		m.changes.touch(s)
@@ -21,7 +21,7 @@ func (m *Machine) Resettle(members int) {
 		e.Node, b.BanEntry = 0, &e
 		m.changes.touch(b)
 	}
-	for _, stored := range m.entries.byKey {
+	for _, stored := range m.keyValues.byKey {
 		e := *stored.Entry
 		e.Node, stored.Entry = 0, &e
 		m.changes.touch(stored)

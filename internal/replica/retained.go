@@ -34,18 +34,18 @@ type retained struct {
 
 // retainedEntry is a retained message in the store.
 type retainedEntry struct {
-	mark
+	recordState
 	Retained
-	account *account
-	place   int   // in the heap, if the message expires
-	body    *body // see bodyOf; nil unless it was sent to a new subscription below level.Queues
+	account   *account
+	heapIndex int   // in the heap, if the message expires
+	body      *body // see bodyOf; nil unless it was sent to a new subscription below level.Queues
 }
 
 // Before implements queues.Item.
 func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() < other.deadline() }
 
 // Moved implements queues.Item.
-func (e *retainedEntry) Moved(index int) { e.place = index }
+func (e *retainedEntry) Moved(index int) { e.heapIndex = index }
 
 // growth returns how much the store grows if the message replaces old, which may be nil.
 func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
@@ -78,7 +78,7 @@ func (s *retained) charge(a *account, r *Retained, sign int) {
 	s.bytes += sign * r.size()
 	a.add(PoolRetained, sign)
 	a.add(PoolRetainedBytes, sign*r.size())
-	s.accounts.tidy(a)
+	s.accounts.removeIfUnused(a)
 }
 
 // put stores a message and charges it to an account. It replaces old, the topic's present entry, which may be nil.
@@ -114,7 +114,7 @@ func (s *retained) remove(e *retainedEntry) {
 // forgetExpiry removes the entry from the heap if its message expires.
 func (s *retained) forgetExpiry(e *retainedEntry) {
 	if e.Message.HasExpiry {
-		s.expiring.Remove(e.place)
+		s.expiring.Remove(e.heapIndex)
 	}
 }
 

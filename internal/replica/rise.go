@@ -56,7 +56,7 @@ func (m *Machine) rise(r *Rise) Outcome {
 // raise sets the level. It discards nothing.
 func (m *Machine) raise(to uint64) {
 	if m.level < level.Queues && to >= level.Queues {
-		m.placeRetained()
+		m.resetRetainedBodies()
 	}
 	m.level = to
 	m.findUnconverted()

@@ -8,12 +8,12 @@ import (
 
 // timer triggers a session's will or end at a consensus time. The zero value is a stopped timer.
 type timer struct {
-	in      *schedule // nil: the timer is stopped
-	session *session
-	at      int64 // ns since 1970
-	ends    bool  // ends the session; otherwise publishes its will
-	noticed bool  // a client may be waiting for the effect
-	place   int   // index in the schedule
+	in        *schedule // nil: the timer is stopped
+	session   *session
+	at        int64 // ns since 1970
+	ends      bool  // ends the session; otherwise publishes its will
+	urgent    bool  // a client may be waiting for the effect
+	heapIndex int   // index in the schedule
 }
 
 // Before orders timers by time, then by age of the session, then a session's will before its end. Nil comes last.
@@ -24,14 +24,14 @@ func (t *timer) Before(other *timer) bool {
 	case t.at != other.at:
 		return t.at < other.at
 	case t.session != other.session:
-		return t.session.epoch < other.session.epoch
+		return t.session.createdAt < other.session.createdAt
 	default:
 		return !t.ends
 	}
 }
 
 // Moved implements queues.Item.
-func (t *timer) Moved(index int) { t.place = index }
+func (t *timer) Moved(index int) { t.heapIndex = index }
 
 // schedule has timers, the earliest first.
 type schedule = container.Heap[*timer]
@@ -45,7 +45,7 @@ func (t *timer) start(in *schedule) {
 // stop removes the timer from its schedule, if it is in one.
 func (t *timer) stop() {
 	if t.in != nil {
-		t.in.Remove(t.place)
+		t.in.Remove(t.heapIndex)
 		*t = timer{}
 	}
 }

@@ -10,25 +10,25 @@ import (
 
 // session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.
 type session struct {
-	mark
-	client    string
-	user      string // of conn
-	anonymous bool   // conn has no user, and was made at level.Shares or above
-	account   *account
-	epoch     uint64 // index of the CONNECT that created it; unique among sessions
-	conn      Conn   // the current connection, or the last one if disconnected
-	connected bool
-	overtaken Conn // a superseded connection that may still publish (overtaken.go)
-	lasting   bool
-	expiry    uint32 // seconds; 0: it ends with the connection
-	will      *Message
-	willDelay uint32 // seconds
+	recordState
+	client     string
+	user       string // of conn
+	anonymous  bool   // conn has no user, and was made at level.Shares or above
+	account    *account
+	createdAt  uint64 // index of the CONNECT that created it; unique among sessions
+	conn       Conn   // the current connection, or the last one if disconnected
+	connected  bool
+	overtaken  Conn // a superseded connection that may still publish (overtaken.go)
+	persistent bool
+	expiry     uint32 // seconds; 0: it ends with the connection
+	will       *Message
+	willDelay  uint32 // seconds
 
-	subscriptions map[string]*holding // by filter, shared ones included
+	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
 	bookmark      *bookmark      // nil unless subscriptions began in the history
 	cursors       []*cursor      // by ascending numbers
-	duties        *duties        // nil unless it has joined a work queue
+	work          *sessionWork   // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	subscriptionBytes int // its part of Machine.subscriptionBytes
@@ -37,7 +37,7 @@ type session struct {
 	willAt timer // only without a connection
 	endAt  timer // only without a connection
 
-	hit hit
+	match match
 }
 
 // Connected reports whether the client is connected to any node.
@@ -67,13 +67,13 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 			overtaken = old.conn
 		}
 		if old.conn.Node == res.Node { // on another node it may reconnect because its node failed, which is no failure of its jobs
-			m.blame(old, old.queue.next)
+			m.failOldestJobs(old, old.queue.next)
 		}
-		m.succeed(old, present, res)
+		m.takeOver(old, present, res)
 	}
 	s := old
 	if !present {
-		s = &session{client: c.ClientID, user: c.User, account: a, epoch: m.index, lasting: c.Expiry > 0}
+		s = &session{client: c.ClientID, user: c.User, account: a, createdAt: m.index, persistent: c.Expiry > 0}
 		m.clients[c.ClientID] = s
 		m.chargeSession(s, 1)
 	}
@@ -87,13 +87,13 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	s.anonymous = c.User == "" && m.level >= level.Shares
 	m.setWill(s, c.Will)
-	m.eachMembership(s, (*group).come)
-	m.reviewDuties(s)
+	m.eachMembership(s, (*group).markOnline)
+	m.updateWorkers(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
 	m.chargeConnection(s, 1)
 	res.effect(Connected, s)
-	if s.lasting {
+	if s.persistent {
 		res.Effects[len(res.Effects)-1].Session = m.resume(s, present)
 	}
 	return Applied
@@ -102,12 +102,12 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 // roomForConnection reports whether the limits allow the node a new connection that replaces the session old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
 	replaces := m.level >= level.Shares && old != nil && old.connected && old.conn.Node == node
-	return len(m.nodes[node].connections)-one(replaces) < m.limits.Connections
+	return len(m.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
 }
 
 // roomForSession reports whether the limits allow a new persistent session that replaces old, which may be nil.
 func (m *Machine) roomForSession(old *session) bool {
-	return m.counts.Sessions-one(old != nil && old.lasting) < m.limits.Sessions
+	return m.counts.Sessions-oneIf(old != nil && old.persistent) < m.limits.Sessions
 }
 
 // roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of old, which may be nil. A CONNECT that
@@ -127,26 +127,26 @@ func (m *Machine) setWill(s *session, will *Message) {
 	m.chargeWill(s, s.cost()-had)
 }
 
-func one(b bool) int {
+func oneIf(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// succeed prepares the existing session of a client ID for a new connection. The session continues if goesOn is true,
+// takeOver prepares the existing session of a client ID for a new connection. The session continues if goesOn is true,
 // otherwise it ends.
 //
 // The will of the old connection is published for all protocol versions: in MQTT 5 because the connection or the
 // session ends [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection without a DISCONNECT. The exception is
 // a will with a delay if the session continues, because the client has reconnected before the delay is over
 // [MQTT-3.1.3-9].
-func (m *Machine) succeed(old *session, goesOn bool, res *Result) {
+func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	if old.connected {
-		m.leave(old, Superseded, res)
+		m.endConnection(old, Superseded, res)
 	}
 	if !goesOn {
-		m.finish(old, res)
+		m.endSession(old, res)
 		return
 	}
 	if old.willDelay == 0 {
@@ -160,12 +160,12 @@ func (m *Machine) succeed(old *session, goesOn bool, res *Result) {
 func (m *Machine) resume(s *session, present bool) *Session {
 	m.expireQueue(s)
 	return &Session{
-		Epoch:      s.epoch,
+		Epoch:      s.createdAt,
 		Present:    present,
 		Next:       s.queue.next,
 		Offered:    s.queue.offer(),
 		Unfinished: s.queue.unfinished(),
-		Unreleased: s.waiting(),
+		Unreleased: s.unreleasedIDs(),
 		Reads:      s.bookmark != nil,
 		Paused:     s.pauses(),
 	}
@@ -173,102 +173,102 @@ func (m *Machine) resume(s *session, present bool) *Session {
 
 func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 	if e.Failed {
-		m.blame(s, e.Unsent)
+		m.failOldestJobs(s, e.Unsent)
 	}
-	m.leave(s, Ended, res)
-	if e.HasExpiry && s.lasting {
+	m.endConnection(s, Ended, res)
+	if e.HasExpiry && s.persistent {
 		s.expiry = e.Expiry
 	}
 	if e.HasUnsent {
 		s.queue.withdraw(e.Unsent)
 	}
-	m.linger(s, e.PublishWill, res)
+	m.afterDisconnect(s, e.PublishWill, res)
 	return Applied
 }
 
-// endAll ends all connections of a node, by ascending number, and then publishes their wills. It ends all of them
+// endConnections ends all connections of a node, by ascending number, and then publishes their wills. It ends all of them
 // first, so that no message is sent to a connection that is about to end.
-func (m *Machine) endAll(n *node, res *Result) {
+func (m *Machine) endConnections(n *node, res *Result) {
 	ended := make([]*session, 0, len(n.connections))
 	groups := map[*group]struct{}{}
 	for _, number := range slices.Sorted(maps.Keys(n.connections)) {
 		s := n.connections[number]
-		m.disconnect(s, Ended, res)
-		m.eachMembership(s, func(g *group, _ *holding) { groups[g] = struct{}{} })
+		m.detachConnection(s, Ended, res)
+		m.eachMembership(s, func(g *group, _ *storedSubscription) { groups[g] = struct{}{} })
 		ended = append(ended, s)
 	}
 	for g := range groups { // once per group, as removing members one by one takes quadratic time
-		g.online = slices.DeleteFunc(g.online, func(h *holding) bool { return !h.session.connected })
+		g.online = slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected })
 	}
 	for _, s := range ended {
-		m.linger(s, true, res)
+		m.afterDisconnect(s, true, res)
 	}
 }
 
 // endConnection removes the session's connection, marks it offline in its groups, and adds an effect of the given kind.
-func (m *Machine) leave(s *session, kind Kind, res *Result) {
-	m.disconnect(s, kind, res)
-	m.eachMembership(s, (*group).leave)
+func (m *Machine) endConnection(s *session, kind Kind, res *Result) {
+	m.detachConnection(s, kind, res)
+	m.eachMembership(s, (*group).markOffline)
 }
 
 // detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the groups.
-func (m *Machine) disconnect(s *session, kind Kind, res *Result) {
+func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
 	m.stopParking(s.bookmark)
 	m.chargeConnection(s, -1)
-	m.reviewDuties(s)
+	m.updateWorkers(s)
 	res.effect(kind, s)
 }
 
-// linger starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless
+// afterDisconnect starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless
 // publishWill is true.
-func (m *Machine) linger(s *session, publishWill bool, res *Result) {
+func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	m.changes.touch(s)
 	if !publishWill {
 		m.setWill(s, nil)
 	}
 	if s.expiry == 0 {
-		m.finish(s, res)
+		m.endSession(s, res)
 		return
 	}
-	m.handOn(s, res)
+	m.reassignShared(s, res)
 	switch {
 	case s.will == nil:
 	case s.willDelay == 0:
 		m.publishWill(s, res)
 	default:
-		s.willAt = timer{session: s, at: after(m.time, min(s.willDelay, s.expiry)), noticed: true}
-		m.wait(&s.willAt)
+		s.willAt = timer{session: s, at: after(m.time, min(s.willDelay, s.expiry)), urgent: true}
+		m.startTimer(&s.willAt)
 	}
 	if s.expiry == Never {
 		return
 	}
-	s.endAt = timer{session: s, at: after(m.time, s.expiry), ends: true, noticed: s.shares()}
-	m.wait(&s.endAt)
+	s.endAt = timer{session: s, at: after(m.time, s.expiry), ends: true, urgent: s.shares()}
+	m.startTimer(&s.endAt)
 }
 
-func (m *Machine) wait(t *timer) {
-	if t.noticed {
-		t.start(&m.noticed)
+func (m *Machine) startTimer(t *timer) {
+	if t.urgent {
+		t.start(&m.urgentTimers)
 	} else {
-		t.start(&m.unnoticed)
+		t.start(&m.otherTimers)
 	}
 }
 
-// finish ends a disconnected session. If its will was not published yet, it is published now [MQTT-3.1.2-8].
-func (m *Machine) finish(s *session, res *Result) {
+// endSession ends a disconnected session. If its will was not published yet, it is published now [MQTT-3.1.2-8].
+func (m *Machine) endSession(s *session, res *Result) {
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
-		m.drop(s, filter)
+		m.removeSubscription(s, filter)
 	}
 	for _, w := range s.workers() {
 		m.removeWorker(w)
 	}
 	s.expiry = 0
-	m.handOn(s, res)
+	m.reassignShared(s, res)
 	m.loseQueue(s)
-	m.empty(&s.queue)
+	m.clearQueue(&s.queue)
 	s.endAt.stop()
 	for _, p := range s.unreleased {
 		m.changes.drop(p)
@@ -301,18 +301,18 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	m.deliver(s, will, res)
 }
 
-// expire runs the timers that have expired by the machine's time, in order.
-func (m *Machine) expire(res *Result) {
-	for len(m.noticed)+len(m.unnoticed) > 0 {
-		next := due(m.noticed, m.time)
-		if other := due(m.unnoticed, m.time); other.Before(next) {
+// runTimers runs the timers that have expired by the machine's time, in order.
+func (m *Machine) runTimers(res *Result) {
+	for len(m.urgentTimers)+len(m.otherTimers) > 0 {
+		next := due(m.urgentTimers, m.time)
+		if other := due(m.otherTimers, m.time); other.Before(next) {
 			next = other
 		}
 		switch {
 		case next == nil:
 			return
 		case next.ends:
-			m.finish(next.session, res)
+			m.endSession(next.session, res)
 		default:
 			m.publishWill(next.session, res)
 		}
@@ -324,8 +324,8 @@ func (m *Machine) expire(res *Result) {
 // ban or a queue expires. Node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also
 // be needed to keep idle time from counting as a gap (gap.go). Ok is false if there is no such time.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
-	if len(m.noticed) > 0 {
-		first := m.noticed[0]
+	if len(m.urgentTimers) > 0 {
+		first := m.urgentTimers[0]
 		at, node, ok = first.at, first.session.conn.Node, true
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
@@ -334,7 +334,7 @@ func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if idle := m.work.idle; len(idle) > 0 && (!ok || idle[0].ends() < at) {
 		at, node, ok = idle[0].ends(), 0, true
 	}
-	if next, waits := m.stir(); waits && (!ok || next < at) {
+	if next, waits := m.nextTick(); waits && (!ok || next < at) {
 		at, node, ok = next, 0, true
 	}
 	return at + m.gaps, node, ok

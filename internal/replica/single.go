@@ -17,7 +17,7 @@ const (
 
 // single is the record of one delivery.
 type single struct {
-	mark
+	recordState
 	block  *block
 	offset uint8
 }
@@ -42,13 +42,13 @@ func (s singles) drop(offset uint8, c *changes) {
 func (s *single) number() uint64 { return s.block.first + uint64(s.offset) }
 
 func (s *single) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendEpoch(dst, recordQueued, s.block.session), s.number())
+	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordQueued, s.block.session), s.number())
 }
 
 func (s *single) appendValue(dst []byte) []byte {
 	i, _ := s.block.search(s.number())
 	p := &s.block.list[i]
-	dst = appendNumbers(append(dst, p.flags()), s.block.session.epoch, s.number(), p.body.id)
+	dst = appendNumbers(append(dst, p.flags()), s.block.session.createdAt, s.number(), p.body.id)
 	return p.appendIDs(appendString(dst, p.group()))
 }
 
@@ -65,7 +65,7 @@ func (m *Machine) findUnconverted() {
 		}
 	}
 	slices.SortFunc(m.unconverted, func(a, b *block) int {
-		return cmp.Or(cmp.Compare(a.session.epoch, b.session.epoch), cmp.Compare(a.first, b.first))
+		return cmp.Or(cmp.Compare(a.session.createdAt, b.session.createdAt), cmp.Compare(a.first, b.first))
 	})
 }
 
@@ -75,7 +75,7 @@ func (m *Machine) convert(since int64) {
 	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.unconverted) > 0; {
 		last := len(m.unconverted) - 1
 		b := m.unconverted[last]
-		if m.unconverted = shrunk(m.unconverted[:last]); b.gone {
+		if m.unconverted = shrunk(m.unconverted[:last]); b.deleted {
 			continue
 		}
 		for _, p := range b.list {

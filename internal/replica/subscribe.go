@@ -9,7 +9,7 @@ import (
 )
 
 // subscriptionOptions are the options of a subscription.
-type subscription struct {
+type subscriptionOptions struct {
 	id                uint32 // subscription identifier; 0 is none
 	qos               byte
 	noLocal           bool
@@ -18,9 +18,9 @@ type subscription struct {
 }
 
 // storedSubscription is a session's subscription in the state.
-type holding struct {
-	mark
-	subscription
+type storedSubscription struct {
+	recordState
+	subscriptionOptions
 	session *session
 	filter  string
 	joined  uint64  // index of the SUBSCRIBE that created it, which orders the members of a shared one; 0 if not shared
@@ -37,7 +37,7 @@ func SubscriptionCost(filter string) int {
 }
 
 func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
-	if !s.lasting && !c.allShared() {
+	if !s.persistent && !c.allShared() {
 		return Invalid
 	}
 	codes := make([]mqtt.ReasonCode, len(c.Subscriptions))
@@ -73,8 +73,8 @@ func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay boo
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}
-	sub := subscription{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
-	m.set(s, want.Filter, sub)
+	sub := subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
+	m.setSubscription(s, want.Filter, sub)
 	if replays {
 		m.startReplay(s.subscriptions[want.Filter], left, res)
 	}
@@ -105,29 +105,29 @@ func (m *Machine) maySubscribe(s *session, filter string) bool {
 	return m.roomForSubscription(s, filter) && m.allows(m.exceedsSubscriptions(s.account, SubscriptionCost(filter)))
 }
 
-// set creates or replaces a subscription [MQTT-3.8.4-3].
-func (m *Machine) set(s *session, filter string, sub subscription) {
+// setSubscription creates or replaces a subscription [MQTT-3.8.4-3].
+func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOptions) {
 	h := s.subscriptions[filter]
 	if h == nil {
-		h = &holding{session: s, filter: filter}
+		h = &storedSubscription{session: s, filter: filter}
 		if shared(filter) {
 			h.joined = m.index
 		}
-		m.obtain(h)
+		m.addSubscription(h)
 	}
-	h.subscription = sub
+	h.subscriptionOptions = sub
 	m.changes.touch(h)
-	if h.joined == 0 && !m.staysBehind(h) {
+	if h.joined == 0 && !m.updateBookmark(h) {
 		m.plain.Subscribe(filter, s, sub)
 	}
 }
 
-// obtain adds a new subscription to its session and, if it is shared, to the group.
-func (m *Machine) obtain(h *holding) {
+// addSubscription adds a new subscription to its session and, if it is shared, to the group.
+func (m *Machine) addSubscription(h *storedSubscription) {
 	m.counts.Subscriptions++
 	m.chargeSubscription(h.session, SubscriptionCost(h.filter))
 	if h.session.subscriptions == nil {
-		h.session.subscriptions = map[string]*holding{}
+		h.session.subscriptions = map[string]*storedSubscription{}
 	}
 	h.session.subscriptions[h.filter] = h
 	if h.joined > 0 {
@@ -135,8 +135,8 @@ func (m *Machine) obtain(h *holding) {
 	}
 }
 
-// drop removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
-func (m *Machine) drop(s *session, filter string) {
+// removeSubscription removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
+func (m *Machine) removeSubscription(s *session, filter string) {
 	m.counts.Subscriptions--
 	m.chargeSubscription(s, -SubscriptionCost(filter))
 	h := s.subscriptions[filter]
@@ -145,7 +145,7 @@ func (m *Machine) drop(s *session, filter string) {
 	m.changes.drop(h)
 	delete(s.subscriptions, filter)
 	if h.joined > 0 {
-		m.quit(h)
+		m.leave(h)
 	} else {
 		m.plain.Unsubscribe(filter, s)
 	}
@@ -157,7 +157,7 @@ func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 		if w := m.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
 		} else if _, known := s.subscriptions[filter]; known {
-			m.drop(s, filter)
+			m.removeSubscription(s, filter)
 		} else {
 			codes[i] = mqtt.NoSubscriptionExisted
 		}
@@ -194,7 +194,7 @@ func (m *Machine) Shares(client string) (filters []string) {
 // Matching calls f for each subscription of a lasting session that matches the topic, except shared ones. Id is the
 // subscription identifier. The Filter field is not set.
 func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
-	m.plain.Match(topic, func(s *session, sub subscription) {
+	m.plain.Match(topic, func(s *session, sub subscriptionOptions) {
 		f(s.client, sub.id, Subscription{QoS: sub.qos, NoLocal: sub.noLocal, RetainAsPublished: sub.retainAsPublished, Order: sub.order})
 	})
 }

@@ -15,7 +15,7 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 		return Stale
 	}
 	if c.Withdraw {
-		return n.acquit(res.Node)
+		return n.withdrawSuspicion(res.Node)
 	}
 	if !m.Serves(c.Member) {
 		return Unknown
@@ -25,13 +25,13 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 	}
 	if len(n.suspectedBy) >= m.list.Size().Quorum() {
 		n.deaths++
-		m.bury(n, res)
+		m.releaseMember(n, res)
 	}
 	return Applied
 }
 
-// acquit withdraws a member's suspicion.
-func (n *node) acquit(by int) Outcome {
+// withdrawSuspicion withdraws a member's suspicion.
+func (n *node) withdrawSuspicion(by int) Outcome {
 	index, found := slices.BinarySearch(n.suspectedBy, by)
 	if !found {
 		return Unknown
@@ -40,17 +40,17 @@ func (n *node) acquit(by int) Outcome {
 	return Applied
 }
 
-// bury ends a member's connections, frees its bridges and withdraws its suspicions, which are only valid while it runs.
-func (m *Machine) bury(n *node, res *Result) {
+// releaseMember ends a member's connections, frees its bridges and withdraws its suspicions, which are only valid while it runs.
+func (m *Machine) releaseMember(n *node, res *Result) {
 	n.suspectedBy = n.suspectedBy[:0]
 	for i := range m.nodes {
-		m.nodes[i].acquit(n.member)
+		m.nodes[i].withdrawSuspicion(n.member)
 	}
 	for _, s := range n.overtaken {
 		m.forgetOvertaken(s)
 	}
 	m.dropPieces(n)
-	m.endAll(n, res)
+	m.endConnections(n, res)
 	m.freeBridges(n.member)
 }
 

@@ -12,7 +12,7 @@ import (
 
 // tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at level.Queues or above.
 type tree struct {
-	mark
+	recordState
 	leaf.Tree
 
 	// The following fields are not replicated.
@@ -50,7 +50,7 @@ const keptItems = 64
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
 	if res.salt == (leaf.Salt{}) { // the submitter was still at a lower level; clients never see this part of the event's ID
-		res.salt = derive(leaf.Salt(t.event[16:]), res.Index)
+		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
 	t.Add(&t.entry)
@@ -84,7 +84,7 @@ func (r *Result) Entry(e *leaf.Entry) {
 	}
 	for i := range e.Items { // a receipt shows its message's salt, which must not reveal the others'
 		if it := &e.Items[i]; it.Kind == leaf.Message {
-			it.Salt = derive(r.salt, uint64(it.Number))
+			it.Salt = deriveSalt(r.salt, uint64(it.Number))
 		}
 	}
 }
@@ -110,8 +110,8 @@ func (d *decoder) salt() (s leaf.Salt) {
 	return s
 }
 
-// derive returns salt number n of a secret. No derived salt reveals the secret or another salt.
-func derive(secret leaf.Salt, n uint64) leaf.Salt {
+// deriveSalt returns salt number n of a secret. No derived salt reveals the secret or another salt.
+func deriveSalt(secret leaf.Salt, n uint64) leaf.Salt {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
 	return leaf.Salt(sum[:])
 }

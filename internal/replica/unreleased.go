@@ -8,7 +8,7 @@ import (
 
 // page is a set of packet identifiers of a session that wait for PUBREL, out of a range of 256.
 type page struct {
-	mark
+	recordState
 	session *session
 	number  byte      // the range starts at 256 × number
 	ids     [4]uint64 // a bit each
@@ -35,8 +35,8 @@ func (m *Machine) chargePages(s *session, bytes int) {
 	s.account.add(PoolWillBytes, bytes)
 }
 
-// mayHold checks the user's share for one more packet identifier.
-func (m *Machine) mayHold(s *session, id uint16) bool {
+// mayAddUnreleased checks the user's share for one more packet identifier.
+func (m *Machine) mayAddUnreleased(s *session, id uint16) bool {
 	return s.pages < freePages || !s.unreleased[byte(id>>8)].empty() ||
 		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))
 }
@@ -48,7 +48,7 @@ func (p *page) bit(id uint16) (word *uint64, mask uint64) {
 	return &p.ids[id>>6&3], 1 << (id & 63)
 }
 
-func (s *session) holds(id uint16) bool {
+func (s *session) isUnreleased(id uint16) bool {
 	p := s.unreleased[byte(id>>8)]
 	if p == nil {
 		return false
@@ -57,8 +57,8 @@ func (s *session) holds(id uint16) bool {
 	return *word&mask != 0
 }
 
-// hold adds a packet identifier, which waits for PUBREL from now on.
-func (m *Machine) hold(s *session, id uint16) {
+// addUnreleased adds a packet identifier, which waits for PUBREL from now on.
+func (m *Machine) addUnreleased(s *session, id uint16) {
 	number := byte(id >> 8)
 	p := s.unreleased[number]
 	if p.empty() {
@@ -77,14 +77,14 @@ func (m *Machine) hold(s *session, id uint16) {
 }
 
 func (m *Machine) release(s *session, id uint16) Outcome {
-	if !s.holds(id) {
+	if !s.isUnreleased(id) {
 		return Unknown
 	}
 	p := s.unreleased[byte(id>>8)]
 	word, mask := p.bit(id)
 	*word &^= mask
 	m.changes.touch(p)
-	if p.gone = p.empty(); p.gone { // an empty page is kept for reuse until the next Flush
+	if p.deleted = p.empty(); p.deleted { // an empty page is kept for reuse until the next Flush
 		m.chargePage(s, -1)
 	}
 	return Applied
@@ -97,8 +97,8 @@ func (s *session) forgetPage(p *page) {
 	}
 }
 
-// waiting lists the packet identifiers that wait for PUBREL, ascending.
-func (s *session) waiting() (ids []uint16) {
+// unreleasedIDs lists the packet identifiers that wait for PUBREL, ascending.
+func (s *session) unreleasedIDs() (ids []uint16) {
 	for _, number := range slices.Sorted(maps.Keys(s.unreleased)) {
 		for i, word := range s.unreleased[number].ids {
 			for ; word != 0; word &= word - 1 {

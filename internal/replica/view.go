@@ -23,7 +23,7 @@ type SessionView struct {
 
 func (s *session) view() SessionView {
 	v := SessionView{
-		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Lasting: s.lasting, Expiry: s.expiry, Will: s.will,
+		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Lasting: s.persistent, Expiry: s.expiry, Will: s.will,
 		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
 	}
 	if !s.connected && s.expiry != Never {
@@ -54,7 +54,7 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 // Sleeping returns the number of sessions without a connection.
 func (m *Machine) Sleeping() int { return len(m.clients) - m.counts.Connections }
 
-func (h *holding) view() Subscription {
+func (h *storedSubscription) view() Subscription {
 	return Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
 }
 
@@ -89,7 +89,7 @@ func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 
 // Subscribers returns the client IDs of the sessions whose subscriptions match a topic, once for each of these.
 func (m *Machine) Subscribers(topic string) (ids []string) {
-	m.plain.Match(topic, func(s *session, _ subscription) { ids = append(ids, s.client) })
+	m.plain.Match(topic, func(s *session, _ subscriptionOptions) { ids = append(ids, s.client) })
 	m.shared.Match(topic, func(g *group, _ struct{}) {
 		for _, h := range g.members {
 			ids = append(ids, h.session.client)

@@ -59,7 +59,7 @@ type work struct {
 }
 
 type workQueue struct {
-	mark
+	recordState
 	heapIndex // in work.idle
 	QueueSettings
 	account    *account // of whoever created it
@@ -69,7 +69,7 @@ type workQueue struct {
 	serial     uint64 // the last value given to job.serial or worker.servedAt
 	idleSince  int64  // 0 while it has members
 	dropped    uint64 // messages for which a lane had no room
-	refusing   bool   // see reviewRoom
+	refusing   bool   // see updateRefusing
 }
 
 // lane holds either the jobs of a work queue or its dead letters, and the workers that take them.
@@ -91,8 +91,8 @@ type heapIndex int
 // Moved implements queues.Item.
 func (h *heapIndex) Moved(index int) { *h = heapIndex(index + 1) }
 
-// pull removes an item from a heap, if it is there.
-func pull[T container.Item[T]](heap *container.Heap[T], at heapIndex) {
+// removeFromHeap removes an item from a heap, if it is there.
+func removeFromHeap[T container.Item[T]](heap *container.Heap[T], at heapIndex) {
 	if at > 0 {
 		heap.Remove(int(at) - 1)
 		if cap(*heap) > 64 { // small ones fill and drain all the time
@@ -112,7 +112,7 @@ func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends
 func (w *work) lane(name string) *lane {
 	name, dead := strings.CutSuffix(name, topic.DeadSuffix)
 	if q := w.byName[name]; q != nil {
-		return q.lanes()[one(dead)]
+		return q.lanes()[oneIf(dead)]
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *accou
 
 // watchIdle starts a queue's expiry timer at the given time, or stops it if the queue has members.
 func (m *Machine) watchIdle(q *workQueue, since int64) {
-	pull(&m.work.idle, q.heapIndex)
+	removeFromHeap(&m.work.idle, q.heapIndex)
 	m.changes.touch(q)
 	if q.idleSince = 0; q.members() == 0 && q.Expiry != Never {
 		q.idleSince = since
@@ -153,7 +153,7 @@ func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 			m.removeWorker(w)
 		}
 	}
-	pull(&m.work.idle, q.heapIndex)
+	removeFromHeap(&m.work.idle, q.heapIndex)
 	delete(m.work.byName, q.live.name)
 	m.work.filtersOf(q).Unsubscribe(q.filter, q)
 	m.chargeQueue(q, -1)

@@ -53,13 +53,13 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 		q.account = operator
 		m.chargeQueue(q, 1)
 	}
-	pull(&m.work.idle, q.heapIndex) // before Expiry changes its order in the heap
+	removeFromHeap(&m.work.idle, q.heapIndex) // before Expiry changes its order in the heap
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
 	m.setPolicy(q, c.AtLimit)
 	m.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {
-			m.review(w)
+			m.updateReady(w)
 		}
 	}
 	return Applied

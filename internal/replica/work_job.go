@@ -11,7 +11,7 @@ import (
 
 // job is a message in a work queue. It either waits, or is assigned to a connected session.
 type job struct {
-	mark
+	recordState
 	heapIndex // in lane.waiting
 	lane      *lane
 	serial    uint64
@@ -46,7 +46,7 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 	}
 	slices.SortFunc(w.matched, func(a, b *workQueue) int { return strings.Compare(a.live.name, b.live.name) })
 	e.Message = e.Message.Keep() // local sessions share the copy
-	b := m.newBody(e.Message, m.time, m.place())
+	b := m.newBody(e.Message, m.time, m.position())
 	for _, q := range w.matched {
 		m.offerJob(&q.live, b)
 	}
@@ -73,7 +73,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 		m.dropJob(q, over.reason)
 	default:
 		q.serial++
-		m.shelve(m.newJob(l, q.serial, b))
+		m.queueJob(m.newJob(l, q.serial, b))
 	}
 }
 
@@ -99,15 +99,15 @@ func (m *Machine) newJob(l *lane, serial uint64, b *body) *job {
 	if b.message.HasExpiry {
 		j.expiry = &jobExpiry{job: j, at: b.message.deadline(b.time)}
 	}
-	m.use(&pending{body: b})
-	m.accountJob(j, 1)
+	m.addUse(&pending{body: b})
+	m.countJob(j, 1)
 	return j
 }
 
 func (m *Machine) removeJob(j *job) {
-	m.detach(j)
-	m.accountJob(j, -1)
-	m.disuse(&pending{body: j.body})
+	m.detachJob(j)
+	m.countJob(j, -1)
+	m.removeUse(&pending{body: j.body})
 	m.changes.drop(j)
 }
 
@@ -117,11 +117,11 @@ func (m *Machine) expireJob(j *job) {
 	m.lose(loss.MessageExpired, j.lane.owner(), 1)
 }
 
-// accountJob updates the counts for a job that is added (sign 1) or removed (sign -1).
-func (m *Machine) accountJob(j *job, sign int) {
+// countJob updates the counts for a job that is added (sign 1) or removed (sign -1).
+func (m *Machine) countJob(j *job, sign int) {
 	j.lane.jobs += sign
 	j.lane.bytes += sign * j.body.message.size()
-	m.reviewRoom(j.lane.queue)
+	m.updateRefusing(j.lane.queue)
 	m.counts.Queued += sign
 	m.counts.QueuedBytes += sign * jobOverhead
 	m.chargeJob(j, sign)
@@ -133,7 +133,7 @@ func (m *Machine) accountJob(j *job, sign int) {
 }
 
 // queueJob adds a job to the waiting jobs of its lane.
-func (m *Machine) shelve(j *job) {
+func (m *Machine) queueJob(j *job) {
 	j.lane.waiting.Push(j)
 	if j.expiry != nil {
 		m.work.expiring.Push(j.expiry)
@@ -142,33 +142,33 @@ func (m *Machine) shelve(j *job) {
 	m.work.wake(j.lane)
 }
 
-// entrust assigns a job to a session.
-func (m *Machine) entrust(j *job, s *session, number uint64) {
+// giveJob assigns a job to a session.
+func (m *Machine) giveJob(j *job, s *session, number uint64) {
 	j.holder, j.number = s, number
 	j.lane.assigned[j] = struct{}{}
-	s.employ().jobs[number] = j
-	s.duties.load[j.lane]++
+	s.ensureWork().jobs[number] = j
+	s.work.load[j.lane]++
 	m.changes.touch(j)
-	m.review(j.lane.workers[s])
+	m.updateReady(j.lane.workers[s])
 }
 
 // detachJob removes a job from the waiting jobs, or from the session that it is assigned to.
-func (m *Machine) detach(j *job) {
+func (m *Machine) detachJob(j *job) {
 	s, l := j.holder, j.lane
 	if s == nil {
-		pull(&l.waiting, j.heapIndex)
+		removeFromHeap(&l.waiting, j.heapIndex)
 		if j.expiry != nil {
-			pull(&m.work.expiring, j.expiry.heapIndex)
+			removeFromHeap(&m.work.expiring, j.expiry.heapIndex)
 		}
 		return
 	}
 	delete(l.assigned, j)
-	delete(s.duties.jobs, j.number)
-	if s.duties.load[l]--; s.duties.load[l] == 0 {
-		delete(s.duties.load, l)
+	delete(s.work.jobs, j.number)
+	if s.work.load[l]--; s.work.load[l] == 0 {
+		delete(s.work.load, l)
 	}
 	j.holder, j.number = nil, 0
-	m.review(l.workers[s])
+	m.updateReady(l.workers[s])
 }
 
 // purge removes all jobs of a lane.
@@ -184,7 +184,7 @@ func (m *Machine) purge(l *lane, why loss.Reason) {
 
 // requeue makes an assigned job wait again. A job that has used up its attempts becomes a dead letter. Failures of dead letters are not
 // counted.
-func (m *Machine) takeBack(j *job, failed bool) {
+func (m *Machine) requeue(j *job, failed bool) {
 	if j.expiry != nil && j.expiry.at <= m.time {
 		m.expireJob(j)
 		return
@@ -198,19 +198,19 @@ func (m *Machine) takeBack(j *job, failed bool) {
 			return
 		}
 	}
-	m.detach(j)
-	m.shelve(j)
+	m.detachJob(j)
+	m.queueJob(j)
 }
 
-// settleJobs applies an Ack to the session's jobs.
-func (m *Machine) settleJobs(s *session, a *Ack) {
+// acknowledgeJobs applies an Ack to the session's jobs.
+func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 	for _, number := range a.Refused {
-		if j := s.duties.jobs[number]; j != nil {
-			m.takeBack(j, true)
+		if j := s.work.jobs[number]; j != nil {
+			m.requeue(j, true)
 		}
 	}
 	for _, number := range a.Done {
-		if j := s.duties.jobs[number]; j != nil {
+		if j := s.work.jobs[number]; j != nil {
 			m.removeJob(j)
 			m.counts.WorkDone++
 		}
@@ -219,15 +219,15 @@ func (m *Machine) settleJobs(s *session, a *Ack) {
 
 // failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job's number is below unsent. The
 // other jobs were probably only prefetched, and must not become dead letters along with one that crashes every client.
-func (m *Machine) blame(s *session, unsent uint64) {
-	if s.duties == nil {
+func (m *Machine) failOldestJobs(s *session, unsent uint64) {
+	if s.work == nil {
 		return
 	}
 	blamed := map[*lane]bool{}
-	for _, number := range slices.Sorted(maps.Keys(s.duties.jobs)) {
-		if j := s.duties.jobs[number]; number < unsent && !blamed[j.lane] {
+	for _, number := range slices.Sorted(maps.Keys(s.work.jobs)) {
+		if j := s.work.jobs[number]; number < unsent && !blamed[j.lane] {
 			blamed[j.lane] = true
-			m.takeBack(j, true)
+			m.requeue(j, true)
 		}
 	}
 }
@@ -254,9 +254,9 @@ func (m *Machine) assignJobs(res *Result) {
 
 func (m *Machine) assign(j *job, w *worker, res *Result) {
 	s, msg := w.session, j.body.message
-	m.detach(j)
-	m.takeTurn(w)
-	m.entrust(j, s, m.reserve(s, 1))
+	m.detachJob(j)
+	m.moveToBack(w)
+	m.giveJob(j, s, m.reserve(s, 1))
 	p := pending{body: j.body, via: w.via(""), qos: min(w.qos, msg.QoS), retain: w.retainAsPublished && msg.Retain, order: w.order}
 	d := p.delivery(j.number)
 	d.Queue = j.lane.name

@@ -49,25 +49,25 @@ const (
 )
 
 func (w *worker) appendKey(dst []byte) []byte {
-	return append(appendEpoch(dst, recordWorker, w.session), w.lane.name...)
+	return append(appendSessionKey(dst, recordWorker, w.session), w.lane.name...)
 }
 
 func (w *worker) appendValue(dst []byte) []byte {
-	dst = appendNumbers(appendString(dst, w.lane.name), w.session.epoch, w.turn, uint64(w.window), uint64(w.id))
+	dst = appendNumbers(appendString(dst, w.lane.name), w.session.createdAt, w.servedAt, uint64(w.window), uint64(w.id))
 	return append(dst, w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder))
 }
 
 func (l *loader) worker() record {
 	d := &l.decoder
-	w := &worker{lane: l.lane(), session: l.epoch(), turn: d.Uvarint(), window: d.uint16()}
+	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: d.Uvarint(), window: d.uint16()}
 	id, flags := d.uint32(), d.flags(workerEnd)
-	w.subscription = subscription{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
+	w.subscriptionOptions = subscriptionOptions{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
 	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
-		!l.check(w.turn <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "a member that its queue cannot have") {
+		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "a member that its queue cannot have") {
 		return nil
 	}
 	l.machine.addWorker(w)
-	l.machine.review(w)
+	l.machine.updateReady(w)
 	return w
 }
 
@@ -78,7 +78,7 @@ func (j *job) appendKey(dst []byte) []byte {
 func (j *job) appendValue(dst []byte) []byte {
 	dst = appendNumbers(appendString(dst, j.lane.name), j.serial, j.body.id, uint64(j.failures))
 	if j.holder != nil {
-		dst = appendNumbers(dst, j.holder.epoch, j.number)
+		dst = appendNumbers(dst, j.holder.createdAt, j.number)
 	}
 	return dst
 }
@@ -90,15 +90,15 @@ func (l *loader) job() record {
 		!l.check(m.roomInAll(b, jobOverhead, 0), "too much in queues") {
 		return nil
 	}
-	l.unused -= one(b.uses == 0)
+	l.unused -= oneIf(b.uses == 0)
 	j := m.newJob(in, serial, b)
 	if j.failures = d.uint32(); len(d.Rest) == 0 {
-		m.shelve(j)
+		m.queueJob(j)
 		return j
 	}
-	s, number := l.epoch(), d.Uvarint()
-	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.employ().jobs[number] == nil, "holder of a job") {
-		m.entrust(j, s, number)
+	s, number := l.sessionRef(), d.Uvarint()
+	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "holder of a job") {
+		m.giveJob(j, s, number)
 	}
 	return j
 }
@@ -112,17 +112,17 @@ func (l *loader) lane() *lane {
 
 // workQueue passes all records of a work queue to f.
 func (w *walk) workQueue(q *workQueue) {
-	w.give(q)
+	w.emit(q)
 	for _, l := range q.lanes() {
 		for _, member := range l.workers {
-			w.give(member)
+			w.emit(member)
 		}
 		for _, j := range l.waiting {
-			w.give(j)
+			w.emit(j)
 			w.body(j.body)
 		}
 		for j := range l.assigned {
-			w.give(j)
+			w.emit(j)
 			w.body(j.body)
 		}
 	}

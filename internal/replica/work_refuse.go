@@ -46,7 +46,7 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 		q.policy = p
 		m.work.filtersOf(q).Subscribe(q.filter, q, struct{}{})
 	}
-	m.reviewRoom(q)
+	m.updateRefusing(q)
 }
 
 // policy reads the policy that may end a SetQueue or a queue's record.
@@ -65,10 +65,10 @@ func (d *decoder) policy() QueuePolicy {
 func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
 
 // updateRefusing records whether a queue is full and refuses publishers.
-func (m *Machine) reviewRoom(q *workQueue) {
-	m.counts.WorkRefusing -= one(q.refusing)
+func (m *Machine) updateRefusing(q *workQueue) {
+	m.counts.WorkRefusing -= oneIf(q.refusing)
 	q.refusing = q.policy == RefuseNew && (q.live.full() || q.dead.full())
-	m.counts.WorkRefusing += one(q.refusing)
+	m.counts.WorkRefusing += oneIf(q.refusing)
 }
 
 // refuses reports whether the message must be refused: a matching queue with the policy RefuseNew is full, or the cluster has no room for a

@@ -11,9 +11,9 @@ import (
 const (
 	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock, and how long a newly connected member may take to
 	// send one.
-	fresh = int64(3 * time.Second)
+	reportLifetime = int64(3 * time.Second)
 	// agreementDelay is how long all reports must agree before a member seals, so that reports in transit have arrived.
-	calm = int64(500 * time.Millisecond)
+	agreementDelay = int64(500 * time.Millisecond)
 )
 
 // Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the local monotonic clock.
@@ -22,19 +22,19 @@ type Assembly struct {
 	bound  int // the epoch continues if at most this many members have lost events
 	domain event.Domain
 
-	own    event.Stand // this member's latest report
-	others []other     // by member; others[self] is unused
-	alike  int64       // since when all reports agree; 0: they do not
-	ending bool        // this member has sealed a state in this epoch
+	own         event.Stand // this member's latest report
+	others      []peer      // by member; others[self] is unused
+	agreedSince int64       // since when all reports agree; 0: they do not
+	ending      bool        // this member has sealed a state in this epoch
 }
 
-// other is what is known about another member.
-type other struct {
-	since int64       // since when it is connected; 0: it is not
-	at    int64       // when its latest report on this connection arrived; 0: there is none
-	old   bool        // its program does not support epochs
-	stand event.Stand // its latest report
-	used  [16]byte    // its random value when this member sealed a state
+// peer is what is known about another member.
+type peer struct {
+	since        int64       // since when it is connected; 0: it is not
+	at           int64       // when its latest report on this connection arrived; 0: there is none
+	old          bool        // its program does not support epochs
+	report       event.Stand // its latest report
+	randomAtSeal [16]byte    // its random value when this member sealed a state
 }
 
 // Self is the state that a member reports about itself.
@@ -50,7 +50,7 @@ type Self struct {
 // sealed a state in this epoch. Random is a value that it drew when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Assembly {
 	a := &Assembly{
-		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]other, members), ending: ending,
+		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
 		own: event.Stand{Creator: self, Random: random},
 	}
 	if a.bound == 0 { // no faulty member is tolerated, so all take part and can tell each other which events were lost
@@ -71,7 +71,7 @@ func (a *Assembly) Came(member int, now int64) {
 // reports otherwise.
 func (a *Assembly) Left(member int) {
 	o := &a.others[member]
-	*o = other{stand: o.stand, used: o.used}
+	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
 }
 
 // Outdate marks a member's latest report as out of date, and reports whether it was valid until now.
@@ -84,13 +84,13 @@ func (a *Assembly) Outdate(member int) bool {
 // Old records that a member's program does not support epochs. While such a member is connected, the current epoch continues
 // even if events were lost, because the old program would continue it too.
 func (a *Assembly) Old(member int) {
-	a.others[member].old, a.others[member].stand = true, event.Stand{}
+	a.others[member].old, a.others[member].report = true, event.Stand{}
 }
 
 // Hear records another member's report. The caller must have verified its signature.
 func (a *Assembly) Hear(s *event.Stand, now int64) {
 	o := &a.others[s.Creator]
-	o.stand, o.at, o.old = *s, max(now, 1), false
+	o.report, o.at, o.old = *s, max(now, 1), false
 }
 
 // GiveUp records the members that the local operator has given up, in ascending order. An empty list revokes that.
@@ -107,9 +107,9 @@ func (a *Assembly) Anew(without []int) {
 func (a *Assembly) Stand(me Self, now int64) event.Stand {
 	s := &a.own
 	if me.Founding {
-		a.heed(now)
+		a.adoptRestart(now)
 	}
-	if s.Sealed() && !a.moved(now) {
+	if s.Sealed() && !a.sealOutdated(now) {
 		return *s
 	}
 	s.Next, s.Forgotten, s.Unsettled, s.Round, s.State = event.Domain{}, me.Forgotten, me.Unsettled, me.Round, me.State
@@ -118,10 +118,10 @@ func (a *Assembly) Stand(me Self, now int64) event.Stand {
 	switch {
 	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 || len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
 		me.Founding && !s.Anew:
-		a.alike = 0
-	case a.alike == 0:
-		a.alike = max(now, 1)
-	case now >= a.alike+calm:
+		a.agreedSince = 0
+	case a.agreedSince == 0:
+		a.agreedSince = max(now, 1)
+	case now >= a.agreedSince+agreementDelay:
 		a.seal()
 	}
 	return *s
@@ -129,33 +129,33 @@ func (a *Assembly) Stand(me Self, now int64) event.Stand {
 
 // seal ends the epoch with the state that all members report.
 func (a *Assembly) seal() {
-	a.ending, a.own.Next = true, next(a.domain, a.standing(&a.own))
+	a.ending, a.own.Next = true, next(a.domain, a.reports(&a.own))
 	for member := range a.others {
-		a.others[member].used = a.others[member].stand.Random
+		a.others[member].randomAtSeal = a.others[member].report.Random
 	}
 }
 
 // Settled reports whether this member has sealed a state, or is about to unless a report changes.
-func (a *Assembly) Settled() bool { return a.alike > 0 }
+func (a *Assembly) Settled() bool { return a.agreedSince > 0 }
 
 // reports returns the reports of all members that were not given up, by ascending slot. Own is this member's report.
-func (a *Assembly) standing(own *event.Stand) (stands []event.Stand) {
+func (a *Assembly) reports(own *event.Stand) (stands []event.Stand) {
 	for member := range a.others {
 		switch {
 		case member == a.self:
 			stands = append(stands, *own)
 		case !a.GivenUp(member):
-			stands = append(stands, a.others[member].stand)
+			stands = append(stands, a.others[member].report)
 		}
 	}
 	return stands
 }
 
-// moved reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
-func (a *Assembly) moved(now int64) bool {
+// sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
+func (a *Assembly) sealOutdated(now int64) bool {
 	for member := range a.others {
 		s, known := a.Known(member, now)
-		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].used) {
+		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal) {
 			return true
 		}
 	}
@@ -173,7 +173,7 @@ func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 		switch {
 		case s.Forgotten:
 			forgotten++
-		case known && s.Unsettled, !known && a.others[member].since > max(0, now-fresh):
+		case known && s.Unsettled, !known && a.others[member].since > max(0, now-reportLifetime):
 			unsettled++
 		}
 	}
@@ -184,7 +184,7 @@ func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 // correct, and this member can trust it without having heard from every member that lost events.
 func (a *Assembly) waiting() (count int) {
 	for member := range a.others {
-		if a.others[member].stand.Waits {
+		if a.others[member].report.Waits {
 			count++
 		}
 	}
@@ -197,14 +197,14 @@ func (a *Assembly) Known(member int, now int64) (*event.Stand, bool) {
 	if member == a.self {
 		return &a.own, true
 	}
-	return &o.stand, o.old || o.at > 0 && now-o.at <= fresh
+	return &o.report, o.old || o.at > 0 && now-o.at <= reportLifetime
 }
 
 // Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
 func (a *Assembly) Awaited(now int64) (members []int) {
 	for member := range a.others {
 		s, known := a.Known(member, now)
-		here := known && s.Waits && alike(s, &a.own)
+		here := known && s.Waits && sameState(s, &a.own)
 		if member != a.self && !a.GivenUp(member) && !here {
 			members = append(members, member)
 		}
@@ -227,7 +227,7 @@ func (a *Assembly) Unasked(now int64) (members []int) {
 
 // adoptRestart adopts another member's operator's decision that the cluster may start again empty. One operator is enough, as when a new
 // cluster is founded. Members that have connected since then are not given up.
-func (a *Assembly) heed(now int64) {
+func (a *Assembly) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
 		if s, known := a.Known(member, now); known && s.Anew {
@@ -260,12 +260,12 @@ func (a *Assembly) MayFound(now int64) bool {
 // the reports of a supermajority first: a partitioned one could not tell how many others lost events too.
 func (a *Assembly) MayBegin(now int64) bool {
 	forgotten, unsettled := a.count(now)
-	enough := a.heard(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
+	enough := a.countReports(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
 	return !a.own.Waits && (!a.own.Forgotten || enough || a.anyOld())
 }
 
-// heard counts the members with a valid report, this one included.
-func (a *Assembly) heard(now int64) (count int) {
+// countReports counts the members with a valid report, this one included.
+func (a *Assembly) countReports(now int64) (count int) {
 	for member := range a.others {
 		if _, known := a.Known(member, now); known {
 			count++
@@ -275,21 +275,21 @@ func (a *Assembly) heard(now int64) (count int) {
 }
 
 func (a *Assembly) anyOld() bool {
-	return slices.ContainsFunc(a.others, func(o other) bool { return o.old })
+	return slices.ContainsFunc(a.others, func(o peer) bool { return o.old })
 }
 
 // Concerned reports whether this member has to send reports. That is so if some member may have lost events or waits for a new epoch, or if
 // a connected member has not reported yet and may be in another epoch.
 func (a *Assembly) Concerned(now int64) bool {
 	forgotten, unsettled := a.count(now)
-	silent := slices.ContainsFunc(a.others, func(o other) bool { return o.since > 0 && o.at == 0 && !o.old })
+	silent := slices.ContainsFunc(a.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
 	return a.own.Waits || forgotten+unsettled > 0 || silent
 }
 
 // Link returns the link to the next epoch if all members have sealed the same state as this one, or nil. Own is this member's
 // signed report; it is outdated if the operator has given up a member since.
 func (a *Assembly) Link(own *event.Stand) *Link {
-	l := &Link{Seals: a.standing(own)}
+	l := &Link{Seals: a.reports(own)}
 	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.Stand) bool { return s.Next != own.Next }) {
 		return nil
 	}

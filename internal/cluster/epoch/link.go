@@ -59,7 +59,7 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 		for ; len(missing) > 0 && missing[0] == expected; expected++ {
 			missing = missing[1:]
 		}
-		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next || !alike(s, first) || !s.Verify(keys[expected], domain) {
+		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next || !sameState(s, first) || !s.Verify(keys[expected], domain) {
 			return ErrLink
 		}
 		expected++
@@ -70,8 +70,8 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	return nil
 }
 
-// alike reports whether two members report the same state and have given up the same members.
-func alike(a, b *event.Stand) bool {
+// sameState reports whether two members report the same state and have given up the same members.
+func sameState(a, b *event.Stand) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
 

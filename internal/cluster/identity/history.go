@@ -13,14 +13,14 @@ import (
 
 // usageFile is a file next to a node's key. It records that the key has signed events, so that a node without data can tell whether it is
 // new or has lost them. A node that runs alone has none, since its key is part of its data.
-type history struct {
+type usageFile struct {
 	Node    int    `toml:"node"`
 	Cluster string `toml:"cluster"`  // hash of the founding book
 	DataDir string `toml:"data-dir"` // where the data were
 	Since   string `toml:"since"`
 }
 
-func (h *history) encode() []byte {
+func (h *usageFile) encode() []byte {
 	var b bytes.Buffer
 	b.WriteString("# This node has been part of a cluster. If its data are lost, it waits for an operator before it starts a new one.\n" +
 		"# To start a new cluster without that, remove this file and the data on all nodes.\n\n")
@@ -43,7 +43,7 @@ func (id *Identity) Remember() error {
 	if err != nil {
 		dir = id.DataDir
 	}
-	h := history{id.Self, fmt.Sprintf("%x", id.Founding.Hash()), dir, time.Now().UTC().Format(time.RFC3339)}
+	h := usageFile{id.Self, fmt.Sprintf("%x", id.Founding.Hash()), dir, time.Now().UTC().Format(time.RFC3339)}
 	return files.Write(files.File{Path: path, Data: h.encode(), Mode: 0o600})
 }
 
@@ -54,7 +54,7 @@ func (id *Identity) Past() string {
 	if id.Book() == nil || !exists(path) {
 		return ""
 	}
-	var h history
+	var h usageFile
 	if data, err := files.Settings.ReadBytes(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
 		return "another directory"
 	}

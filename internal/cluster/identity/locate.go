@@ -14,8 +14,8 @@ import (
 // locate finds the node's data directory, and takes the founding book from its contents. A node without data takes it from the present
 // address book. Such a node is refused if one of its possible data directories does not match the present book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
-	found := survey(cfg, &id.Key.PublicKey, present)
-	if i := slices.IndexFunc(found, func(f finding) bool { return f.is(&id.Key.PublicKey, present) }); i >= 0 {
+	found := examineDirs(cfg, &id.Key.PublicKey, present)
+	if i := slices.IndexFunc(found, func(f finding) bool { return f.belongsTo(&id.Key.PublicKey, present) }); i >= 0 {
 		id.DataDir = found[i].dir
 		return id.join(found[i].founding, present, found[i].chain)
 	}
@@ -44,13 +44,13 @@ type finding struct {
 	err error
 }
 
-// is reports whether the directory belongs to the member with the key, or to the one that it replaces.
-func (f *finding) is(key *ecdsa.PublicKey, present *addressbook.Book) bool {
+// belongsTo reports whether the directory belongs to the member with the key, or to the one that it replaces.
+func (f *finding) belongsTo(key *ecdsa.PublicKey, present *addressbook.Book) bool {
 	return f.err == nil && f.node == f.chain.number(key, present)
 }
 
-// survey examines all directories that may have the data of the node with the key.
-func survey(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found []finding) {
+// examineDirs examines all directories that may have the data of the node with the key.
+func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (found []finding) {
 	index, _ := present.Find(key)
 	number := present.Number(index)
 	first := cfg.nodeDataDir(number)

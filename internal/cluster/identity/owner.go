@@ -86,10 +86,10 @@ func (c *contents) signedFor(founding *addressbook.Book) bool {
 		_, err := (&epoch.Notes{}).Follow(c.epochs.Links, founding.Keys(), founding.Domain())
 		return err == nil
 	}
-	return isMembers(firstEvent(&c.sample, founding.Domain()), founding.Keys())
+	return signedByMember(firstEvent(&c.sample, founding.Domain()), founding.Keys())
 }
 
-func isMembers(e *event.Event, keys []*ecdsa.PublicKey) bool {
+func signedByMember(e *event.Event, keys []*ecdsa.PublicKey) bool {
 	return e != nil && e.Creator < len(keys) && e.Verify(keys[e.Creator])
 }
 
@@ -125,7 +125,7 @@ func (id *Identity) Ours(record []byte) bool {
 	epochs := epochsOf(id.DataDir)
 	lists := epochs.Lists(id.Founding.Keys())
 	for i, domain := range slices.Backward(epochs.Domains(id.Founding.Domain())) {
-		if isMembers(firstEvent(&store.Sample{Record: record}, domain), lists[i].Keys()) {
+		if signedByMember(firstEvent(&store.Sample{Record: record}, domain), lists[i].Keys()) {
 			return true
 		}
 	}
@@ -136,5 +136,5 @@ func (id *Identity) Ours(record []byte) bool {
 // parents.
 func (id *Identity) First(record []byte) bool {
 	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
-	return isMembers(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
+	return signedByMember(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
 }

@@ -14,12 +14,12 @@ import (
 // keys, changes nothing. Watch returns nil when ctx ends.
 func (id *Identity) Watch(ctx context.Context, log *zap.Logger, move func() error) error {
 	id.file.Log = log
-	id.watcher.Run(ctx, func(force bool) { id.look(force, log, move) })
+	id.watcher.Run(ctx, func(force bool) { id.reloadIfChanged(force, log, move) })
 	return nil
 }
 
-// look reads the address book if it has changed, or if force is set.
-func (id *Identity) look(force bool, log *zap.Logger, move func() error) {
+// reloadIfChanged reads the address book if it has changed, or if force is set.
+func (id *Identity) reloadIfChanged(force bool, log *zap.Logger, move func() error) {
 	if id.Book() == nil {
 		return
 	}

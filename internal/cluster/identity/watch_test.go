@@ -40,7 +40,7 @@ func TestBookIsReadAgain(t *testing.T) {
 		{"back", func() { n.give(c, c.keys[1]) }, false, nil, "configuration file reloaded", "a:1"},
 	} {
 		step.do()
-		id.look(step.force, zap.New(core), func() error { return step.fails })
+		id.reloadIfChanged(step.force, zap.New(core), func() error { return step.fails })
 		said := ""
 		for _, line := range logs.TakeAll() {
 			said += line.Message

@@ -31,7 +31,7 @@ func Carried(members int, level uint64, now int64, promises []event.Word, signed
 	for ; next < members; next++ {
 		missing = append(missing, next)
 	}
-	if len(missing) > 0 && agreed(promises, missing) < quorum {
+	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
 		return false
 	}
 	for i := range promises {
@@ -42,8 +42,8 @@ func Carried(members int, level uint64, now int64, promises []event.Word, signed
 	return true
 }
 
-// agreed counts the promises that exclude all of the missing members.
-func agreed(promises []event.Word, missing []int) (count int) {
+// countExcluding counts the promises that exclude all of the missing members.
+func countExcluding(promises []event.Word, missing []int) (count int) {
 	for i := range promises {
 		if !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(promises[i].Without, m) }) {
 			count++

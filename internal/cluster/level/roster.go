@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// fresh is how long a member's report is valid, in ns of the receiver's clock.
-	fresh = int64(time.Minute)
+	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock.
+	reportLifetime = int64(time.Minute)
 	// Agreement is how long an operator's consent to exclude members is valid, in ns of the local clock.
 	Agreement = int64(time.Hour)
 )
@@ -24,17 +24,17 @@ type Speaker struct {
 
 // Roster tracks the levels that all members support. Times are in ns of the local monotonic clock.
 type Roster struct {
-	self    int
-	heard   []heard // by member
-	delay   int64   // time between the last member supporting a level and the upgrade to it
-	next    uint64  // the highest level that all members support
-	since   int64   // when next last changed, or when the delay starts again
-	gave    int64   // when this member first signed a word for next; 0: it has not
-	agreed  int64   // when the local operator's consent to exclude members expires
-	mustHas int     // size of a supermajority
+	self         int
+	reports      []received // by member
+	delay        int64      // time between the last member supporting a level and the upgrade to it
+	next         uint64     // the highest level that all members support
+	since        int64      // when next last changed, or when the delay starts again
+	promisedAt   int64      // when this member first signed a word for next; 0: it has not
+	consentUntil int64      // when the local operator's consent to exclude members expires
+	quorum       int        // size of a supermajority
 }
 
-type heard struct {
+type received struct {
 	Speaker
 	at int64 // when the report arrived; 0: there is none
 }
@@ -43,28 +43,28 @@ type heard struct {
 // supported it for the delay.
 func NewRoster(self, members int, highest uint64, delay time.Duration) *Roster {
 	r := &Roster{
-		self: self, heard: make([]heard, members), delay: int64(delay), next: First, mustHas: event.Members(members).Quorum(),
+		self: self, reports: make([]received, members), delay: int64(delay), next: First, quorum: event.Members(members).Quorum(),
 	}
-	r.heard[self].Speaks = highest
+	r.reports[self].Speaks = highest
 	return r
 }
 
 // Hear records another member's report.
 func (r *Roster) Hear(member int, s Speaker, now int64) {
-	r.heard[member] = heard{s, max(now, 1)}
-	r.look(now)
+	r.reports[member] = received{s, max(now, 1)}
+	r.update(now)
 }
 
 // LeaveOut records that the local operator agrees to exclude members. An empty list withdraws the consent.
 func (r *Roster) LeaveOut(members []int, now int64) {
-	r.heard[r.self].Without, r.agreed = members, now+Agreement
-	r.look(now)
+	r.reports[r.self].Without, r.consentUntil = members, now+Agreement
+	r.update(now)
 }
 
 // Self returns this member's own report.
 func (r *Roster) Self(now int64) Speaker {
-	r.look(now)
-	s := r.heard[r.self].Speaker
+	r.update(now)
+	s := r.reports[r.self].Speaker
 	s.Next, s.In, s.Without = r.next, time.Duration(max(0, r.since+r.delay-now)), r.without(r.self, now)
 	return s
 }
@@ -72,25 +72,25 @@ func (r *Roster) Self(now int64) Speaker {
 // update recomputes next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay starts again
 // when the last promise has expired. An operator can therefore still downgrade most of the time, even if some member keeps the upgrade from
 // completing.
-func (r *Roster) look(now int64) {
-	if r.gave > 0 && now-r.gave > Lifetime {
-		r.since, r.gave = now+Lifetime, 0
+func (r *Roster) update(now int64) {
+	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
+		r.since, r.promisedAt = now+Lifetime, 0
 	}
-	next := r.heard[r.self].Speaks
-	for member := range r.heard {
+	next := r.reports[r.self].Speaks
+	for member := range r.reports {
 		if member == r.self || r.leftOut(member, now) {
 			continue
 		}
 		next = min(next, max(First, r.Speaks(member, now)))
 	}
 	if next != r.next {
-		r.next, r.since, r.gave = next, now, 0
+		r.next, r.since, r.promisedAt = next, now, 0
 	}
 }
 
 // Speaks returns the highest level that a member supports, or 0 if its report is missing or expired.
 func (r *Roster) Speaks(member int, now int64) uint64 {
-	if h := r.heard[member]; member == r.self || h.at > 0 && now-h.at <= fresh {
+	if h := r.reports[member]; member == r.self || h.at > 0 && now-h.at <= reportLifetime {
 		return h.Speaks
 	}
 	return 0
@@ -99,38 +99,38 @@ func (r *Roster) Speaks(member int, now int64) uint64 {
 // leftOut reports whether a supermajority of the members excludes the member.
 func (r *Roster) leftOut(member int, now int64) bool {
 	count := 0
-	for other := range r.heard {
+	for other := range r.reports {
 		if r.Speaks(other, now) > 0 && slices.Contains(r.without(other, now), member) {
 			count++
 		}
 	}
-	return count >= r.mustHas
+	return count >= r.quorum
 }
 
 func (r *Roster) without(member int, now int64) []int {
-	if member == r.self && now >= r.agreed {
+	if member == r.self && now >= r.consentUntil {
 		return nil
 	}
-	return r.heard[member].Without
+	return r.reports[member].Without
 }
 
 // Next returns the highest level that all members except the excluded ones support, and the time at which the last of them will sign its
 // promise.
 func (r *Roster) Next(now int64) (level uint64, at int64) {
-	r.look(now)
+	r.update(now)
 	at = r.since + r.delay
-	for member := range r.heard {
+	for member := range r.reports {
 		if member != r.self && !r.leftOut(member, now) {
-			at = max(at, r.ready(member, now))
+			at = max(at, r.promiseTime(member, now))
 		}
 	}
 	return r.next, at
 }
 
-// ready returns when another member signs its word for the next level. A member that does not know yet that all support
+// promiseTime returns when another member signs its word for the next level. A member that does not know yet that all support
 // the level has not started its delay.
-func (r *Roster) ready(member int, now int64) int64 {
-	h := &r.heard[member]
+func (r *Roster) promiseTime(member int, now int64) int64 {
+	h := &r.reports[member]
 	if h.Next < r.next {
 		return now + max(r.delay, 1)
 	}
@@ -139,19 +139,19 @@ func (r *Roster) ready(member int, now int64) int64 {
 
 // Give reports whether this member may sign a word for the level, and if so records that it did.
 func (r *Roster) Give(level uint64, now int64) bool {
-	r.look(now)
+	r.update(now)
 	if level > r.next || now < r.since+r.delay {
 		return false
 	}
-	if r.gave == 0 {
-		r.gave = now
+	if r.promisedAt == 0 {
+		r.promisedAt = now
 	}
 	return true
 }
 
 // Silent returns the members, other than excluded ones, that are not known to support the level.
 func (r *Roster) Silent(level uint64, now int64) (members []int) {
-	for member := range r.heard {
+	for member := range r.reports {
 		if !r.leftOut(member, now) && r.Speaks(member, now) < level {
 			members = append(members, member)
 		}
@@ -161,7 +161,7 @@ func (r *Roster) Silent(level uint64, now int64) (members []int) {
 
 // LeftOut returns the members that a supermajority excludes from the upgrade.
 func (r *Roster) LeftOut(now int64) (members []int) {
-	for member := range r.heard {
+	for member := range r.reports {
 		if r.leftOut(member, now) {
 			members = append(members, member)
 		}
@@ -170,4 +170,4 @@ func (r *Roster) LeftOut(now int64) (members []int) {
 }
 
 // Speak records that this member supports at least the level, because its machine has reached it.
-func (r *Roster) Speak(level uint64) { r.heard[r.self].Speaks = max(r.heard[r.self].Speaks, level) }
+func (r *Roster) Speak(level uint64) { r.reports[r.self].Speaks = max(r.reports[r.self].Speaks, level) }

@@ -42,7 +42,7 @@ const tops = 0x8000_8000_8000_8000
 
 // Add adds an element, which must not be in the set.
 func (h *Hash) Add(s *Seed) {
-	h.stretch(s)
+	h.expand(s)
 	for i := range h.words {
 		a, b := h.words[i], binary.LittleEndian.Uint64(h.stream[8*i:])
 		h.words[i] = (a&^tops + b&^tops) ^ (a^b)&tops
@@ -51,15 +51,15 @@ func (h *Hash) Add(s *Seed) {
 
 // Remove removes an element, which must be in the set.
 func (h *Hash) Remove(s *Seed) {
-	h.stretch(s)
+	h.expand(s)
 	for i := range h.words {
 		a, b := h.words[i], binary.LittleEndian.Uint64(h.stream[8*i:])
 		h.words[i] = (a | tops - b&^tops) ^ (a^^b)&tops
 	}
 }
 
-// stretch writes the element's lanes into stream.
-func (h *Hash) stretch(s *Seed) {
+// expand writes the element's lanes into stream.
+func (h *Hash) expand(s *Seed) {
 	block, err := aes.NewCipher(s[:])
 	if err != nil {
 		panic(err) // only for a key of another length
