@@ -136,7 +136,7 @@ func (s *Store) seal() {
 	}
 	if !g.empty() && (waiting < maxUnsaved || g.file != "") {
 		s.unsaved, s.sealed = append(s.unsaved, g), s.sealed+g.size
-		s.wake()
+		s.work.Raise()
 		return
 	}
 	s.segments = s.segments[:len(s.segments)-1]

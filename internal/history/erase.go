@@ -36,7 +36,7 @@ func (s *Store) noteErasure(e *replica.Entry) {
 	s.erased[p], s.erasing = true, append(s.erasing, p.Index)
 	s.counts.LastErasure = max(s.counts.LastErasure, e.Index)
 	s.erasures.Store(true)
-	s.wake()
+	s.work.Raise()
 }
 
 // LastErasure returns the index of the latest transaction that erased a message, or 0.
@@ -81,7 +81,7 @@ func (s *Store) erase() {
 	done, err := s.scrub(due[0])
 	if err == nil {
 		due = slices.DeleteFunc(due, func(index uint64) bool { return index >= done.First && index <= done.Last })
-		s.wake()
+		s.work.Raise()
 	} else {
 		due = append(due[1:], due[0]) // a file that cannot be read must not hold up the others
 	}
@@ -118,4 +118,10 @@ func (s *Store) scrub(index uint64) (Range, error) {
 		return done, err
 	}
 	return done, s.rewrite(g, g.last, func(index uint64, e *leaf.Entry) { s.redact(index, e) })
+}
+
+// Withholds reports whether a message must not be given to clients. A message whose topic is left out may still be stored: for a bridge, or
+// from before the topic was left out.
+func (s *Store) Withholds(index uint64, m *leaf.Item) bool {
+	return m.Erased || s.LeavesOut(m.Topic) || s.Erased(Place{index, m.Number})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -95,10 +96,7 @@ func (f *Filler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gap, above, snapshot := f.store.nextGap()
 		if above == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(tick):
-			}
+			pace.Sleep(ctx, tick)
 		} else if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
 			f.store.postpone(gap, above, err)
 		}
@@ -114,13 +112,13 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 	if g.firstFailure.IsZero() {
 		g.firstFailure = now
 	}
-	hopeless := was || errors.Is(err, errNobody) || now.Sub(g.firstFailure) > gapWait
-	if g.unavailable, g.retry = hopeless, now.Add(tick/2); hopeless {
+	unavailable := was || errors.Is(err, errNobody) || now.Sub(g.firstFailure) > gapWait
+	if g.unavailable, g.retry = unavailable, now.Add(tick/2); unavailable {
 		g.retry = now.Add(retryUnavailable)
 	}
 	s.notify()
 	s.mu.Unlock()
-	if hopeless && !was && gap.First > 1 {
+	if unavailable && !was && gap.First > 1 {
 		s.cfg.Log.Warn("cannot fill a gap in the history", zap.Uint64("first", gap.First), zap.Uint64("last", gap.Last), zap.Error(err))
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Config configures a Store. Only Dir must be set.
@@ -63,7 +64,7 @@ func (c *Config) defaults() {
 // Store is a node's history.
 type Store struct {
 	cfg   Config
-	work  chan struct{}      // capacity 1: there is something to write
+	work  pace.Signal        // there is something to write
 	syncs chan chan struct{} // requests of Sync
 	last  atomic.Uint64      // the last index that was applied
 	held  atomic.Uint64      // Config.Held as of last
@@ -100,7 +101,7 @@ type Store struct {
 // Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.
 func Open(cfg Config) *Store {
 	cfg.defaults()
-	s := &Store{cfg: cfg, work: make(chan struct{}, 1), syncs: make(chan chan struct{}), erased: map[Place]bool{}}
+	s := &Store{cfg: cfg, work: pace.NewSignal(), syncs: make(chan chan struct{}), erased: map[Place]bool{}}
 	s.scan()
 	return s
 }
@@ -155,13 +156,5 @@ func (s *Store) notify() {
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
-	}
-}
-
-// wake makes Run look for work.
-func (s *Store) wake() {
-	select {
-	case s.work <- struct{}{}:
-	default:
 	}
 }

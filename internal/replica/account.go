@@ -81,34 +81,37 @@ type account struct {
 func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
 
 // accounts has the accounts that are in use.
-type accounts map[Holder]*account
+type accounts struct {
+	byHolder map[Holder]*account
+	quotas   int // number of accounts that have a quota
+}
 
 // of returns a holder's account, and creates it if necessary.
-func (all accounts) of(h Holder) *account {
-	a := all[h]
+func (all *accounts) of(h Holder) *account {
+	a := all.byHolder[h]
 	if a == nil {
 		a = &account{Holder: h}
-		all[h] = a
+		all.byHolder[h] = a
 	}
 	return a
 }
 
 // pin returns a holder's account, and keeps it from being removed until unpin is called.
-func (all accounts) pin(h Holder) *account {
+func (all *accounts) pin(h Holder) *account {
 	a := all.of(h)
 	a.pins++
 	return a
 }
 
-func (all accounts) unpin(a *account) {
+func (all *accounts) unpin(a *account) {
 	a.pins--
 	all.removeIfUnused(a)
 }
 
 // removeIfUnused removes an account if nothing refers to it.
-func (all accounts) removeIfUnused(a *account) {
+func (all *accounts) removeIfUnused(a *account) {
 	if a.pins == 0 && a.quota == nil && a.held == (Amounts{}) {
-		delete(all, a.Holder)
+		delete(all.byHolder, a.Holder)
 	}
 }
 

@@ -20,7 +20,7 @@ func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && u
 
 // Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
 func (m *Machine) Bars(c *Connect) bool {
-	old := m.clients[c.ClientID]
+	old := m.sessions.byClient[c.ClientID]
 	return old != nil && c.BarredBy(old.user)
 }
 
@@ -32,13 +32,13 @@ func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session,
 	}
 	own, wants := oneIf(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	return cmp.Or(
-		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.nodes[node].connections)), 1-here, 1-own*connected),
+		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.members.nodes[node].connections)), 1-here, 1-own*connected),
 		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), oneIf(persistent)-wasPersistent, oneIf(persistent)-own*wasPersistent),
 		m.exceeds(a, PoolWillBytes, m.willPool(), wants-had, wants-own*had))
 }
 
 func (m *Machine) willPool() share.Pool {
-	return bytePool(m.limits.SessionBytes, m.counts.SessionBytes+m.pageBytes)
+	return bytePool(m.limits.SessionBytes, m.counts.SessionBytes+m.sessions.pageBytes)
 }
 
 // exceedsResume checks whether the account has room for the contents of another user's session. If not, the client gets a new session.
@@ -57,7 +57,7 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	count, bytes := m.waitingPools()
 	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceeds(a, PoolWaitingBytes, bytes, 0, size),
 		m.exceeds(a, PoolWillBytes, m.willPool(), 0, s.pageCost()),
-		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.subscriptionBytes), 0, s.subscriptionBytes))
+		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), 0, s.subscriptionBytes))
 }
 
 // chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign -1). The connection is counted separately.

@@ -130,7 +130,7 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 			m.chargeJob(j, sign)
 		}
 	}
-	m.subscriptionBytes += sign * SubscriptionCost(q.filter)
+	m.sessions.subscriptionBytes += sign * SubscriptionCost(q.filter)
 	q.account.add(PoolSubscriptionBytes, sign*SubscriptionCost(q.filter))
 	q.account.add(PoolQueues, sign)
 	m.accounts.removeIfUnused(q.account)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
@@ -12,23 +13,6 @@ type Conn struct {
 	Node        int
 	Incarnation uint64
 	Number      uint64
-}
-
-// Message is an application message as it is ordered and retained. It is immutable.
-type Message struct {
-	Topic   string
-	Payload []byte
-	// Properties are the properties that are forwarded unaltered, in MQTT 5 wire form without a length, in the
-	// publisher's order: payload format, content type, response topic, correlation data, user properties.
-	Properties []byte
-	// Expiry is the message expiry interval in seconds, counted from the message's consensus time. It is only valid if
-	// HasExpiry is true.
-	Expiry    uint32
-	HasExpiry bool
-	QoS       byte
-	Retain    bool
-	Direct    bool // it goes only to the client that its topic names (direct.go)
-	lent      bool // see Machine.Lend
 }
 
 // Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it
@@ -200,3 +184,6 @@ const MaxCommand = 16<<20 + 256<<10
 
 // MaxAcks is the maximum length of each list of an Ack. It is the number of packet identifiers.
 const MaxAcks = 65_535
+
+// MaxUser is the maximum length of Connect.User in bytes.
+const MaxUser = math.MaxUint16

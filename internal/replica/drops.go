@@ -74,7 +74,7 @@ func (m *Machine) loseQueue(s *session) {
 		reason = loss.SessionExpired
 	}
 	for _, p := range s.queue.from(0) {
-		if p.qos == 1 && m.groups[p.group()] != nil { // the other members could not take it
+		if p.qos == 1 && m.groups.byName[p.group()] != nil { // the other members could not take it
 			m.loseDelivery(loss.GroupFull, s, p)
 		} else {
 			m.loseDelivery(reason, s, p)

@@ -46,7 +46,7 @@ const (
 	Paused
 	// Continued: the Sends that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
 	Continued
-	// Direct: Conn has published Message to one client (direct.go). A Send follows if that is connected.
+	// Direct: Conn has published Message to one client (publish.go). A Send follows if that is connected.
 	Direct
 	// Undeliverable: Conn has published Message to a client that does not exist. The publisher is told 0x10.
 	Undeliverable
@@ -153,7 +153,7 @@ type Token struct {
 // Result is the result of applying one transaction. The broker receives results in stream order.
 type Result struct {
 	Index   uint64 // index in the stream, from 1
-	Time    int64  // consensus time without gaps (gap.go), ns since 1970
+	Time    int64  // consensus time without gaps (clock.go), ns since 1970
 	Gaps    int64  // total length of the gaps: consensus time − Time
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded

@@ -24,7 +24,7 @@ func (m *Machine) Audit() error {
 		charged[[2]any{h, b}] = true
 	}
 	parked, pageBytes := map[Holder]int{}, 0
-	for _, s := range m.clients {
+	for _, s := range m.sessions.byClient {
 		h := holderOf(s.client, s.user)
 		if s.bookmark != nil {
 			parked[h] += s.bookmark.bytes
@@ -68,11 +68,11 @@ func (m *Machine) Audit() error {
 			}
 		}
 	}
-	if m.pageBytes != pageBytes {
-		return fmt.Errorf("pages of %d bytes, want %d", m.pageBytes, pageBytes)
+	if m.sessions.pageBytes != pageBytes {
+		return fmt.Errorf("pages of %d bytes, want %d", m.sessions.pageBytes, pageBytes)
 	}
 	got, quotas := map[Holder]Amounts{}, 0
-	for h, a := range m.accounts {
+	for h, a := range m.accounts.byHolder {
 		if a.parked != parked[h] {
 			return fmt.Errorf("%v has parked %d bytes, want %d", h, a.parked, parked[h])
 		}
@@ -81,8 +81,8 @@ func (m *Machine) Audit() error {
 			quotas++
 		}
 	}
-	if !maps.Equal(got, want) || m.work.bytes != int64(jobBytes) || m.quotas != quotas {
-		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d", got, want, m.work.bytes, jobBytes, m.quotas, quotas)
+	if !maps.Equal(got, want) || m.work.bytes != int64(jobBytes) || m.accounts.quotas != quotas {
+		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d", got, want, m.work.bytes, jobBytes, m.accounts.quotas, quotas)
 	}
 	return nil
 }

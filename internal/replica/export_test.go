@@ -14,23 +14,23 @@ import (
 func (m *Machine) Digest() [sha256.Size]byte {
 	d := stateDigest{hash: sha256.New()}
 	var bans []*BanEntry
-	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps), uint64(m.subscriptionBytes), uint64(m.parking.bytes))
-	for i := range m.nodes {
-		d.numbers(m.nodes[i].incarnation, m.nodes[i].next, uint64(len(m.nodes[i].suspectedBy)))
-		for _, member := range m.nodes[i].suspectedBy {
+	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps), uint64(m.sessions.subscriptionBytes), uint64(m.parking.bytes))
+	for i := range m.members.nodes {
+		d.numbers(m.members.nodes[i].incarnation, m.members.nodes[i].next, uint64(len(m.members.nodes[i].suspectedBy)))
+		for _, member := range m.members.nodes[i].suspectedBy {
 			d.numbers(uint64(member))
 		}
-		for _, p := range m.nodes[i].partial.pieces {
+		for _, p := range m.members.nodes[i].partial.pieces {
 			d.buffer = p.Append(d.buffer)
 		}
 	}
 	d.flush()
-	for _, client := range slices.Sorted(maps.Keys(m.clients)) {
-		d.session(m.clients[client])
+	for _, client := range slices.Sorted(maps.Keys(m.sessions.byClient)) {
+		d.session(m.sessions.byClient[client])
 		d.flush()
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
-		d.group(m.groups[name])
+	for _, name := range slices.Sorted(maps.Keys(m.groups.byName)) {
+		d.group(m.groups.byName[name])
 		d.flush()
 	}
 	for _, e := range m.retained.topics.All() {
@@ -55,7 +55,7 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(string(e.Value))
 	}
 	var quotas []string
-	for _, a := range m.accounts {
+	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
 			quotas = append(quotas, string(a.quota.appendValue(nil)))
 		}

@@ -70,11 +70,6 @@ const deliveryOverhead = 96
 // overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
 func (m *Machine) overhead() int { return oneIf(m.level >= level.Queues) * deliveryOverhead }
 
-// size returns the size of the message that counts towards Limits.
-func (m *Message) size() int {
-	return len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
-}
-
 // freeClientID is the length up to which a client ID does not count towards SessionBytes. Limits.Sessions is enough to
 // bound these.
 const freeClientID = 256
@@ -151,15 +146,25 @@ func (m *Machine) count(o Outcome) {
 }
 
 // Connections returns the number of the member's live connections.
-func (m *Machine) Connections(member int) int { return len(m.member(member).connections) }
+func (m *Machine) Connections(member int) int { return len(m.members.get(member).connections) }
 
 // Counts returns the machine's current counts.
 func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
-	c.Groups, c.WorkQueues = len(m.groups), len(m.work.byName)
+	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
 	c.Bans = len(m.bans.byTarget)
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// userCost returns what a user name counts against Limits.SessionBytes.
+func userCost(user string) int { return max(0, len(user)-freeClientID) }

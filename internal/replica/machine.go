@@ -1,60 +1,39 @@
 package replica
 
 import (
-	"crypto/sha256"
-
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
-	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/loss"
-	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
 // Machine is the replicated state machine. See the package comment.
 type Machine struct {
 	meta
-	limits      Limits
-	signed      func(*event.Word) bool // see Trust
-	list        *membership.List       // see Seat
-	nodes       []*node                // by number, also of former members
-	clients     map[string]*session    // by client id
-	retained    retained
-	bans        bans
-	bridges     bridges
-	keyValues   keyValues
-	tree        tree
-	work        work
-	accounts    accounts
-	quotas      int      // accounts that have one
-	reassigning *account // during reassignShared; what moves between its sessions adds nothing to what it holds
+	limits Limits
 
-	pageBytes int // of all sessions, see session.pageCost
+	// The state of each job. The package comment says in which files they are.
+	members   memberSet
+	sessions  sessions
+	groups    groups
+	retained  retained
+	work      work
+	parking   parking
+	accounts  accounts
+	bans      bans
+	bridges   bridges
+	keyValues keyValues
+	tree      tree
 
-	groups map[string]*group // the shared subscriptions, by what SUBSCRIBE calls them: $share/group/filter
+	changes changes
+	hasher  stateHasher
+	counts  Counts // some fields are only computed by Counts
 
-	// Timers of sessions without a connection. Those in noticed have effects that a client may be waiting for.
-	urgentTimers, otherTimers schedule
-
-	plain             topic.Trie[*session, subscriptionOptions] // subscriptions of lasting sessions, except shared ones
-	shared            topic.Trie[*group, struct{}]
-	subscriptionBytes int // see Limits.SubscriptionBytes
-
-	replayed    map[version]*body // the bodies of the retained messages that are queued for new subscriptions
-	unconverted []*block          // see convert
-
-	parking  parking
+	// Used while a transaction is applied.
 	messages uint32 // delivered so far at this index
 	matching matching
 	topics   interner
-	loans    []Publish   // see Lend
-	counts   Counts      // some fields are only computed by Counts
-	drops    []loss.Drop // of the transaction being applied
-
-	changes changes
-	hash    lthash.Hash       // of the records
-	sum     [sha256.Size]byte // of hash, as of the last Flush
-	scratch []byte
+	loans    []Publish // see Lend
+	drops    []loss.Drop
 }
 
 // meta is the part of the state that every transaction changes.
@@ -67,54 +46,28 @@ type meta struct {
 	level  uint64 // machine level, see package level
 
 	switches uint64           // how often the members have changed
-	width    int              // len(Machine.nodes)
+	width    int              // len(memberSet.nodes)
 	poll     *membership.Poll // the vote on the next list of members
-}
-
-// node is the state of one member: its counters and the live connections of its latest incarnation.
-type node struct {
-	recordState
-	member      int
-	incarnation uint64 // 0 before its first transaction
-	next        uint64 // the number that its next transaction must have
-	connections map[uint64]*session
-	overtaken   map[uint64]*session // by the superseded connection (overtaken.go)
-	suspectedBy []int               // members that consider this one down, ascending
-	partial     partial             // see Piece
-	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
 // New returns an empty state machine for a cluster with the given number of founding members.
 func New(members int, limits Limits) *Machine {
-	m := &Machine{
-		meta:    meta{level: level.First},
-		limits:  limits,
-		clients: map[string]*session{},
-		groups:  map[string]*group{},
-	}
+	m := &Machine{meta: meta{level: level.First}, limits: limits}
 	m.resetMembers(members)
-	m.replayed = map[version]*body{}
-	m.accounts = accounts{}
-	m.retained.limits, m.retained.changes, m.retained.accounts = limits, &m.changes, m.accounts
-	m.bans.byTarget, m.bans.changes = map[BanTarget]*ban{}, &m.changes
-	m.keyValues.byKey, m.keyValues.changes = map[string]*storedKeyValue{}, &m.changes
-	m.sum = m.hash.Sum()
+	m.sessions.byClient = map[string]*session{}
+	m.accounts.byHolder = map[Holder]*account{}
+	m.groups = groups{changes: &m.changes, byName: map[string]*group{}}
+	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
+	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}}
+	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
+	m.work.byName = map[string]*workQueue{}
+	m.hasher.sum = m.hasher.hash.Sum()
 	m.matching.init()
 	return m
 }
 
-func newNode(member int) *node {
-	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
-}
-
 // Index returns the index of the last transaction, 0 before the first.
 func (m *Machine) Index() uint64 { return m.index }
-
-// Stored reports whether there is a session that a CONNECT of the client without clean start would resume.
-func (m *Machine) Stored(client string) bool {
-	s := m.clients[client]
-	return s != nil && s.expiry > 0
-}
 
 // Apply applies the next transaction of the stream and stores the result in res. Node is the number of the member that submitted it, and
 // now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
@@ -123,7 +76,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.messages = 0
 	before := m.time
 	m.advance(now)
-	if len(m.unconverted) > 0 {
+	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
 	}
 	effects := res.Effects[:0]
@@ -167,7 +120,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 // incarnation shows that the node has restarted, so its earlier connections have ended. Any transaction ends the
 // suspicions against its node.
 func (m *Machine) acceptNext(res *Result) bool {
-	n := m.nodes[res.Node]
+	n := m.members.nodes[res.Node]
 	switch {
 	case res.Header.Incarnation < n.incarnation:
 		return false
@@ -187,7 +140,7 @@ func (m *Machine) acceptNext(res *Result) bool {
 }
 
 func (m *Machine) execute(cmd Command, res *Result) Outcome {
-	s := m.nodes[res.Node].connections[cmd.connection()]
+	s := m.members.nodes[res.Node].connections[cmd.connection()]
 	if s == nil {
 		return m.executeWithoutSession(cmd, res)
 	}
@@ -237,15 +190,15 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:
-		return m.updatePoll(m.poll.Approve(m.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
+		return m.updatePoll(m.poll.Approve(m.members.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
-		return m.updatePoll(m.poll.Confirm(m.list, c.List, &c.Word, m.Time()))
+		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Word, m.Time()))
 	case *Piece:
 		return m.piece(c, res)
 	case *Rise:
 		return m.rise(c)
 	case *Publish:
-		if s := m.nodes[res.Node].overtaken[c.Connection]; s != nil {
+		if s := m.members.nodes[res.Node].overtaken[c.Connection]; s != nil {
 			return m.publishOvertaken(s, c, res)
 		}
 	case *Tick:

@@ -10,6 +10,30 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
+// memberSet holds the state of the cluster's members.
+type memberSet struct {
+	list   *membership.List       // see SetMembers
+	nodes  []*node                // by member number, including former members
+	signed func(*event.Word) bool // see Trust
+}
+
+// node is the state of one member: its counters and the live connections of its latest incarnation.
+type node struct {
+	recordState
+	member      int
+	incarnation uint64 // 0 before its first transaction
+	next        uint64 // the number that its next transaction must have
+	connections map[uint64]*session
+	overtaken   map[uint64]*session // by the superseded connection (session.go)
+	suspectedBy []int               // members that consider this one down, ascending
+	partial     partial             // see Piece
+	deaths      uint64              // how often it was declared dead; not part of the replicated state
+}
+
+func newNode(member int) *node {
+	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
+}
+
 // Approve says that the submitter's operator approves a next list of members (package membership). It replaces the submitter's earlier
 // approval. The outcome is Stale if the approval has expired, if the list cannot follow the present one, or if a list has already been
 // decided.
@@ -67,7 +91,7 @@ func (d *decoder) confirm() *Confirm {
 // SetMembers tells the state machine which list of members orders the transactions that follow: the present list, or the next one that it
 // has decided on. The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state.
 // Until SetMembers is called, the state machine knows no keys, and members cannot change.
-func (m *Machine) Seat(l *membership.List) { m.list = l }
+func (m *Machine) Seat(l *membership.List) { m.members.list = l }
 
 // Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
 func (m *Machine) Poll() *membership.Poll {
@@ -79,44 +103,44 @@ func (m *Machine) Poll() *membership.Poll {
 
 var noPoll = &membership.Poll{}
 
-func (m *Machine) switching() bool { return m.list.Number > m.switches+1 }
+func (m *Machine) switching() bool { return m.members.list.Number > m.switches+1 }
 
 // switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all suspicions, since
 // the size of a supermajority may have changed.
 func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
-		m.releaseMember(m.nodes[member], res)
-		m.changes.drop(m.nodes[member])
-		m.nodes[member] = newNode(member) // a faulty member may have used up the incarnations
+		m.releaseMember(m.members.nodes[member], res)
+		m.changes.drop(m.members.nodes[member])
+		m.members.nodes[member] = newNode(member) // a faulty member may have used up the incarnations
 	}
-	for i := range m.nodes {
-		m.nodes[i].suspectedBy = nil
+	for i := range m.members.nodes {
+		m.members.nodes[i].suspectedBy = nil
 	}
-	m.grow(m.list.Members[len(m.list.Members)-1].Number + 1)
-	m.switches, m.poll = m.list.Number-1, noPoll
+	m.grow(m.members.list.Members[len(m.members.list.Members)-1].Number + 1)
+	m.switches, m.poll = m.members.list.Number-1, noPoll
 }
 
 // grow makes room for members with numbers below width.
 func (m *Machine) grow(width int) {
-	for len(m.nodes) < width {
-		m.nodes = append(m.nodes, newNode(len(m.nodes)))
+	for len(m.members.nodes) < width {
+		m.members.nodes = append(m.members.nodes, newNode(len(m.members.nodes)))
 	}
-	m.width = len(m.nodes)
+	m.width = len(m.members.nodes)
 }
 
 // resetMembers replaces all members by the given number of founding members.
 func (m *Machine) resetMembers(members int) {
-	m.nodes, m.switches, m.poll = nil, 0, noPoll
-	m.list = membership.Founding(make([]*ecdsa.PublicKey, members))
+	m.members.nodes, m.switches, m.poll = nil, 0, noPoll
+	m.members.list = membership.Founding(make([]*ecdsa.PublicKey, members))
 	m.grow(members)
 }
 
 // get returns the state of a member. It is empty for a joining member until the first transaction under the new list.
-func (m *Machine) member(number int) *node {
-	if number >= len(m.nodes) {
+func (s *memberSet) get(number int) *node {
+	if number >= len(s.nodes) {
 		return &node{}
 	}
-	return m.nodes[number]
+	return s.nodes[number]
 }
 
 // updatePoll stores the poll that Approve or Confirm has returned. Nil means that the command was not accepted.
@@ -149,4 +173,32 @@ func (l *loader) members() {
 		l.check(member < m.width, "unknown member")
 	}
 	m.switches, m.poll, d.Rest = switches, poll, rest
+}
+
+// Resettle adapts the state for use in another cluster with the given number of members. All connections end as if their nodes had
+// restarted, and all references to former members are removed. The result depends only on the state. Flush must be called next.
+func (m *Machine) Resettle(members int) {
+	var res Result
+	m.messages = 0 // not part of the state
+	for i := range m.members.nodes {
+		m.releaseMember(m.members.nodes[i], &res)
+	}
+	for i := range m.members.nodes {
+		m.changes.drop(m.members.nodes[i])
+	}
+	m.resetMembers(members)
+	for _, s := range m.sessions.byClient {
+		s.conn = Conn{Number: 1} // incarnation 0 is never used by a node
+		m.changes.touch(s)
+	}
+	for _, b := range m.bans.byTarget {
+		e := *b.BanEntry
+		e.Node, b.BanEntry = 0, &e
+		m.changes.touch(b)
+	}
+	for _, stored := range m.keyValues.byKey {
+		e := *stored.Entry
+		e.Node, stored.Entry = 0, &e
+		m.changes.touch(stored)
+	}
 }

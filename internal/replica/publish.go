@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
@@ -112,7 +116,7 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	if m.work.refusing.Len() > 0 { // first, so that sessions cannot take the room that publish has checked for
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
-	if m.plain.Len() > 0 || m.shared.Len() > 0 {
+	if m.sessions.filters.Len() > 0 || m.groups.filters.Len() > 0 {
 		m.deliverToSessions(from, res.Effects[at].Message, res)
 	}
 	if m.work.dropping.Len() > 0 {
@@ -131,8 +135,8 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	g := &m.matching
 	g.publisher = from.client
 	g.serial++
-	m.plain.Match(msg.Topic, g.onSession)
-	m.shared.Match(msg.Topic, g.onGroup)
+	m.sessions.filters.Match(msg.Topic, g.onSession)
+	m.groups.filters.Match(msg.Topic, g.onGroup)
 	if len(g.sessions) == 0 && len(g.groups) == 0 {
 		return
 	}
@@ -188,4 +192,47 @@ func (m *Machine) overflow(s *session, res *Result) {
 	if s.connected {
 		res.effect(Overflow, s)
 	}
+}
+
+// A direct message has the topic $to/<client id>/… and goes to one session. It has no Deliver effect, so no subscription, history, bridge
+// or receipt ever sees it.
+//
+// The publisher's node sets Message.Direct when it checks the permission for that. So a message or will that was accepted below
+// level.Queues stays an ordinary one, whatever its topic and whenever it is published.
+
+// sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the body, and otherwise nil.
+// A full recipient gets no Overflow, because it did not ask for the message.
+func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
+	msg = msg.Keep()
+	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())
+	if m.level >= level.Shares {
+		b.sender = from.account
+	}
+	if to != nil && msg.QoS > 0 && !m.fits(to, b, 0) {
+		m.counts.QueueRefused++
+		return to, b
+	}
+	if msg.Retain && len(msg.Payload) == 0 { // deletes a message that was retained on the topic below level.Queues
+		m.retain(from, msg)
+	}
+	if to == nil {
+		m.counts.DirectUnknown++
+		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(oneIf(msg.QoS > 0)))
+		m.addPublishEffect(Undeliverable, from, msg, res)
+		return nil, nil
+	}
+	m.counts.Direct++
+	m.addPublishEffect(Direct, from, msg, res)
+	m.send(to, pending{body: b, qos: msg.QoS}, res)
+	return nil, nil
+}
+
+// discardDirect removes the direct messages that wait for a session, because another user resumes it.
+func (m *Machine) discardDirect(s *session) {
+	for _, p := range s.queue.where(func(p *pending) bool { return p.body.message.Direct }) {
+		m.loseDelivery(loss.RecipientChanged, s, &p.pending)
+		m.complete(&s.queue, p.number)
+		m.counts.DirectDiscarded++
+	}
+	s.queue.compact()
 }

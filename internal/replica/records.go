@@ -19,19 +19,19 @@ import (
 //	session       client id              the session's fields that are in no other record
 //	subscription  session, filter        options; the index at which it joined, if it is shared
 //	page          session, first          packet identifiers that wait for PUBREL, 256 a record
-//	queued        session, number         an unfinished delivery, with the ID of its body, from below level 6 (single.go)
+//	queued        session, number         an unfinished delivery, with the ID of its body, from below level 6 (session_block_upgrade.go)
 //	group         $share/group/filter    the next member in the round robin
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
-//	block         session, first number   up to 64 unfinished deliveries, in ranges (block.go)
-//	cursor        session, end number     the retained messages that a subscription has yet to get (cursor.go)
+//	block         session, first number   up to 64 unfinished deliveries, in ranges (session_block.go)
+//	cursor        session, end number     the retained messages that a subscription has yet to get (retained_cursor.go)
 //	bridge        name                   its configuration, owner, place, losses and offsets
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
-//	piece         member, number         a part of the Publish that the member is sending (piece.go)
+//	piece         member, number         a part of the Publish that the member is sending (command_piece.go)
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        session, name          a session's membership in a work queue
 //	job           name, serial           a message in a work queue, with the ID of its body, its failures and who has it
-//	quota         user                   the limits that an operator has set for the user (quota.go)
+//	quota         user                   the limits that an operator has set for the user (account_quota.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with their holder (account.go).
 //
@@ -172,8 +172,7 @@ func (h *storedSubscription) appendKey(dst []byte) []byte {
 
 func (h *storedSubscription) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, h.session.createdAt, h.joined, uint64(h.id))
-	s := Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
-	return s.append(dst)
+	return new(h.view()).append(dst)
 }
 
 func (p *page) appendKey(dst []byte) []byte {

@@ -1,27 +1,29 @@
 package replica
 
+import "bytes"
+
 // EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly
 // after a Flush. F may keep key and value, which are not modified later. It must not call the machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
 	w.emit(&m.tree)
-	for i := range m.nodes {
-		w.emit(m.nodes[i])
-		for _, p := range m.nodes[i].partial.pieces {
+	for i := range m.members.nodes {
+		w.emit(m.members.nodes[i])
+		for _, p := range m.members.nodes[i].partial.pieces {
 			w.emit(p)
 		}
 	}
 	for _, e := range m.retained.topics.All() {
 		w.emit(e)
 	}
-	for _, s := range m.clients {
+	for _, s := range m.sessions.byClient {
 		w.session(s)
 	}
 	for _, q := range m.work.byName {
 		w.workQueue(q)
 	}
-	for _, g := range m.groups {
+	for _, g := range m.groups.byName {
 		w.emit(g)
 	}
 	for _, b := range m.bans.byTarget {
@@ -33,7 +35,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, e := range m.keyValues.byKey {
 		w.emit(e)
 	}
-	for _, a := range m.accounts {
+	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
 			w.emit(a.quota)
 		}
@@ -50,7 +52,7 @@ type walk struct {
 // emit passes a record to f. It skips parts of the state without a record, such as a member that has not submitted anything.
 func (w *walk) emit(r record) {
 	if k := r.tracked(); k.recorded && !k.deleted {
-		c := w.machine.encode(r)
+		c := w.machine.hasher.encode(r)
 		w.f(c.key, c.value)
 	}
 }
@@ -92,4 +94,14 @@ func (w *walk) body(b *body) {
 		w.bodies[b] = struct{}{}
 		w.emit(b)
 	}
+}
+
+// InOutline reports whether a record is one of the few that describe a state's history: the index, the tree over the stream, the bridges,
+// and the entries whose keys have the prefix. Load can make a small state machine from these records alone, which may only be read.
+func InOutline(key []byte, entryPrefix string) bool {
+	switch key[0] {
+	case recordMeta, recordTree, recordBridge:
+		return true
+	}
+	return key[0] == recordEntry && bytes.HasPrefix(key[1:], []byte(entryPrefix))
 }

@@ -26,10 +26,11 @@ func (r *Retained) size() int { return r.Message.size() + len(r.ClientID) }
 type retained struct {
 	limits   Limits
 	changes  *changes
-	accounts accounts
+	accounts *accounts
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
+	replayed map[version]*body // the bodies of those that are queued for new subscriptions
 }
 
 // retainedEntry is a retained message in the store.

@@ -34,7 +34,7 @@ func (s *session) view() SessionView {
 
 // ViewSession returns a client's session, if there is one.
 func (m *Machine) ViewSession(client string) (v SessionView, ok bool) {
-	if s := m.clients[client]; s != nil {
+	if s := m.sessions.byClient[client]; s != nil {
 		return s.view(), true
 	}
 	return v, false
@@ -43,7 +43,7 @@ func (m *Machine) ViewSession(client string) (v SessionView, ok bool) {
 // ViewSessions returns all sessions.
 func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 	return func(yield func(SessionView) bool) {
-		for _, s := range m.clients {
+		for _, s := range m.sessions.byClient {
 			if !yield(s.view()) {
 				return
 			}
@@ -52,7 +52,7 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 }
 
 // Sleeping returns the number of sessions without a connection.
-func (m *Machine) Sleeping() int { return len(m.clients) - m.counts.Connections }
+func (m *Machine) Sleeping() int { return len(m.sessions.byClient) - m.counts.Connections }
 
 func (h *storedSubscription) view() Subscription {
 	return Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}
@@ -60,19 +60,19 @@ func (h *storedSubscription) view() Subscription {
 
 // ViewSubscription returns a subscription of a session, if there is one.
 func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bool) {
-	if w := m.workerOf(m.clients[client], filter); w != nil {
+	if w := m.workerOf(m.sessions.byClient[client], filter); w != nil {
 		return w.view(), true
 	}
 	if !m.Subscribed(client, filter) {
 		return v, false
 	}
-	return m.clients[client].subscriptions[filter].view(), true
+	return m.sessions.byClient[client].subscriptions[filter].view(), true
 }
 
 // ViewSubscriptions returns the subscriptions of a session.
 func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 	return func(yield func(Subscription) bool) {
-		if s := m.clients[client]; s != nil {
+		if s := m.sessions.byClient[client]; s != nil {
 			for _, w := range s.workers() {
 				if !yield(w.view()) {
 					return
@@ -89,8 +89,8 @@ func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 
 // Subscribers returns the client IDs of the sessions whose subscriptions match a topic, once for each of these.
 func (m *Machine) Subscribers(topic string) (ids []string) {
-	m.plain.Match(topic, func(s *session, _ subscriptionOptions) { ids = append(ids, s.client) })
-	m.shared.Match(topic, func(g *group, _ struct{}) {
+	m.sessions.filters.Match(topic, func(s *session, _ subscriptionOptions) { ids = append(ids, s.client) })
+	m.groups.filters.Match(topic, func(g *group, _ struct{}) {
 		for _, h := range g.members {
 			ids = append(ids, h.session.client)
 		}
@@ -101,7 +101,7 @@ func (m *Machine) Subscribers(topic string) (ids []string) {
 // ViewQueue returns the unfinished deliveries of a session, oldest first. Nothing may be applied meanwhile.
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {
-		if s := m.clients[client]; s != nil {
+		if s := m.sessions.byClient[client]; s != nil {
 			for number, p := range s.queue.from(0) {
 				if !yield(p.delivery(number)) {
 					return

@@ -119,16 +119,13 @@ func (w *work) lane(name string) *lane {
 
 // roomForQueue reports whether the limits allow a new queue and its first member.
 func (m *Machine) roomForQueue(filter string) bool {
-	return len(m.work.byName) < m.limits.WorkQueues && m.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
+	return len(m.work.byName) < m.limits.WorkQueues && m.sessions.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
 }
 
 func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *account) *workQueue {
 	q := &workQueue{QueueSettings: settings.or(DefaultQueueSettings), account: a, policy: DropNew, filter: filter}
 	for i, name := range []string{name, name + topic.DeadSuffix} {
 		*q.lanes()[i] = lane{queue: q, name: name, assigned: map[*job]struct{}{}, workers: map[*session]*worker{}}
-	}
-	if m.work.byName == nil {
-		m.work.byName = map[string]*workQueue{}
 	}
 	m.work.byName[name] = q
 	m.work.filtersOf(q).Subscribe(filter, q, struct{}{})

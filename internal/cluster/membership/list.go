@@ -1,14 +1,30 @@
+// Package membership has the rules by which the members of a cluster change while it runs.
+//
+// The members are a [List]. A [Poll], which is part of the replicated state, collects approvals of the next list and decides on one. The
+// graph then ends with the next round at which members compare their states. Their votes on that round form a [Change], with which the new
+// list begins a new graph on the same state (package epoch).
+//
+// The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
+// docs/decisions/0009-members.md explains why this is safe.
 package membership
 
 import (
 	"crypto/ecdsa"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
+
+// Level equals level.Queues, from which on members can change.
+const Level = level.Queues
+
+// ErrRemoved means that a node was a member, but is not in the present list.
+var ErrRemoved = errors.New("this node was removed from the cluster")
 
 // Member is one node of a list.
 type Member struct {
@@ -159,4 +175,38 @@ func (l *List) check() error {
 		last = m.Number
 	}
 	return nil
+}
+
+// Change describes the end of the old list's graph and the start of the new list's graph. With enough votes it proves the change to anybody
+// who knows the old list.
+type Change struct {
+	List  *List             // the new one
+	Round uint64            // the last of the old graph
+	State [sha256.Size]byte // digest of the state with which the new graph begins
+	Next  event.Domain      // of the new graph; after Round, the old members vote on this instead of their state
+	Votes []event.Vote      // by ascending place in the old list
+}
+
+// End returns the change, without votes, that ends the graph with that domain. The next domain is a hash of the old domain and the state,
+// which includes the hash of the whole stream, so no domain occurs twice.
+func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
+	b := append([]byte("foxmq change of members\n"), domain[:]...)
+	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)
+	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(next.Append(b))}
+}
+
+// Proves reports whether enough members of the old list have voted for the change, in the graph with that domain.
+func (c *Change) Proves(old *List, domain event.Domain) bool {
+	if len(c.Votes) < old.Size().Certifying() || c.List.Follows(old) != nil || c.Next != End(domain, c.List, c.Round, c.State).Next {
+		return false
+	}
+	last := -1
+	for _, v := range c.Votes {
+		if v.Creator <= last || v.Creator >= len(old.Members) || v.Round != c.Round || v.Digest != c.Next ||
+			!v.Verify(old.Members[v.Creator].Key, domain) {
+			return false
+		}
+		last = v.Creator
+	}
+	return true
 }

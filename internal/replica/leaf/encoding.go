@@ -119,10 +119,9 @@ func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalfor
 
 // stamp reads what precedes the items, and returns their count.
 func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
-	var time [8]byte
-	d.fill(time[:])
+	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	d.fill(e.Event[:])
-	e.Time, e.Gaps = int64(binary.BigEndian.Uint64(time[:])), int64(d.Uvarint())
+	e.Gaps = int64(d.Uvarint())
 	return d.AtMost(maxItems)
 }
 

@@ -1,0 +1,309 @@
+// Package epoch lets a cluster continue after too many of its members have lost events that they signed.
+//
+// A cluster's hashgraphs are its epochs, numbered from 0. Members that are restored from old copies of their data directories
+// no longer know their latest events. If more members than may be faulty are in this state, the current epoch ends: all
+// members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on top of that state, with a
+// new signature domain. The seals form the [Link] from one epoch to the next. [Notes] are what each member stores about this.
+// An epoch also ends when the members change (package membership), with a link of another kind in the same chain.
+//
+// A [Recovery] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
+//
+// The package is pure: times are passed as arguments. Its callers are internal/node/recovery and internal/node.
+// docs/decisions/0008-epochs.md explains the design and why it is safe.
+package epoch
+
+import (
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+const (
+	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock, and how long a newly connected member may take to
+	// send one.
+	reportLifetime = int64(3 * time.Second)
+	// agreementDelay is how long all reports must agree before a member seals, so that reports in transit have arrived.
+	agreementDelay = int64(500 * time.Millisecond)
+)
+
+// Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the local monotonic clock.
+type Assembly struct {
+	self   int
+	bound  int // the epoch continues if at most this many members have lost events
+	domain event.Domain
+
+	own         event.Stand // this member's latest report
+	others      []peer      // by member; others[self] is unused
+	agreedSince int64       // since when all reports agree; 0: they do not
+	ending      bool        // this member has sealed a state in this epoch
+}
+
+// peer is what is known about another member.
+type peer struct {
+	since        int64       // since when it is connected; 0: it is not
+	at           int64       // when its latest report on this connection arrived; 0: there is none
+	old          bool        // its program does not support epochs
+	report       event.Stand // its latest report
+	randomAtSeal [16]byte    // its random value when this member sealed a state
+}
+
+// Self is the state that a member reports about itself.
+type Self struct {
+	Forgotten, Unsettled bool              // see event.Stand
+	Founding             bool              // it has no data, and knows of no member that has any
+	Resettled            bool              // it was restored from another cluster, and must wait until the others have the same state
+	Round                uint64            // the latest round that it decided
+	State                [sha256.Size]byte // zero while it is still catching up
+}
+
+// New returns the Recovery of the member in slot self, in the epoch with the given domain. Ending tells whether the member has already
+// sealed a state in this epoch. Random is a value that it drew when it started.
+func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Assembly {
+	a := &Assembly{
+		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
+		own: event.Stand{Creator: self, Random: random},
+	}
+	if a.bound == 0 { // no faulty member is tolerated, so all take part and can tell each other which events were lost
+		a.bound = members - 1
+	}
+	return a
+}
+
+// Connected records that a member has connected. If the operator had given the member up, that is revoked.
+func (a *Assembly) Came(member int, now int64) {
+	a.others[member].since = max(now, 1)
+	if a.GivenUp(member) {
+		a.GiveUp(slices.DeleteFunc(slices.Clone(a.own.Without), func(m int) bool { return m == member }))
+	}
+}
+
+// Left records that a member has disconnected. Its latest report is kept: what it lost and what it sealed stay true until it
+// reports otherwise.
+func (a *Assembly) Left(member int) {
+	o := &a.others[member]
+	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
+}
+
+// Outdate marks a member's latest report as out of date, and reports whether it was valid until now.
+func (a *Assembly) Outdate(member int) bool {
+	held := a.others[member].at > 0
+	a.others[member].at = 0
+	return held
+}
+
+// Old records that a member's program does not support epochs. While such a member is connected, the current epoch continues
+// even if events were lost, because the old program would continue it too.
+func (a *Assembly) Old(member int) {
+	a.others[member].old, a.others[member].report = true, event.Stand{}
+}
+
+// Hear records another member's report. The caller must have verified its signature.
+func (a *Assembly) Hear(s *event.Stand, now int64) {
+	o := &a.others[s.Creator]
+	o.report, o.at, o.old = *s, max(now, 1), false
+}
+
+// GiveUp records the members that the local operator has given up, in ascending order. An empty list revokes that.
+func (a *Assembly) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
+
+// Anew gives up the listed members, and allows the cluster to start again empty. It is for the case that no remaining member has any data.
+func (a *Assembly) Anew(without []int) {
+	a.GiveUp(without)
+	a.own.Anew = true
+}
+
+// Stand returns this member's report, which the caller signs and sends. If the report says that a state is sealed, the caller
+// must store that durably before sending it.
+func (a *Assembly) Stand(me Self, now int64) event.Stand {
+	s := &a.own
+	if me.Founding {
+		a.adoptRestart(now)
+	}
+	if s.Sealed() && !a.sealOutdated(now) {
+		return *s
+	}
+	s.Next, s.Forgotten, s.Unsettled, s.Round, s.State = event.Domain{}, me.Forgotten, me.Unsettled, me.Round, me.State
+	forgotten, _ := a.count(now)
+	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Resettled) && !a.anyOld()
+	switch {
+	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 || len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
+		me.Founding && !s.Anew:
+		a.agreedSince = 0
+	case a.agreedSince == 0:
+		a.agreedSince = max(now, 1)
+	case now >= a.agreedSince+agreementDelay:
+		a.seal()
+	}
+	return *s
+}
+
+// seal ends the epoch with the state that all members report.
+func (a *Assembly) seal() {
+	a.ending, a.own.Next = true, next(a.domain, a.reports(&a.own))
+	for member := range a.others {
+		a.others[member].randomAtSeal = a.others[member].report.Random
+	}
+}
+
+// Settled reports whether this member has sealed a state, or is about to unless a report changes.
+func (a *Assembly) Settled() bool { return a.agreedSince > 0 }
+
+// reports returns the reports of all members that were not given up, by ascending slot. Own is this member's report.
+func (a *Assembly) reports(own *event.Stand) (stands []event.Stand) {
+	for member := range a.others {
+		switch {
+		case member == a.self:
+			stands = append(stands, *own)
+		case !a.GivenUp(member):
+			stands = append(stands, a.others[member].report)
+		}
+	}
+	return stands
+}
+
+// sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
+func (a *Assembly) sealOutdated(now int64) bool {
+	for member := range a.others {
+		s, known := a.Known(member, now)
+		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal) {
+			return true
+		}
+	}
+	return false
+}
+
+// GivenUp reports whether the operator has given up a member.
+func (a *Assembly) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
+
+// count returns how many members have lost events, and how many others may have, this one included. A member that reported a
+// loss counts even if the report has expired.
+func (a *Assembly) count(now int64) (forgotten, unsettled int) {
+	for member := range a.others {
+		s, known := a.Known(member, now)
+		switch {
+		case s.Forgotten:
+			forgotten++
+		case known && s.Unsettled, !known && a.others[member].since > max(0, now-reportLifetime):
+			unsettled++
+		}
+	}
+	return forgotten, unsettled
+}
+
+// waiting returns how many other members wait for a new epoch. If they are more than may be faulty, at least one is
+// correct, and this member can trust it without having heard from every member that lost events.
+func (a *Assembly) waiting() (count int) {
+	for member := range a.others {
+		if a.others[member].report.Waits {
+			count++
+		}
+	}
+	return count
+}
+
+// Known returns a member's latest report, and whether it is still valid.
+func (a *Assembly) Known(member int, now int64) (*event.Stand, bool) {
+	o := &a.others[member]
+	if member == a.self {
+		return &a.own, true
+	}
+	return &o.report, o.old || o.at > 0 && now-o.at <= reportLifetime
+}
+
+// Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
+func (a *Assembly) Awaited(now int64) (members []int) {
+	for member := range a.others {
+		s, known := a.Known(member, now)
+		here := known && s.Waits && sameState(s, &a.own)
+		if member != a.self && !a.GivenUp(member) && !here {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
+// Unasked returns the members whose operators have not yet given up the same members as this one's.
+func (a *Assembly) Unasked(now int64) (members []int) {
+	if len(a.own.Without) == 0 || a.own.Anew {
+		return nil
+	}
+	for member := range a.others {
+		if s, known := a.Known(member, now); known && !a.GivenUp(member) && !slices.Equal(s.Without, a.own.Without) {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
+// adoptRestart adopts another member's operator's decision that the cluster may start again empty. One operator is enough, as when a new
+// cluster is founded. Members that have connected since then are not given up.
+func (a *Assembly) adoptRestart(now int64) {
+	anew, gone := false, []int(nil)
+	for member := range a.others {
+		if s, known := a.Known(member, now); known && s.Anew {
+			anew, gone = true, append(gone, s.Without...)
+		}
+	}
+	var without []int
+	for member := range a.others {
+		if member != a.self && a.others[member].since == 0 && slices.Contains(gone, member) {
+			without = append(without, member)
+		}
+	}
+	if anew && (!a.own.Anew || !slices.Equal(a.own.Without, without)) {
+		a.Anew(without)
+	}
+}
+
+// MayFound reports whether this member may found a cluster: every connected member has sent a report, and no new epoch
+// is needed.
+func (a *Assembly) MayFound(now int64) bool {
+	for member := range a.others {
+		if _, known := a.Known(member, now); !known && a.others[member].since > 0 {
+			return false
+		}
+	}
+	return !a.own.Waits
+}
+
+// MayBegin reports whether this member may create events, going by the latest reports. A member that lost events needs
+// the reports of a supermajority first: a partitioned one could not tell how many others lost events too.
+func (a *Assembly) MayBegin(now int64) bool {
+	forgotten, unsettled := a.count(now)
+	enough := a.countReports(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
+	return !a.own.Waits && (!a.own.Forgotten || enough || a.anyOld())
+}
+
+// countReports counts the members with a valid report, this one included.
+func (a *Assembly) countReports(now int64) (count int) {
+	for member := range a.others {
+		if _, known := a.Known(member, now); known {
+			count++
+		}
+	}
+	return count
+}
+
+func (a *Assembly) anyOld() bool {
+	return slices.ContainsFunc(a.others, func(o peer) bool { return o.old })
+}
+
+// Concerned reports whether this member has to send reports. That is so if some member may have lost events or waits for a new epoch, or if
+// a connected member has not reported yet and may be in another epoch.
+func (a *Assembly) Concerned(now int64) bool {
+	forgotten, unsettled := a.count(now)
+	silent := slices.ContainsFunc(a.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
+	return a.own.Waits || forgotten+unsettled > 0 || silent
+}
+
+// Link returns the link to the next epoch if all members have sealed the same state as this one, or nil. Own is this member's
+// signed report; it is outdated if the operator has given up a member since.
+func (a *Assembly) Link(own *event.Stand) *Link {
+	l := &Link{Seals: a.reports(own)}
+	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.Stand) bool { return s.Next != own.Next }) {
+		return nil
+	}
+	return l
+}

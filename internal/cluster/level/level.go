@@ -1,0 +1,82 @@
+// Package level decides when a cluster upgrades the behaviour of the replicated machine.
+//
+// Every member must compute the same state from the same stream, so the state machine's behaviour has a version, its level. A program that
+// supports a new level keeps to the old behaviour until all members have agreed to change. They agree with a transaction that carries a
+// signed level promise of every member, checked by [PromisesSuffice]. From the transaction's index on, the state machine is at the new
+// level everywhere.
+//
+// A [Tracker] tracks which levels the other members support, and so when this member may sign its promise. A promise is
+// binding until it expires. Before signing one, a member must keep older programs from starting on its data directory.
+//
+// The package is pure: times are passed as arguments. Its caller is internal/node, the transaction is replica.Rise, and
+// docs/decisions/0007-machine-levels.md gives the reasons.
+package level
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// The machine levels. docs/disk.md lists what each one brings. No release has run at the numbers between the first two.
+const (
+	First  = 1 // of release 2afcfe3
+	Queues = 6 // of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
+	Shares = 7 // shares and quotas, queues that refuse, reports of progress, bridges that refresh and send again
+
+	Highest = Shares // the highest level that this program supports
+)
+
+// ErrUnsupported means that the cluster has risen to a machine level that this program does not support.
+var ErrUnsupported = errors.New("the cluster is at a higher machine level than this foxmq speaks; use a newer one")
+
+// Lifetime is how long a signed promise is valid, in ns of consensus time.
+const Lifetime = int64(time.Minute)
+
+// Carried reports whether the promises suffice to raise a cluster of the given size to the level at the consensus time now.
+// The promises must be sorted by creator. Signed verifies a signature; it is called last because it is the slowest check.
+//
+// Every member must have signed a word, except members that a supermajority of the promises excludes. Each word of that
+// supermajority must name all excluded members. The remaining members' promises are needed too, as they must support the level.
+func Carried(members int, level uint64, now int64, promises []event.Word, signed func(*event.Word) bool) bool {
+	quorum := event.Members(members).Quorum()
+	if len(promises) < quorum || len(promises) > members {
+		return false
+	}
+	missing := make([]int, 0, members-len(promises))
+	next := 0
+	for i := range promises {
+		w := &promises[i]
+		if w.Creator < next || w.Creator >= members || w.Level != level || w.Time > now || now-w.Time > Lifetime {
+			return false
+		}
+		for ; next < w.Creator; next++ {
+			missing = append(missing, next)
+		}
+		next++
+	}
+	for ; next < members; next++ {
+		missing = append(missing, next)
+	}
+	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
+		return false
+	}
+	for i := range promises {
+		if !signed(&promises[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// countExcluding counts the promises that exclude all of the missing members.
+func countExcluding(promises []event.Word, missing []int) (count int) {
+	for i := range promises {
+		if !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(promises[i].Without, m) }) {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"math"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected.
+// Sessions and bans should not expire because of that. So from level.Queues on, the machine measures durations by a time of
+// its own, which is consensus time without such gaps. Periods in which the cluster was merely idle do count: while any
+// timer is set, members submit transactions often enough (see Deadline).
+const (
+	shortestGap = 3600 * 1_000_000_000 // ns between two transactions
+	tickEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
+)
+
+// advance sets the machine's time to that of a transaction.
+func (m *Machine) advance(now int64) {
+	if passed := now - m.Time(); passed > shortestGap && m.level >= level.Queues {
+		m.gaps += passed
+	}
+	m.time = now - m.gaps
+}
+
+// Time returns the consensus time of the last transaction, ns since 1970.
+func (m *Machine) Time() int64 { return m.time + m.gaps }
+
+// Gaps returns the difference, in ns, between consensus time and the times in Result, Retained, Delivery and BanEntry.
+func (m *Machine) Gaps() int64 { return m.gaps }
+
+// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The result only
+// changes when that time is reached, to avoid unnecessary wakeups.
+func (m *Machine) nextTick() (at int64, ok bool) {
+	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
+	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
+}
+
+// timer triggers a session's will or end at a consensus time. The zero value is a stopped timer.
+type timer struct {
+	in        *schedule // nil: the timer is stopped
+	session   *session
+	at        int64 // ns since 1970
+	ends      bool  // ends the session; otherwise publishes its will
+	urgent    bool  // a client may be waiting for the effect
+	heapIndex int   // index in the schedule
+}
+
+// Before orders timers by time, then by age of the session, then a session's will before its end. Nil comes last.
+func (t *timer) Before(other *timer) bool {
+	switch {
+	case t == nil || other == nil:
+		return t != nil
+	case t.at != other.at:
+		return t.at < other.at
+	case t.session != other.session:
+		return t.session.createdAt < other.session.createdAt
+	default:
+		return !t.ends
+	}
+}
+
+// Moved implements queues.Item.
+func (t *timer) Moved(index int) { t.heapIndex = index }
+
+// schedule has timers, the earliest first.
+type schedule = container.Heap[*timer]
+
+// start adds the timer to a schedule.
+func (t *timer) start(in *schedule) {
+	t.in = in
+	in.Push(t)
+}
+
+// stop removes the timer from its schedule, if it is in one.
+func (t *timer) stop() {
+	if t.in != nil {
+		t.in.Remove(t.heapIndex)
+		*t = timer{}
+	}
+}
+
+// due returns the first timer if it has expired, or nil.
+func due(s schedule, now int64) *timer {
+	if len(s) == 0 || s[0].at > now {
+		return nil
+	}
+	return s[0]
+}
+
+// after adds seconds to a time. It returns MaxInt64 on overflow.
+func after(time int64, seconds uint32) int64 {
+	interval := int64(seconds) * 1_000_000_000
+	if time > math.MaxInt64-interval {
+		return math.MaxInt64
+	}
+	return time + interval
+}
+
+func (all *sessions) startTimer(t *timer) {
+	if t.urgent {
+		t.start(&all.urgentTimers)
+	} else {
+		t.start(&all.otherTimers)
+	}
+}
+
+// runTimers runs the timers that have expired by the machine's time, in order.
+func (m *Machine) runTimers(res *Result) {
+	for len(m.sessions.urgentTimers)+len(m.sessions.otherTimers) > 0 {
+		next := due(m.sessions.urgentTimers, m.time)
+		if other := due(m.sessions.otherTimers, m.time); other.Before(next) {
+			next = other
+		}
+		switch {
+		case next == nil:
+			return
+		case next.ends:
+			m.endSession(next.session, res)
+		default:
+			m.publishWill(next.session, res)
+		}
+	}
+}
+
+// Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a
+// client may be waiting for: a will is published, a delivery of a shared subscription moves to another session, or a
+// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also
+// be needed to keep idle time from counting as a gap (clock.go). Ok is false if there is no such time.
+func (m *Machine) Deadline() (at int64, node int, ok bool) {
+	if len(m.sessions.urgentTimers) > 0 {
+		first := m.sessions.urgentTimers[0]
+		at, node, ok = first.at, first.session.conn.Node, true
+	}
+	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
+		at, node, ok = b.Until, b.Node, true
+	}
+	if idle := m.work.idle; len(idle) > 0 && (!ok || idle[0].ends() < at) {
+		at, node, ok = idle[0].ends(), 0, true
+	}
+	if next, waits := m.nextTick(); waits && (!ok || next < at) {
+		at, node, ok = next, 0, true
+	}
+	return at + m.gaps, node, ok
+}

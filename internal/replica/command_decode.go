@@ -1,0 +1,383 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+// ErrMalformed is wrapped by all errors of DecodeCommand and Load.
+var ErrMalformed = errors.New("malformed")
+
+// DecodeCommand decodes a command that takes up all of b. It only accepts what a correct node could have submitted: the
+// encoding must be canonical, and everything that may be sent to a client must be well-formed MQTT. The command keeps
+// no references into b, so that a queued message does not keep the whole event in memory.
+func DecodeCommand(b []byte) (Command, error) {
+	d := newDecoder(b, level.Highest, nil)
+	cmd := d.command()
+	if d.Err != nil {
+		return nil, d.Err
+	}
+	return cmd, nil
+}
+
+// decoder adds the fields of commands and records to a codec.Decoder.
+type decoder struct {
+	codec.Decoder
+	level  uint64    // of the machine
+	topics *interner // nil: topics are not interned
+	owned  bool      // a message may refer into the input
+}
+
+func newDecoder(b []byte, level uint64, topics *interner) decoder {
+	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
+}
+
+// require fails below a level, because the programs that run at lower levels do not know the command.
+func (d *decoder) require(level uint64) {
+	if d.level < level {
+		d.Fail("unknown kind")
+	}
+}
+
+func (d *decoder) header() Header {
+	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
+	if h.Incarnation == 0 {
+		d.Fail("incarnation 0")
+	}
+	if d.Err != nil {
+		return Header{}
+	}
+	return h
+}
+
+func (d *decoder) command() Command {
+	if len(d.Rest) > MaxCommand {
+		d.Fail("too long")
+	}
+	cmd := d.fields(d.Byte())
+	if len(d.Rest) > 0 {
+		d.Fail("bytes behind the command")
+	}
+	return cmd
+}
+
+// fields reads the fields after the kind.
+func (d *decoder) fields(kind byte) Command {
+	switch kind {
+	case kindPublish:
+		p := &Publish{Connection: d.connection()}
+		d.message(&p.Message)
+		return p
+	case kindConnect:
+		return d.connect()
+	case kindEnd:
+		return d.end()
+	case kindRelease:
+		return &Release{Connection: d.connection(), PacketID: d.packetID()}
+	case kindSubscribe:
+		return d.subscribe()
+	case kindSubscribeFrom:
+		return d.subscribeFrom()
+	case kindRecall:
+		return d.recall()
+	case kindUnsubscribe:
+		return d.unsubscribe()
+	case kindAck:
+		return d.ack()
+	case kindReplay:
+		return d.replay()
+	case kindTick:
+		return &Tick{}
+	case kindPublishOnce:
+		return d.publishOnce()
+	case kindBan:
+		return &Ban{Target: d.banTarget(), Seconds: d.uint32(), Reason: d.banReason()}
+	case kindUnban:
+		return &Unban{Target: d.banTarget()}
+	case kindSuspect:
+		return d.suspect()
+	case kindPiece:
+		return d.piece()
+	case kindRise:
+		return d.rise()
+	case kindDisconnect:
+		return d.disconnect()
+	case kindPut:
+		return d.put()
+	case kindSetBridges, kindSteerBridge, kindImport:
+		return d.bridgeCommand(kind)
+	case kindJoin, kindSetQueue, kindRemoveQueue:
+		return d.workCommand(kind)
+	case kindSetQuota:
+		return d.setQuota()
+	case kindResend:
+		return d.resend()
+	case kindApprove:
+		return d.approve()
+	case kindConfirm:
+		return d.confirm()
+	}
+	d.Fail("unknown kind")
+	return nil
+}
+
+func (d *decoder) publishOnce() *Publish {
+	p := &Publish{Connection: d.connection(), PacketID: d.packetID()}
+	d.message(&p.Message)
+	if p.Message.QoS != 2 {
+		d.Fail("packet identifier below QoS 2")
+	}
+	return p
+}
+
+func (d *decoder) connect() *Connect {
+	c := &Connect{Connection: d.connection()}
+	flags := d.flags(connectEnd)
+	c.Clean = flags&connectClean != 0
+	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
+	if (c.Bound || c.Operator) && d.level < level.Shares {
+		d.Fail("unknown flags")
+	}
+	id := d.Block(math.MaxUint16)
+	if !validClientID(id) {
+		d.Fail("client id")
+	}
+	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
+	c.Expiry = d.uint32()
+	if flags&connectWill != 0 {
+		c.WillDelay = d.uint32()
+		c.Will = &Message{}
+		d.message(c.Will)
+	}
+	return c
+}
+
+func (d *decoder) end() *End {
+	e := &End{Connection: d.connection()}
+	flags := d.flags(endEnd)
+	e.PublishWill = flags&endPublishWill != 0
+	if e.HasExpiry = flags&endHasExpiry != 0; e.HasExpiry {
+		e.Expiry = d.uint32()
+	}
+	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
+		e.Unsent = d.Uvarint()
+	}
+	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < level.Queues || !e.HasUnsent) {
+		d.Fail("unknown flags")
+	}
+	return e
+}
+
+func (d *decoder) subscribe() *Subscribe {
+	s := &Subscribe{Connection: d.connection(), ID: d.uint32()}
+	if s.ID > maxSubscriptionID {
+		d.Fail("subscription identifier")
+	}
+	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
+		s.Subscriptions = append(s.Subscriptions, d.subscription())
+	}
+	return s
+}
+
+// maxSubscriptionID is the largest subscription identifier in MQTT.
+const maxSubscriptionID = 268_435_455
+
+func (d *decoder) subscription() Subscription {
+	filter, shared := d.filter()
+	options := d.flags(optionsEnd)
+	s := Subscription{
+		Filter:            filter,
+		QoS:               options & 3,
+		NoLocal:           options&optionNoLocal != 0,
+		RetainAsPublished: options&optionRetainAsPublished != 0,
+		RetainHandling:    options / optionRetainHandling & 3,
+		Order:             options&optionOrder != 0,
+	}
+	if s.Order && d.level < level.Queues || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
+		d.Fail("subscription options")
+	}
+	return s
+}
+
+func (d *decoder) unsubscribe() *Unsubscribe {
+	u := &Unsubscribe{Connection: d.connection()}
+	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
+		filter, _ := d.filter()
+		u.Filters = append(u.Filters, filter)
+	}
+	return u
+}
+
+// filter reads a topic filter and reports whether it is that of a shared subscription.
+func (d *decoder) filter() (filter string, shared bool) {
+	filter = string(d.Block(math.MaxUint16))
+	group, _, ok := topic.Parse(filter)
+	if !ok {
+		d.Fail("filter")
+	}
+	return filter, group != ""
+}
+
+func (d *decoder) ack() *Ack {
+	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
+	if len(a.Received)+len(a.Done) == 0 {
+		d.Fail("nothing acknowledged")
+	}
+	return a
+}
+
+// ascending reads a list written by appendAscending. An empty list is nil.
+func (d *decoder) ascending() []uint64 {
+	count := d.Uvarint()
+	if count > MaxAcks || count > uint64(len(d.Rest)) {
+		d.Fail("too many numbers")
+	}
+	if d.Err != nil || count == 0 {
+		return nil
+	}
+	list := make([]uint64, count)
+	least := uint64(0)
+	for i := range list {
+		step := d.Uvarint()
+		if step >= math.MaxUint64-least { // the next number must not overflow
+			d.Fail("number too large")
+		}
+		list[i] = least + step
+		least = list[i] + 1
+	}
+	return list
+}
+
+func (d *decoder) banTarget() BanTarget {
+	read := BanTarget{Kind: BanKind(d.Byte()), Value: string(d.Block(MaxBanValue))}
+	if t, err := NewBanTarget(read.Kind, read.Value); err != nil || t != read {
+		d.Fail("target of a ban")
+	}
+	return read
+}
+
+func (d *decoder) banReason() string {
+	reason := string(d.Block(MaxBanReason))
+	if CheckBanReason(reason) != nil {
+		d.Fail("reason of a ban")
+	}
+	return reason
+}
+
+func (d *decoder) suspect() *Suspect {
+	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
+	if s.Incarnation == 0 {
+		d.Fail("incarnation 0")
+	}
+	return s
+}
+
+// connection reads the number of a connection, which must not be 0.
+func (d *decoder) connection() uint64 {
+	n := d.Uvarint()
+	if n == 0 {
+		d.Fail("connection 0")
+	}
+	return n
+}
+
+// message reads the rest of the input as a message into m.
+func (d *decoder) message(m *Message) {
+	flags := d.flags(flagsEnd)
+	if flags&3 == 3 {
+		d.Fail("QoS 3")
+	}
+	m.QoS = flags & 3
+	m.Retain = flags&flagRetain != 0
+	m.HasExpiry = flags&flagExpiry != 0
+	m.Topic = d.topic()
+	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < level.Queues || !topic.IsDirect(m.Topic)) {
+		d.Fail("unknown flags")
+	}
+	if m.HasExpiry {
+		m.Expiry = d.uint32()
+	}
+	var properties []byte
+	if flags&flagProperties != 0 {
+		properties = d.properties()
+	}
+	if d.Err != nil {
+		return
+	}
+	if m.Properties, m.Payload, d.Rest = properties, d.Rest, nil; !d.owned {
+		m.Detach()
+	}
+}
+
+func (d *decoder) topic() string {
+	name := d.Block(math.MaxUint16)
+	if d.Err != nil {
+		return ""
+	}
+	if s, ok := d.topics.lookup(name); ok {
+		return s
+	}
+	s := string(name)
+	if !topic.ValidName(s) {
+		d.Fail("topic")
+		return ""
+	}
+	d.topics.keep(s)
+	return s
+}
+
+func (d *decoder) properties() []byte {
+	b := d.Block(MaxCommand)
+	if len(b) == 0 {
+		d.Fail("empty properties")
+	} else if !mqtt.CheckForward(b) {
+		d.Fail("properties")
+	}
+	return b
+}
+
+// flags reads a byte that must be less than end.
+func (d *decoder) flags(end byte) byte {
+	b := d.Byte()
+	if b >= end {
+		d.Fail("unknown flags")
+	}
+	return b
+}
+
+func (d *decoder) uint32() uint32 { return uint32(d.AtMost(math.MaxUint32)) }
+func (d *decoder) uint16() uint16 { return uint16(d.AtMost(math.MaxUint16)) }
+
+// count reads the length of a list.
+func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
+
+// packetID reads a packet identifier, which must not be 0.
+func (d *decoder) packetID() uint16 {
+	id := d.uint16()
+	if id == 0 {
+		d.Fail("packet identifier 0")
+	}
+	return id
+}
+
+// user reads what appendUser wrote.
+func (d *decoder) user(present bool) string {
+	if !present {
+		return ""
+	}
+	name := d.Block(MaxUser)
+	if len(name) == 0 || d.level < level.Queues {
+		d.Fail("user")
+	}
+	return string(name)
+}
+
+// validClientID reports whether b is a non-empty UTF-8 string that is valid in MQTT [MQTT-1.5.4-1] [MQTT-1.5.4-2].
+func validClientID(b []byte) bool { return len(b) > 0 && bytes.IndexByte(b, 0) < 0 && utf8.Valid(b) }

@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// PieceSize is the length in bytes of every Piece but the last one of its command.
+const PieceSize = 128 << 10
+
+// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so they need not
+// wait for the whole message. The Publish takes effect at the index of its last piece, whose outcome is that of the Publish.
+//
+// The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
+// member restarts, leaves or is declared dead. A piece that does not continue the collected ones is Stale.
+type Piece struct {
+	Total  int    // length of the command
+	Number int    // from 0
+	Data   []byte // when decoded, it refers into the input
+}
+
+// PieceOf returns a piece of an encoded command.
+func PieceOf(command []byte, number int) Piece {
+	return Piece{Total: len(command), Number: number, Data: command[number*PieceSize : min((number+1)*PieceSize, len(command))]}
+}
+
+// Last reports whether the piece completes its command.
+func (p *Piece) Last() bool { return (p.Number+1)*PieceSize >= p.Total }
+
+func (*Piece) connection() uint64 { return 0 }
+
+// Append implements Command.
+func (p *Piece) Append(dst []byte) []byte { return append(p.AppendHead(dst), p.Data...) }
+
+// MaxPieceHead is how many bytes AppendHead appends at most.
+const MaxPieceHead = 8
+
+// AppendHead appends the encoding up to Data.
+func (p *Piece) AppendHead(dst []byte) []byte {
+	return appendNumbers(append(dst, kindPiece), uint64(p.Total), uint64(p.Number))
+}
+
+func (d *decoder) piece() *Piece {
+	d.require(level.Queues)
+	total, number := d.Uvarint(), d.uint16()
+	offset := uint64(number) * PieceSize
+	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.Rest)) != min(total-offset, PieceSize) {
+		d.Fail("piece")
+	}
+	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
+	d.Rest = nil
+	return p
+}
+
+// partial is the command that a member is sending in pieces.
+type partial struct {
+	command []byte // has its full length; only the part that the pieces cover is filled
+	pieces  []*storedPiece
+}
+
+// piece collects a piece, and executes the command if that completes it.
+func (m *Machine) piece(p *Piece, res *Result) Outcome {
+	n := m.members.nodes[res.Node]
+	if m.collect(n, p) == nil {
+		return Stale
+	}
+	if !p.Last() {
+		return Applied
+	}
+	d := newDecoder(n.partial.command, m.level, &m.topics)
+	d.owned = true
+	m.dropPieces(n)
+	publish, ok := d.command().(*Publish)
+	if !ok || d.Err != nil {
+		return Invalid
+	}
+	return m.execute(publish, res)
+}
+
+// collect stores a piece. It returns nil if the piece is neither a first one nor the next one.
+func (m *Machine) collect(n *node, p *Piece) *storedPiece {
+	c := &n.partial
+	if p.Number == 0 {
+		m.dropPieces(n)
+		c.command = make([]byte, p.Total)
+	}
+	if p.Number != len(c.pieces) || p.Total != len(c.command) {
+		return nil
+	}
+	s := &storedPiece{member: n.member, Piece: PieceOf(c.command, p.Number)}
+	copy(s.Data, p.Data)
+	c.pieces = append(c.pieces, s)
+	m.changes.touch(s)
+	return s
+}
+
+func (m *Machine) dropPieces(n *node) {
+	for _, s := range n.partial.pieces {
+		s.Data = nil // the record stays in memory until the next Flush
+		m.changes.drop(s)
+	}
+	n.partial = partial{}
+}
+
+// storedPiece is the record of a piece. Each piece has its own record, so that it is hashed at most once.
+type storedPiece struct {
+	recordState
+	member int
+	Piece
+}
+
+func (s *storedPiece) appendKey(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, recordPiece), uint64(s.member))
+	return binary.BigEndian.AppendUint64(dst, uint64(s.Number))
+}
+
+func (s *storedPiece) appendValue(dst []byte) []byte {
+	return append(appendNumbers(dst, uint64(s.member), uint64(s.Total), uint64(s.Number)), s.Data...)
+}
+
+func (l *loader) piece() record {
+	member, p := l.node(), l.decoder.piece()
+	if !l.check(!p.Last(), "the last piece of a command") {
+		return nil
+	}
+	s := l.machine.collect(l.machine.members.nodes[member], p)
+	if !l.check(s != nil, "a piece without the one before it") {
+		return nil
+	}
+	return s
+}

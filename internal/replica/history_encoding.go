@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+func (s Start) append(dst []byte) []byte {
+	return appendNumbers(dst, s.Index, uint64(s.Number), uint64(s.Time))
+}
+
+func (d *decoder) start() Start {
+	if d.level < level.Queues {
+		d.Fail("history below its level")
+	}
+	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
+}
+
+// appendHead appends what precedes the identifier of a Subscribe.
+func (s *Subscribe) appendHead(dst []byte) []byte {
+	if s.From == nil {
+		return appendHead(dst, kindSubscribe, s.Connection)
+	}
+	return appendNumbers(s.From.append(append(dst, kindSubscribeFrom)), s.Connection)
+}
+
+func (d *decoder) subscribeFrom() *Subscribe {
+	from, s := d.start(), d.subscribe()
+	if s.From = &from; slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
+		d.Fail("shared subscription to the history")
+	}
+	return s
+}
+
+// Append implements Command.
+func (r *Recall) Append(dst []byte) []byte {
+	dst = r.To.append(appendNumbers(appendHead(dst, kindRecall, r.Connection), r.Version))
+	return appendPast(append(dst, bit(r.Near, 1)), r.Messages)
+}
+
+func (d *decoder) recall() *Recall {
+	r := &Recall{Connection: d.connection(), Version: d.Uvarint(), To: d.start(), Near: d.flags(2) != 0}
+	r.Messages = d.past(r.To, MaxRecall)
+	return r
+}
+
+func appendPast(dst []byte, messages []Past) []byte {
+	var message []byte
+	for _, p := range messages {
+		message = p.Message.append(message[:0])
+		dst = appendString(appendNumbers(dst, p.Index, uint64(p.Number), uint64(p.Gaps), uint64(p.Time)), p.ClientID)
+		dst = append(binary.AppendUvarint(dst, uint64(len(message))), message...)
+	}
+	return dst
+}
+
+// past reads the rest of the input as messages in ascending order before a place.
+func (d *decoder) past(end Start, most int) (messages []Past) {
+	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
+		p := Past{Place: Place{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}
+		p.ClientID = string(d.Block(math.MaxUint16))
+		message := d.Block(MaxCommand)
+		rest := d.Rest
+		d.Rest = message
+		d.message(p.Message)
+		if !p.Start().after(last) || !end.after(p.Start()) || len(messages) == most {
+			d.Fail("messages of the history")
+		}
+		d.Rest, last, messages = rest, p.Start(), append(messages, p)
+	}
+	return messages
+}
+
+// recordBookmark is the kind of a bookmark's record. It refers to a session and its subscriptions.
+const recordBookmark = 31
+
+func (b *bookmark) appendKey(dst []byte) []byte {
+	return appendSessionKey(dst, recordBookmark, b.session)
+}
+
+func (b *bookmark) appendValue(dst []byte) []byte {
+	dst = appendNumbers(dst, b.session.createdAt, b.version, b.parks, uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
+	for _, filter := range b.live {
+		dst = appendString(dst, filter)
+	}
+	for _, one := range b.reading {
+		dst = one.From.append(appendString(dst, one.Filter))
+	}
+	return appendPast(dst, b.parked)
+}
+
+func (l *loader) bookmark() record {
+	d, m := &l.decoder, l.machine
+	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
+	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
+		return nil
+	}
+	for i := range count {
+		h := b.session.subscriptions[string(d.Block(math.MaxUint16))]
+		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "bookmark without its subscription") {
+			return nil
+		}
+		if i < live {
+			b.live = append(b.live, h.filter)
+			continue
+		}
+		b.reading = b.reading.With(h.behind(d.start()))
+		m.sessions.filters.Unsubscribe(h.filter, b.session)
+	}
+	if b.session.bookmark = b; parks > 0 {
+		m.startParking(b, parks)
+		for _, p := range d.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
+			l.check(m.parking.add(b, p), "too much is parked")
+		}
+	}
+	return b
+}

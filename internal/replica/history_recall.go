@@ -1,0 +1,223 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// The state machine cannot read the history. For a persistent session it keeps a bookmark, and the connection's node submits the next
+// messages in a Recall when the client has taken the last ones. They are queued like new messages, so QoS and takeover work as usual.
+//
+// The stream grows while a Recall is ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
+// buffers ("parks") new messages, and sends them when the Recalls have reached the first of them. From then on the subscriptions get new
+// messages directly, until the session's queue is full.
+
+// MaxRecall is the maximum number of messages in a Recall.
+const MaxRecall = 4096
+
+// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or its user's share, its parked messages are
+// dropped, and it reads them from the history later.
+const (
+	maxParked      = 8 << 20
+	maxParkedTotal = 64 << 20
+)
+
+// Recall delivers messages from the history, and moves the session's bookmark. It is Stale if the subscriptions have changed. If the
+// queue fills up, the bookmark stops at the first message that does not fit.
+type Recall struct {
+	Connection uint64
+	Version    uint64 // see Machine.Reading
+	To         Start  // Messages has all that the client gets before this place
+	Near       bool   // the end of the stream is near
+	Messages   []Past
+}
+
+func (r *Recall) connection() uint64 { return r.Connection }
+
+// bookmark is a lasting session's place in the history.
+type bookmark struct {
+	recordState
+	session *session
+	reading Reading  // these subscriptions are not in sessions.filters
+	live    []string // filters of those that have caught up
+	version uint64   // index of the last change of the subscriptions
+	parks   uint64   // the index from which messages are parked; 0: they are not
+	parked  []Past
+	bytes   int // of parked
+}
+
+// parking has the bookmarks that park messages.
+type parking struct {
+	filters topic.Trie[*bookmark, struct{}]
+	bytes   int
+}
+
+func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
+
+// Recalls reports whether the machine's level lets lasting sessions read the history.
+func (m *Machine) Recalls() bool { return m.level >= level.Queues }
+
+// Reading returns the subscriptions of a lasting session that read the history, and their version.
+func (m *Machine) Reading(client string) (r Reading, version uint64) {
+	if s := m.sessions.byClient[client]; s != nil && s.bookmark != nil {
+		return s.bookmark.reading, s.bookmark.version
+	}
+	return nil, 0
+}
+
+func (h *storedSubscription) behind(from Start) Behind { return Behind{h.view(), h.id, from} }
+
+// grantFrom creates a subscription that begins in the history, and returns its reason code. An existing subscription keeps its position.
+func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
+	if s.subscriptions[want.Filter] == nil {
+		reading, _ := m.Reading(s.client)
+		if s.bookmark != nil && len(reading)+len(s.bookmark.live) == MaxBehind || !m.maySubscribe(s, want.Filter) {
+			m.counts.SubscriptionsRefused++
+			return mqtt.QuotaExceeded
+		}
+		m.setReading(s, reading.With(Behind{Subscription: *want, From: from}))
+	}
+	m.setSubscription(s, want.Filter, subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order})
+	return mqtt.ReasonCode(want.QoS)
+}
+
+// updateBookmark passes new options of a subscription to the bookmark, and reports whether the subscription is in it.
+func (m *Machine) updateBookmark(h *storedSubscription) bool {
+	b := h.session.bookmark
+	if b == nil || b.reading.Find(h.filter) < 0 {
+		return false
+	}
+	m.setReading(h.session, b.reading.With(h.behind(Start{})))
+	return true
+}
+
+// stopReading removes a subscription from the bookmark, if it is in it.
+func (m *Machine) stopReading(h *storedSubscription) {
+	if b := h.session.bookmark; b != nil && (b.reading.Find(h.filter) >= 0 || slices.Contains(b.live, h.filter)) {
+		b.live = slices.DeleteFunc(b.live, func(filter string) bool { return filter == h.filter })
+		m.setReading(h.session, b.reading.Without(h.filter))
+	}
+}
+
+// fallBehind makes the subscriptions that had caught up read the history again if the queue has no room for a new message.
+// It reports whether the session will read the message from there.
+func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
+	b := s.bookmark
+	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.ownBytes()) {
+		return false
+	}
+	reading := slices.Clone(b.reading)
+	for _, filter := range b.live {
+		later = later || topic.Match(filter, p.body.message.Topic)
+		m.sessions.filters.Unsubscribe(filter, s)
+		reading = append(reading, s.subscriptions[filter].behind(Start{Index: m.index, Number: m.messages}))
+	}
+	b.live = nil
+	m.setReading(s, reading)
+	return later
+}
+
+// setReading replaces the subscriptions of a session that read the history. A bookmark without any subscription is removed.
+func (m *Machine) setReading(s *session, r Reading) {
+	m.stopParking(s.bookmark)
+	if len(r) == 0 && len(s.bookmark.live) == 0 {
+		m.changes.drop(s.bookmark)
+		s.bookmark = nil
+		return
+	}
+	if s.bookmark == nil {
+		s.bookmark = &bookmark{session: s}
+	}
+	s.bookmark.reading, s.bookmark.version = r, m.index
+	m.changes.touch(s.bookmark)
+}
+
+func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
+	b := s.bookmark
+	switch {
+	case r.To.Index > m.index:
+		return Invalid
+	case b == nil || len(b.reading) == 0 || b.version != r.Version:
+		return Stale
+	}
+	m.changes.touch(b)
+	if !m.sendPast(b, r.Messages, res) {
+		return Applied
+	}
+	switch b.reading = b.reading.Moved(r.To); {
+	case b.parks == 0 && r.Near && b.reading.Begun(m):
+		m.startParking(b, m.index+1)
+	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, res):
+		for _, one := range b.reading {
+			m.sessions.filters.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscriptionOptions)
+			b.live = append(b.live, one.Filter)
+		}
+		m.setReading(s, nil)
+	}
+	return Applied
+}
+
+// sendPast sends those of the messages that match, and reports whether the queue took them all.
+func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
+	s := b.session
+	for i := range messages {
+		d, ok := b.reading.Match(s.client, &messages[i])
+		if !ok {
+			continue
+		}
+		p := pending{body: m.newBody(d.Message, d.Time, d.Place), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
+		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
+			b.reading = b.reading.Moved(messages[i].Start())
+			return false
+		}
+		m.send(s, p, res)
+	}
+	return true
+}
+
+func (m *Machine) startParking(b *bookmark, from uint64) {
+	b.parks = from
+	for _, one := range b.reading {
+		m.parking.filters.Subscribe(one.Filter, b, struct{}{})
+	}
+}
+
+// stopParking drops the messages that a bookmark has parked. The bookmark may be nil.
+func (m *Machine) stopParking(b *bookmark) {
+	if b == nil || b.parks == 0 {
+		return
+	}
+	for _, one := range b.reading {
+		m.parking.filters.Unsubscribe(one.Filter, b)
+	}
+	m.parking.bytes -= b.bytes
+	b.session.account.parked -= b.bytes
+	b.parks, b.parked, b.bytes = 0, nil, 0
+	m.changes.touch(b)
+}
+
+// park parks a new message for the bookmarks that match it, the oldest session's first.
+func (m *Machine) park(from *session, msg *Message) {
+	var matched []*bookmark
+	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })
+	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.createdAt, b.session.createdAt) })
+	for _, b := range slices.Compact(matched) {
+		msg = msg.Keep()
+		p := Past{m.position(), m.time, from.client, msg}
+		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
+		if m.changes.touch(b); !admitted || !m.parking.add(b, p) {
+			m.stopParking(b)
+		}
+	}
+}
+
+// add parks a message, and reports whether that is within the limits.
+func (g *parking) add(b *bookmark, p Past) bool {
+	b.parked, b.bytes, g.bytes = append(b.parked, p), b.bytes+p.cost(), g.bytes+p.cost()
+	b.session.account.parked += p.cost()
+	return b.bytes <= maxParked && g.bytes <= maxParkedTotal
+}

@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Rise raises the state machine to a higher level (package level), which applies from the next transaction on. A Rise without enough level
+// promises is Invalid. So is every Rise on the first release, which does not know the command.
+type Rise struct {
+	Level uint64
+	Words []event.Word // by ascending creator
+}
+
+func (*Rise) connection() uint64 { return 0 }
+
+// Append implements Command.
+func (r *Rise) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, kindRise), r.Level)
+	for i := range r.Words {
+		dst = r.Words[i].Append(dst)
+	}
+	return dst
+}
+
+func (d *decoder) rise() *Rise {
+	r := &Rise{Level: d.Uvarint()}
+	for d.Err == nil && len(d.Rest) > 0 {
+		promise, rest, err := event.DecodeWord(d.Rest)
+		if err != nil || len(r.Words) == event.MaxMembers {
+			d.Fail("word")
+			break
+		}
+		r.Words, d.Rest = append(r.Words, promise), rest
+	}
+	return r
+}
+
+// Trust sets the function that verifies the signature of a level promise. Without it, the level never rises.
+func (m *Machine) Trust(signed func(*event.Word) bool) { m.members.signed = signed }
+
+// Level returns the machine's level. If it is above level.Highest, this program does not support it and must not apply
+// further transactions.
+func (m *Machine) Level() uint64 { return m.level }
+
+func (m *Machine) rise(r *Rise) Outcome {
+	if m.members.signed == nil || r.Level <= m.level || !level.Carried(len(m.members.list.Members), r.Level, m.Time(), r.Words, m.members.signed) {
+		return Invalid
+	}
+	m.raise(r.Level)
+	return Applied
+}
+
+// raise sets the level. It discards nothing.
+func (m *Machine) raise(to uint64) {
+	if m.level < level.Queues && to >= level.Queues {
+		m.resetRetainedBodies()
+	}
+	m.level = to
+	m.findUnconverted()
+}

@@ -1,0 +1,203 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/replica/lthash"
+)
+
+// record is a part of the state that is stored and hashed as a unit. Its key follows from its value. See records.go for
+// the kinds.
+type record interface {
+	tracked() *recordState
+	appendKey(dst []byte) []byte
+	appendValue(dst []byte) []byte
+}
+
+// recordState tracks whether a record has changed, and what it contributes to the hash.
+type recordState struct {
+	seed        lthash.Seed // of the record as it is in the hash; only if recorded
+	changeIndex int32       // 1 + its index in changes; 0: it has not changed
+	recorded    bool        // Flush has returned it, or Load has read it
+	deleted     bool        // the record was deleted
+}
+
+func (k *recordState) tracked() *recordState { return k }
+
+// changes lists the records that changed since the last Flush, each once. Records that were created and deleted since
+// then are not listed.
+type changes []record
+
+// touch records that a record is new or has changed.
+func (c *changes) touch(r record) {
+	if k := r.tracked(); k.changeIndex == 0 && !k.deleted {
+		*c = append(*c, r)
+		k.changeIndex = int32(len(*c))
+	}
+}
+
+// drop records that a record was deleted.
+func (c *changes) drop(r record) {
+	k := r.tracked()
+	switch {
+	case k.recorded:
+		c.touch(r)
+	case k.changeIndex > 0:
+		c.forget(k)
+	}
+	k.deleted = true
+}
+
+// revive records that a record exists, although it may have been deleted before.
+func (c *changes) revive(r record) {
+	r.tracked().deleted = false
+	c.touch(r)
+}
+
+// forget removes a record from the list by moving the last one to its index.
+func (c *changes) forget(k *recordState) {
+	last := len(*c) - 1
+	moved := (*c)[last]
+	(*c)[k.changeIndex-1] = moved
+	moved.tracked().changeIndex = k.changeIndex
+	(*c)[last] = nil
+	*c = (*c)[:last]
+	k.changeIndex = 0
+}
+
+// reset forgets all changes.
+func (c *changes) reset() {
+	for _, r := range *c {
+		r.tracked().changeIndex = 0
+	}
+	*c = nil
+}
+
+// Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash. The value of a
+// deleted record is nil. F may keep key and value, which are not modified later. It must not call the machine.
+//
+// The machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
+func (m *Machine) Flush(f func(key, value []byte)) {
+	m.addUntracked()
+	list := make([]change, 0, len(m.changes))
+	for _, r := range m.changes {
+		if k := r.tracked(); k.recorded || !k.deleted {
+			list = append(list, m.hasher.encode(r))
+		}
+	}
+	m.changes.reset()
+	slices.SortFunc(list, change.compare)
+	for i := range list {
+		c := &list[i]
+		if i+1 < len(list) && bytes.Equal(c.key, list[i+1].key) {
+			list[i+1].replace(c.recordState)
+		} else if m.hasher.rehash(c) {
+			f(c.key, c.value)
+		}
+	}
+	m.hasher.sum = m.hasher.hash.Sum()
+}
+
+// Hash returns the hash of the state as of the last Flush. It depends only on the state, not on the transactions that
+// led to it.
+func (m *Machine) Hash() [sha256.Size]byte { return m.hasher.sum }
+
+// addUntracked adds the changes that are not tracked when they happen, because they happen with every transaction or are often undone
+// before the next Flush.
+func (m *Machine) addUntracked() {
+	if m.index > 0 {
+		m.changes.touch(&m.meta)
+	}
+	if m.tree.Edge().Size > 0 {
+		m.changes.touch(&m.tree)
+	}
+	for i := range m.members.nodes {
+		if m.members.nodes[i].incarnation > 0 {
+			m.changes.touch(m.members.nodes[i])
+		}
+	}
+	for _, r := range m.changes {
+		if p, ok := r.(*page); ok && p.deleted {
+			p.session.forgetPage(p)
+		}
+	}
+}
+
+// stateHasher keeps the hash of all records up to date.
+type stateHasher struct {
+	hash    lthash.Hash
+	sum     [sha256.Size]byte // of hash, as of the last Flush
+	scratch []byte
+}
+
+// change is a changed record.
+type change struct {
+	*recordState
+	element    []byte // the hashed bytes: length of the key, key, value
+	key, value []byte // parts of element; the value is nil if the record was deleted
+}
+
+func (h *stateHasher) encode(r record) change {
+	c := change{recordState: r.tracked()}
+	h.scratch = appendElement(h.scratch[:0], r)
+	c.element = bytes.Clone(h.scratch)
+	length, n := binary.Uvarint(c.element)
+	end := n + int(length)
+	c.key = c.element[n:end:end]
+	if !c.deleted {
+		c.value = c.element[end:]
+	}
+	return c
+}
+
+// appendElement appends what is hashed of a record. A deleted one has no value.
+func appendElement(dst []byte, r record) []byte {
+	var length [binary.MaxVarintLen16]byte
+	start := len(dst)
+	dst = r.appendKey(dst)
+	dst = slices.Insert(dst, start, binary.AppendUvarint(length[:0], uint64(len(dst)-start))...)
+	if r.tracked().deleted {
+		return dst
+	}
+	return r.appendValue(dst)
+}
+
+// Seed returns the seed that represents a record in the hash of a state.
+func Seed(key, value []byte) lthash.Seed {
+	element := make([]byte, 0, binary.MaxVarintLen64+len(key)+len(value))
+	element = append(binary.AppendUvarint(element, uint64(len(key))), key...)
+	return lthash.SeedOf(append(element, value...))
+}
+
+// compare sorts changes by key. If a record was deleted and another one with the same key created, the new one comes last.
+func (c change) compare(other change) int {
+	return cmp.Or(bytes.Compare(c.key, other.key), oneIf(other.deleted)-oneIf(c.deleted))
+}
+
+// replace makes the record take over from a deleted one with the same key.
+func (k *recordState) replace(old *recordState) {
+	k.seed, k.recorded = old.seed, true
+	old.recorded = false
+}
+
+// rehash updates the hash, and reports whether the record really differs from its last flushed version.
+func (h *stateHasher) rehash(c *change) bool {
+	old := c.seed
+	if !c.deleted {
+		c.seed = lthash.SeedOf(c.element)
+	}
+	if c.recorded && !c.deleted && c.seed == old {
+		return false
+	}
+	if c.recorded {
+		h.hash.Remove(&old)
+	}
+	if c.recorded = !c.deleted; c.recorded {
+		h.hash.Add(&c.seed)
+	}
+	return true
+}

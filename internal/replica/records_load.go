@@ -1,0 +1,296 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/lthash"
+)
+
+// Load restores a machine from all records that Flush has produced for the state, sorted by key. The machine behaves
+// like the original one and has the same Hash. It keeps no references to the records.
+//
+// Load returns ErrMalformed if the records are not in the form that Flush produces, are inconsistent, or exceed a
+// limit, so they may come from an untrusted source. Only Hash can tell whether they are complete and correct. If
+// reading the records fails, the caller must end the sequence and discard the machine.
+func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
+	m := New(members, limits)
+	l := loader{machine: m, bodies: map[uint64]*body{}, sessions: map[uint64]*session{}}
+	for key, value := range records {
+		if err := l.load(key, value); err != nil {
+			return nil, fmt.Errorf("load record %.32x: %w", key, err)
+		}
+	}
+	if l.unused > 0 || l.missingGroups > 0 {
+		return nil, fmt.Errorf("load records: %w: %d messages without use, %d groups without record",
+			ErrMalformed, l.unused, l.missingGroups)
+	}
+	m.findUnconverted()
+	m.changes.reset() // what was loaded counts as flushed
+	m.hasher.sum = m.hasher.hash.Sum()
+	return m, nil
+}
+
+// loader is the state of Load.
+type loader struct {
+	machine       *Machine
+	decoder       decoder // of the current record
+	read          []byte  // the current record as it was read, in the form that is hashed
+	element       []byte  // the same as Flush would write it
+	last          []byte  // the previous key
+	clients       interner
+	bodies        map[uint64]*body    // by id
+	sessions      map[uint64]*session // by epoch
+	unused        int                 // bodies with a record that no queue has used so far
+	missingGroups int                 // groups that have members, but whose own record has not been read yet
+}
+
+func (l *loader) load(key, value []byte) error {
+	d := &l.decoder
+	*d = newDecoder(value, l.machine.level, &l.machine.topics)
+	if len(key) == 0 || bytes.Compare(key, l.last) <= 0 {
+		d.Fail("key out of order")
+		return d.Err
+	}
+	l.last = append(l.last[:0], key...)
+	r := l.record(key[0])
+	l.check(len(d.Rest) == 0, "bytes behind the record")
+	if d.Err != nil {
+		return d.Err
+	}
+	return l.addToHash(r, key, value)
+}
+
+// check records a failure if the condition is false. It reports whether there was no failure so far.
+func (l *loader) check(holds bool, what string) bool {
+	if !holds {
+		l.decoder.Fail(what)
+	}
+	return l.decoder.Err == nil
+}
+
+// addToHash adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
+// one encoding.
+func (l *loader) addToHash(r record, key, value []byte) error {
+	l.element = appendElement(l.element[:0], r)
+	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
+	l.read = append(append(l.read, key...), value...)
+	if !l.check(bytes.Equal(l.element, l.read), "not the canonical form") {
+		return l.decoder.Err
+	}
+	k := r.tracked()
+	k.seed, k.recorded = lthash.SeedOf(l.element), true
+	l.machine.hasher.hash.Add(&k.seed)
+	return nil
+}
+
+// record reads the value of a record of the given kind. It returns nil only after a failure.
+func (l *loader) record(kind byte) record {
+	if !l.check(kind == recordMeta || l.machine.index > 0, "no meta record before it") {
+		return nil
+	}
+	switch kind {
+	case recordMeta:
+		return l.meta()
+	case recordTree:
+		return l.tree()
+	case recordPiece:
+		return l.piece()
+	case recordMember:
+		return l.member()
+	case recordBody:
+		return l.body()
+	case recordRetained:
+		return l.retained()
+	case recordSession:
+		return l.session()
+	case recordSubscription:
+		return l.subscription()
+	case recordBookmark:
+		return l.bookmark()
+	case recordPage:
+		return l.page()
+	case recordQueued:
+		return l.single()
+	case recordBlock:
+		return l.block()
+	case recordCursor:
+		return l.cursor()
+	case recordGroup:
+		return l.group()
+	case recordWorkQueue:
+		return l.workQueue()
+	case recordWorker:
+		return l.worker()
+	case recordJob:
+		return l.job()
+	case recordBan:
+		return l.ban()
+	case recordBridge:
+		return l.bridge()
+	case recordEntry:
+		return l.entry()
+	case recordQuota:
+		return l.quota()
+	}
+	l.decoder.Fail("unknown kind")
+	return nil
+}
+
+// pastIndex reads the index of a transaction that was already applied.
+func (l *loader) pastIndex() uint64 {
+	index := l.decoder.Uvarint()
+	l.check(index > 0 && index <= l.machine.index, "index")
+	return index
+}
+
+func (l *loader) time() int64 { return int64(l.decoder.Uvarint()) }
+
+func (l *loader) message() *Message {
+	m := &Message{}
+	l.decoder.message(m)
+	return m
+}
+
+func (l *loader) meta() record {
+	m := &l.machine.meta
+	m.index, m.time, m.bodies = l.decoder.Uvarint(), l.time(), l.decoder.Uvarint()
+	l.check(m.index > 0, "index 0")
+	if len(l.decoder.Rest) > 0 {
+		m.level, m.gaps = l.decoder.Uvarint(), l.time()
+		l.check(m.level > level.First && m.level <= level.Highest, "level")
+	}
+	if len(l.decoder.Rest) > 0 {
+		l.members()
+	}
+	return m
+}
+
+func (l *loader) member() record {
+	number := l.node()
+	if l.decoder.Err != nil {
+		return nil
+	}
+	n := l.machine.members.nodes[number]
+	n.incarnation, n.next = l.decoder.Uvarint(), l.decoder.Uvarint()
+	l.check(n.incarnation > 0, "incarnation 0")
+	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
+		by := l.node()
+		l.check(by > last && by != n.member, "suspected by whom")
+		n.suspectedBy = append(n.suspectedBy, by)
+		last = by
+	}
+	return n
+}
+
+// bodyID reads the ID of a body that was already created; 0 means none.
+func (l *loader) bodyID() uint64 {
+	id := l.decoder.Uvarint()
+	l.check(id <= l.machine.bodies, "body id")
+	return id
+}
+
+func (l *loader) body() record {
+	sender := l.holder()
+	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.message()}
+	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "sender of a message that is not direct") {
+		b.sender = l.machine.accounts.of(sender)
+	}
+	l.check(b.id > 0, "body 0")
+	l.bodies[b.id] = b
+	l.unused++
+	return b
+}
+
+func (l *loader) retained() record {
+	d, s := &l.decoder, &l.machine.retained
+	holder := l.holder()
+	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.pastIndex(), Time: l.time()}
+	id := l.bodyID()
+	r.ClientID = l.client()
+	r.Message = l.message()
+	l.check(len(r.Message.Payload) > 0, "empty retained message")
+	old, _ := s.topics.Get(r.Message.Topic)
+	if d.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
+		return nil
+	}
+	e := s.put(old, r, s.accounts.of(holder))
+	if id > 0 {
+		e.body = l.share(id, e)
+	}
+	return e
+}
+
+// client reads a client ID and reuses the string if other records have the same one.
+func (l *loader) client() string {
+	b := l.decoder.Block(1<<16 - 1)
+	if !l.check(validClientID(b), "client id") {
+		return ""
+	}
+	if s, ok := l.clients.lookup(b); ok {
+		return s
+	}
+	s := string(b)
+	l.clients.keep(s)
+	return s
+}
+
+// share returns the body with the given ID, which must have the same message as the retained one.
+func (l *loader) share(id uint64, e *retainedEntry) *body {
+	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
+	if b == nil {
+		b = &body{id: id, message: e.Message, time: e.Time, position: position}
+		l.bodies[id] = b
+	}
+	same := b.time == e.Time && b.position == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
+	l.check(same, "a body that is another message")
+	e.Message = b.message
+	return b
+}
+
+func (l *loader) group() record {
+	turn := l.decoder.Uvarint()
+	g := l.machine.groups.byName[string(l.decoder.Block(1<<16-1))]
+	if !l.check(g != nil, "group without members") {
+		return nil
+	}
+	l.check(turn < uint64(len(g.members)), "turn of nobody")
+	g.next = int(turn)
+	slices.SortFunc(g.members, func(a, b *storedSubscription) int { return cmp.Compare(a.joined, b.joined) })
+	for i, h := range g.members[1:] {
+		l.check(h.joined > g.members[i].joined, "two members in one place")
+	}
+	l.missingGroups--
+	return g
+}
+
+func (l *loader) ban() record {
+	d, m := &l.decoder, l.machine
+	e := &BanEntry{Index: l.pastIndex(), Node: l.node(), Until: l.time()}
+	e.BanTarget, e.Reason = d.banTarget(), d.banReason()
+	l.check(len(m.bans.byTarget) < m.limits.Bans, "too many bans")
+	if !l.check(m.bans.byTarget[e.BanTarget] == nil, "two bans of one target") {
+		return nil
+	}
+	return m.bans.put(e)
+}
+
+func (l *loader) entry() record {
+	d, m := &l.decoder, l.machine
+	e := &Entry{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
+	e.Value = d.entryValue()
+	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "an entry that cannot be")
+	if d.Err != nil {
+		return nil
+	}
+	stored := m.keyValues.put(e, &m.limits)
+	if !l.check(stored != nil, "too many entries") {
+		return nil
+	}
+	return stored
+}

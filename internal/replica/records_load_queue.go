@@ -1,0 +1,99 @@
+package replica
+
+import (
+	"math"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+func (l *loader) single() record {
+	d := &l.decoder
+	p := l.flags()
+	s, number := l.sessionRef(), d.Uvarint()
+	p.body = l.bodies[d.Uvarint()]
+	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
+	if d.Err != nil {
+		return nil
+	}
+	b := s.blockFor(number, true)
+	if !l.addDelivery(b, number, p) {
+		return nil
+	}
+	return b.single(len(b.list) - 1)
+}
+
+func (l *loader) block() record {
+	d := &l.decoder
+	s, first := l.sessionRef(), d.Uvarint()
+	if !l.check(l.machine.level >= level.Queues, "block below its level") {
+		return nil
+	}
+	b := s.blockFor(first, false)
+	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "block out of order")
+	b.list = make([]pending, 0, min(len(d.Rest), blockSize))
+	for id := uint64(0); d.Err == nil && len(d.Rest) > 0; {
+		offset, length, p := uint64(d.Byte()), uint64(d.Byte()), l.flags()
+		p.via = newVia(l.groupName(), l.ids(d.Uvarint()))
+		l.check(offset+length <= blockSize, "range beyond its block")
+		for i := range length {
+			step := d.Uvarint()
+			id += step>>1 ^ -(step & 1) // as binary.Varint
+			p.body = l.bodies[id]
+			l.addDelivery(b, b.first+offset+i, p)
+		}
+	}
+	b.list = shrunk(b.list)
+	l.check(len(b.list) > 0, "empty block")
+	return b
+}
+
+// flags reads what pending.flags has written.
+func (l *loader) flags() pending {
+	flags := l.decoder.flags(queuedEnd)
+	p := pending{
+		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
+		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
+	}
+	l.check(!p.order || l.machine.level >= level.Queues, "order below its level")
+	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
+	return p
+}
+
+// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without deliveryOverhead, because
+// deliveries that were queued below level.Queues may exceed them.
+func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
+	m, q := l.machine, &b.session.queue
+	if number == q.next && !b.session.connected && m.level >= level.Queues {
+		m.reserve(b.session, 1)
+	}
+	i, _ := b.search(number)
+	ok := l.check(p.body != nil && p.body.recorded, "no such body") &&
+		l.check(i == len(b.list) && number < q.next, "number of a delivery") &&
+		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())), "too much in queues")
+	if ok {
+		l.unused -= oneIf(p.body.uses == 0)
+		m.addDelivery(b, number, p)
+	}
+	return ok
+}
+
+// groupName reads the name of a shared subscription, which may no longer exist; empty means none.
+func (l *loader) groupName() string {
+	b := l.decoder.Block(math.MaxUint16)
+	if g := l.machine.groups.byName[string(b)]; g != nil {
+		return g.name
+	}
+	return string(b)
+}
+
+// ids reads subscription identifiers until it has most of them, or the record ends.
+func (l *loader) ids(most uint64) (ids []uint32) {
+	d := &l.decoder
+	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {
+		id := d.uint32()
+		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers")
+		ids = append(ids, id)
+		least = id
+	}
+	return ids
+}

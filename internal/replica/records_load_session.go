@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+func (l *loader) session() record {
+	d := &l.decoder
+	flags := d.flags(sessionEnd)
+	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
+	s.conn.Node = l.node()
+	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
+	s.expiry, s.willDelay = d.uint32(), d.uint32()
+	willAt, endAt := l.time(), l.time()
+	s.queue.next, s.queue.offered = d.Uvarint(), d.Uvarint()
+	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
+	s.anonymous = flags&sessionAnonymous != 0
+	l.check(!s.anonymous || s.user == "" && l.machine.level >= level.Shares, "unknown flags")
+	if flags&sessionOvertook != 0 {
+		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
+	}
+	if flags&sessionWill != 0 {
+		s.will = l.message()
+	}
+	l.check(s.queue.offered <= s.queue.next, "offered what there is not")
+	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
+	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions in one place")
+	if d.Err != nil {
+		return nil
+	}
+	l.addSession(s)
+	if s.hasOvertaken() {
+		l.overtake(s)
+	}
+	if s.connected {
+		l.connect(s)
+	} else {
+		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
+	}
+	return s
+}
+
+// node reads a member number.
+func (l *loader) node() int {
+	number := l.decoder.Uvarint()
+	if !l.check(number < uint64(len(l.machine.members.nodes)), "unknown member") {
+		return 0
+	}
+	return int(number)
+}
+
+func (l *loader) addSession(s *session) {
+	m := l.machine
+	l.sessions[s.createdAt] = s
+	m.sessions.byClient[s.client] = s
+	s.account = m.accounts.of(holderOf(s.client, s.user))
+	m.chargeSession(s, 1)
+	l.check(m.counts.SessionBytes <= m.limits.SessionBytes, "too much of sessions")
+	l.check(m.counts.Sessions <= m.limits.Sessions, "too many sessions")
+}
+
+func (l *loader) connect(s *session) {
+	m := l.machine
+	n := m.members.nodes[s.conn.Node]
+	l.check(s.conn.Incarnation == n.incarnation, "connection of another incarnation")
+	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
+	l.check(len(n.connections) < m.limits.Connections, "too many connections")
+	n.connections[s.conn.Number] = s
+	m.chargeConnection(s, 1)
+}
+
+func (l *loader) overtake(s *session) {
+	m := l.machine
+	n := m.members.nodes[s.overtaken.Node]
+	l.check(m.level >= level.Queues && s.connected, "superseded connection where there is none")
+	l.check(s.overtaken.Incarnation == n.incarnation, "superseded connection of another incarnation")
+	l.check(n.overtaken[s.overtaken.Number] == nil, "one connection superseded twice")
+	n.overtaken[s.overtaken.Number] = s
+}
+
+func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
+	l.check(s.expiry > 0, "session without a connection that does not last")
+	if s.will != nil {
+		s.willAt = timer{session: s, at: willAt, urgent: true}
+		l.machine.sessions.startTimer(&s.willAt)
+	}
+	if s.expiry != Never {
+		s.endAt = timer{session: s, at: endAt, ends: true, urgent: urgent}
+		l.machine.sessions.startTimer(&s.endAt)
+	}
+}
+
+// sessionRef reads the createdAt of a session and returns that session, or nil if there is none.
+func (l *loader) sessionRef() *session {
+	s := l.sessions[l.decoder.Uvarint()]
+	l.check(s != nil, "no such session")
+	return s
+}
+
+func (l *loader) subscription() record {
+	d, m := &l.decoder, l.machine
+	h := &storedSubscription{session: l.sessionRef(), joined: d.Uvarint()}
+	h.id = d.uint32()
+	l.check(h.id <= maxSubscriptionID, "subscription identifier")
+	sub := d.subscription()
+	h.filter, h.qos, h.noLocal, h.retainAsPublished, h.order = sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Order
+	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "place among members")
+	if d.Err != nil {
+		return nil
+	}
+	s := h.session
+	l.check(s.persistent || h.joined > 0, "subscription of a local session")
+	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter), "too many subscriptions") {
+		return nil
+	}
+	l.missingGroups += oneIf(h.joined > 0 && m.groups.byName[h.filter] == nil)
+	m.addSubscription(h)
+	if h.joined == 0 {
+		m.sessions.filters.Subscribe(h.filter, s, h.subscriptionOptions)
+	}
+	return h
+}
+
+func (l *loader) page() record {
+	d := &l.decoder
+	p := &page{session: l.sessionRef(), number: d.Byte()}
+	for i := range p.ids {
+		p.ids[i] = binary.BigEndian.Uint64(d.Fixed(8))
+	}
+	if !l.check(!p.empty(), "empty page") || d.Err != nil {
+		return nil
+	}
+	l.machine.chargePage(p.session, 1)
+	if p.session.unreleased == nil {
+		p.session.unreleased = map[byte]*page{}
+	}
+	p.session.unreleased[p.number] = p
+	return p
+}

@@ -1,0 +1,168 @@
+package replica
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch of them and leaves a
+// cursor. The connection's node asks for the next batch when it has sent the last one.
+
+// Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of topics examined.
+const (
+	replayBytes = 1 << 20
+	replaySteps = 8192
+)
+
+// Replay asks for the next retained messages of a Subscribe that was Paused. Its effects are Continued, the Sends, and
+// Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
+type Replay struct {
+	Connection uint64
+	Index      uint64 // of the Subscribe
+}
+
+func (r *Replay) connection() uint64 { return r.Connection }
+
+// Append implements Command.
+func (r *Replay) Append(dst []byte) []byte {
+	return binary.AppendUvarint(appendHead(dst, kindReplay, r.Connection), r.Index)
+}
+
+func (d *decoder) replay() *Replay {
+	d.require(level.Queues)
+	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
+}
+
+// batch is the remaining budget of a transaction for sending retained messages.
+type batch struct{ messages, bytes, steps int }
+
+func (m *Machine) newBatch() batch {
+	if m.level < level.Queues {
+		return batch{math.MaxInt, math.MaxInt, math.MaxInt}
+	}
+	return batch{m.limits.Replay, replayBytes, replaySteps}
+}
+
+func (b *batch) spent() bool { return b.messages <= 0 || b.bytes <= 0 || b.steps <= 0 }
+
+// startReplay sends the retained messages for a subscription that was just made, and leaves a cursor if they exceed the
+// batch. It replaces an unfinished replay for the same filter.
+func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
+	m.dropCursor(h)
+	s := h.session
+	c := &cursor{sub: h, options: h.subscriptionOptions, index: m.index, next: s.queue.next}
+	c.end = c.next + uint64(m.retained.topics.Len())
+	if m.replay(c, left, res) && m.mayPause(s, c.cost(), res) {
+		m.addCursor(c)
+		m.reserve(s, c.end-s.queue.next)
+	} else if c.next > s.queue.next {
+		m.reserve(s, c.next-s.queue.next)
+	}
+}
+
+// continueReplay sends the next batch for a Subscribe.
+func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
+	res.effect(Continued, s)
+	left := m.newBatch()
+	if len(s.cursors) > 0 {
+		res.Effects = slices.Grow(res.Effects, left.messages+1)
+	}
+	var done *cursor
+	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
+		c := s.cursors[0]
+		if done != nil { // a wide gap between numbers would make the node wait for acknowledgements
+			c.next = done.next
+		}
+		had := c.cost()
+		more := m.replay(c, &left, res) && m.mayPause(s, c.cost()-had, res)
+		m.chargeSubscription(s, c.cost()-had)
+		if more {
+			m.changes.touch(c)
+			res.effect(Paused, s)
+			break
+		}
+		m.dropCursor(c.sub)
+		done = c
+	}
+	return Applied
+}
+
+// mayPause checks the user's share for a cursor that is new or has grown. If the cursor does not fit, the connection gets an Overflow, and
+// the replay ends.
+func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
+	e := m.exceedsSubscriptions(s.account, growth)
+	if e.found() {
+		m.lose(e.reason, s.owner(), 1)
+		m.overflow(s, res)
+	}
+	return !e.found()
+}
+
+// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports
+// whether there may be more. A refused message ends the replay: otherwise each batch would close another connection.
+func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
+	if c.next == c.end || left.spent() {
+		return c.next < c.end
+	}
+	s, via, refused := c.sub.session, c.options.via(""), false
+	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
+		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
+			return true
+		}
+		p := pending{body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, order: c.options.order, replayed: true}
+		sent := m.sendRetained(c, p, res)
+		if m.level < level.Queues {
+			return true
+		}
+		left.messages--
+		left.bytes -= e.Message.size()
+		refused = !sent
+		return sent && !left.spent() && c.next < c.end
+	})
+	return more && !refused && c.next < c.end
+}
+
+// sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next number. It returns false if the delivery is
+// refused.
+func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
+	s := c.sub.session
+	switch {
+	case p.qos == 0:
+		res.send(s, 0, &p)
+	case !m.roomInAll(p.body, p.ownBytes(), m.overhead()) || m.exceedsDelivery(s, p.body, p.ownBytes()).found():
+		m.lose(m.shortage(s, p.body, p.ownBytes()), s.owner(), 1)
+		m.overflow(s, res)
+		return false
+	default:
+		s.queue.offered = max(s.queue.offered, c.next+1)
+		m.enqueue(s, c.next, p)
+		res.send(s, c.next, &p)
+		c.next++
+	}
+	return true
+}
+
+// version identifies a retained message by its topic and the index at which it was set.
+type version struct {
+	topic string
+	index uint64
+}
+
+// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below level.Queues the retained message's
+// record contains the body's ID, so that record changes too.
+func (m *Machine) bodyOf(e *retainedEntry) *body {
+	if e.body == nil && m.level < level.Queues {
+		e.body = m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))
+		m.changes.touch(e)
+	}
+	if e.body != nil {
+		return e.body
+	}
+	if b := m.retained.replayed[version{e.Message.Topic, e.Index}]; b != nil {
+		return b
+	}
+	return m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))
+}

@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// Below level.Queues each delivery has a record of its own. Converting millions of them to blocks at once would stop all nodes for many
+// seconds, so each transaction after the upgrade converts only a few blocks.
+const (
+	convertEvery = 2_000_000 // ns of the machine's time for each block
+	convertMost  = 4         // blocks in one transaction
+)
+
+// single is the record of one delivery.
+type single struct {
+	recordState
+	block  *block
+	offset uint8
+}
+
+// singles has the records of a block's deliveries, by offset.
+type singles map[uint8]*single
+
+// single returns the record of a delivery, and creates it if necessary.
+func (b *block) single(i int) *single {
+	offset := b.list[i].offset
+	if b.singles[offset] == nil {
+		b.singles[offset] = &single{block: b, offset: offset}
+	}
+	return b.singles[offset]
+}
+
+func (s singles) drop(offset uint8, c *changes) {
+	c.drop(s[offset])
+	delete(s, offset)
+}
+
+func (s *single) number() uint64 { return s.block.first + uint64(s.offset) }
+
+func (s *single) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordQueued, s.block.session), s.number())
+}
+
+func (s *single) appendValue(dst []byte) []byte {
+	i, _ := s.block.search(s.number())
+	p := &s.block.list[i]
+	dst = appendNumbers(append(dst, p.flags()), s.block.session.createdAt, s.number(), p.body.id)
+	return p.appendIDs(appendString(dst, p.group()))
+}
+
+// findUnconverted lists the blocks that are still in the old format. It is called after the level has risen, and after Load.
+func (m *Machine) findUnconverted() {
+	if m.sessions.unconverted = nil; m.level < level.Queues {
+		return
+	}
+	for _, s := range m.sessions.byClient {
+		for _, b := range s.queue.blocks {
+			if len(b.singles) > 0 {
+				m.sessions.unconverted = append(m.sessions.unconverted, b)
+			}
+		}
+	}
+	slices.SortFunc(m.sessions.unconverted, func(a, b *block) int {
+		return cmp.Or(cmp.Compare(a.session.createdAt, b.session.createdAt), cmp.Compare(a.first, b.first))
+	})
+}
+
+// convert replaces the single records of as many blocks as the time since the last transaction allows. It starts with the
+// last block, so that Load, which reads single records first, gets a session's deliveries in order.
+func (m *Machine) convert(since int64) {
+	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.sessions.unconverted) > 0; {
+		last := len(m.sessions.unconverted) - 1
+		b := m.sessions.unconverted[last]
+		if m.sessions.unconverted = shrunk(m.sessions.unconverted[:last]); b.deleted {
+			continue
+		}
+		for _, p := range b.list {
+			b.singles.drop(p.offset, &m.changes)
+		}
+		b.singles = nil
+		m.changes.touch(b)
+		due--
+	}
+}

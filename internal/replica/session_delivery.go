@@ -1,0 +1,119 @@
+package replica
+
+import "slices"
+
+// pending is an unfinished delivery. There may be millions, so it takes only 24 bytes and shares its message with others.
+type pending struct {
+	body     *body
+	via      *via  // nil for most
+	offset   uint8 // of its number in its block
+	qos      byte
+	retain   bool
+	order    bool
+	received bool // PUBREC was received
+	replayed bool // it is a retained message for a new subscription
+}
+
+// numbered is a copy of a delivery with its number.
+type numbered struct {
+	number uint64
+	pending
+}
+
+// delivery returns what the connection's node has to send.
+func (p *pending) delivery(number uint64) *Delivery {
+	b := p.body
+	return &Delivery{
+		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Place: b.position,
+	}
+}
+
+// via identifies the subscriptions that caused a delivery. It is immutable.
+type via struct {
+	group string   // the shared subscription, if any
+	ids   []uint32 // subscription identifiers, ascending
+}
+
+// newVia returns nil if there is neither a shared subscription nor an identifier.
+func newVia(group string, ids []uint32) *via {
+	if group == "" && len(ids) == 0 {
+		return nil
+	}
+	return &via{group, ids}
+}
+
+// via returns the via for a delivery that only this subscription has caused.
+func (s *subscriptionOptions) via(group string) *via {
+	if s.id == 0 {
+		return newVia(group, nil)
+	}
+	return newVia(group, []uint32{s.id})
+}
+
+func (v *via) equal(other *via) bool {
+	return v == other || v != nil && other != nil && v.group == other.group && slices.Equal(v.ids, other.ids)
+}
+
+func (p *pending) group() string {
+	if p.via == nil {
+		return ""
+	}
+	return p.via.group
+}
+
+func (p *pending) ids() []uint32 {
+	if p.via == nil {
+		return nil
+	}
+	return p.via.ids
+}
+
+// ownBytes returns the size of a delivery without its message: the subscription identifiers and the name of the shared
+// subscription.
+func (p *pending) ownBytes() int { return ownBytes(p.group(), len(p.ids())) }
+
+func ownBytes(group string, ids int) int { return len(group) + 4*ids }
+
+// body is a queued message. It is shared by all pending deliveries of the message, whose records refer to it by its ID.
+type body struct {
+	recordState
+	id       uint64
+	message  *Message
+	time     int64 // start of its expiry interval
+	position Place
+	uses     int // number of pending deliveries and jobs
+	jobs     int // number of jobs
+	claims   claims
+	sender   *account // of a direct message, from level.Shares on; else nil
+}
+
+func (m *Machine) newBody(msg *Message, time int64, position Place) *body {
+	m.bodies++
+	return &body{id: m.bodies, message: msg, time: time, position: position}
+}
+
+// addUse counts a new delivery of a body. The first one makes the body part of the state.
+func (m *Machine) addUse(p *pending) {
+	b := p.body
+	if b.uses++; b.uses > 1 {
+		return
+	}
+	m.counts.QueuedBytes += b.message.size()
+	m.changes.revive(b)
+	if p.replayed {
+		m.retained.replayed[version{b.message.Topic, b.position.Index}] = b
+	}
+}
+
+// removeUse counts the end of a delivery of a body. The last one removes the body from the state.
+func (m *Machine) removeUse(p *pending) {
+	b := p.body
+	if b.uses--; b.uses > 0 {
+		return
+	}
+	m.counts.QueuedBytes -= b.message.size()
+	m.changes.drop(b)
+	if p.replayed {
+		delete(m.retained.replayed, version{b.message.Topic, b.position.Index})
+	}
+}

@@ -1,0 +1,168 @@
+package replica
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+func (m *Machine) end(s *session, e *End, res *Result) Outcome {
+	if e.Failed {
+		m.failOldestJobs(s, e.Unsent)
+	}
+	m.endConnection(s, Ended, res)
+	if e.HasExpiry && s.persistent {
+		s.expiry = e.Expiry
+	}
+	if e.HasUnsent {
+		s.queue.withdraw(e.Unsent)
+	}
+	m.afterDisconnect(s, e.PublishWill, res)
+	return Applied
+}
+
+// endConnections ends all connections of a node, by ascending number, and then publishes their wills. It ends all of them
+// first, so that no message is sent to a connection that is about to end.
+func (m *Machine) endConnections(n *node, res *Result) {
+	ended := make([]*session, 0, len(n.connections))
+	groups := map[*group]struct{}{}
+	for _, number := range slices.Sorted(maps.Keys(n.connections)) {
+		s := n.connections[number]
+		m.detachConnection(s, Ended, res)
+		m.groups.eachMembership(s, func(g *group, _ *storedSubscription) { groups[g] = struct{}{} })
+		ended = append(ended, s)
+	}
+	for g := range groups { // once per group, as removing members one by one takes quadratic time
+		g.online = slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected })
+	}
+	for _, s := range ended {
+		m.afterDisconnect(s, true, res)
+	}
+}
+
+// endConnection removes the session's connection, marks it offline in its groups, and adds an effect of the given kind.
+func (m *Machine) endConnection(s *session, kind Kind, res *Result) {
+	m.detachConnection(s, kind, res)
+	m.groups.eachMembership(s, (*group).markOffline)
+}
+
+// detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the groups.
+func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
+	m.forgetOvertaken(s)
+	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
+	s.connected = false
+	m.stopParking(s.bookmark)
+	m.chargeConnection(s, -1)
+	m.updateWorkers(s)
+	res.effect(kind, s)
+}
+
+// afterDisconnect starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless
+// publishWill is true.
+func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
+	m.changes.touch(s)
+	if !publishWill {
+		m.setWill(s, nil)
+	}
+	if s.expiry == 0 {
+		m.endSession(s, res)
+		return
+	}
+	m.reassignShared(s, res)
+	switch {
+	case s.will == nil:
+	case s.willDelay == 0:
+		m.publishWill(s, res)
+	default:
+		s.willAt = timer{session: s, at: after(m.time, min(s.willDelay, s.expiry)), urgent: true}
+		m.sessions.startTimer(&s.willAt)
+	}
+	if s.expiry == Never {
+		return
+	}
+	s.endAt = timer{session: s, at: after(m.time, s.expiry), ends: true, urgent: s.shares()}
+	m.sessions.startTimer(&s.endAt)
+}
+
+// endSession ends a disconnected session. If its will was not published yet, it is published now [MQTT-3.1.2-8].
+func (m *Machine) endSession(s *session, res *Result) {
+	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
+		m.removeSubscription(s, filter)
+	}
+	for _, w := range s.workers() {
+		m.removeWorker(w)
+	}
+	s.expiry = 0
+	m.reassignShared(s, res)
+	m.loseQueue(s)
+	m.clearQueue(&s.queue)
+	s.endAt.stop()
+	for _, p := range s.unreleased {
+		m.changes.drop(p)
+	}
+	delete(m.sessions.byClient, s.client)
+	m.changes.drop(s)
+	m.publishWill(s, res)
+	m.chargeSession(s, -1)
+}
+
+// publishWill publishes the will, if there is one. If it cannot be retained because of a limit, it is still delivered,
+// because the client is gone and cannot be told.
+func (m *Machine) publishWill(s *session, res *Result) {
+	s.willAt.stop()
+	will := s.will
+	if will == nil {
+		return
+	}
+	m.setWill(s, nil)
+	m.changes.touch(s)
+	if will.Direct {
+		if to, b := m.sendDirect(s, will, res); to != nil {
+			m.loseOverflow(to, b, 0)
+		}
+		return
+	}
+	if will.Retain && !m.retain(s, will) {
+		m.lose(loss.RetainedFull, s.owner(), 1)
+	}
+	m.deliver(s, will, res)
+}
+
+// Disconnect closes a client's connection on any node. It is an operator's command. The outcome is Unknown if the
+// client is not connected. The client may connect again, unless it is banned.
+type Disconnect struct {
+	ClientID string
+}
+
+func (*Disconnect) connection() uint64 { return 0 }
+
+// Append implements Command.
+func (c *Disconnect) Append(dst []byte) []byte {
+	return appendString(append(dst, kindDisconnect), c.ClientID)
+}
+
+func (d *decoder) disconnect() *Disconnect {
+	d.require(level.Queues)
+	id := d.Block(math.MaxUint16)
+	if !validClientID(id) {
+		d.Fail("client id")
+	}
+	return &Disconnect{ClientID: string(id)}
+}
+
+// Disconnects reports whether the machine's level supports Disconnect.
+func (m *Machine) Disconnects() bool { return m.level >= level.Queues }
+
+// dismiss ends the client's connection as if its node had died: the will is published, and a lasting session is kept.
+func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {
+	s := m.sessions.byClient[c.ClientID]
+	if s == nil || !s.connected {
+		return Unknown
+	}
+	m.endConnection(s, Dismissed, res)
+	m.afterDisconnect(s, true, res)
+	return Applied
+}

@@ -1,0 +1,306 @@
+package replica
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// queue holds the unfinished deliveries of a session at QoS 1 and 2.
+type queue struct {
+	next    uint64 // number of the next delivery
+	offered uint64 // deliveries below this number may have been sent; those from it on have not
+	// The session's record stores next minus implied. The last implied deliveries were all queued while the client was disconnected and are
+	// unfinished, so Load can count them. Thus a message for a disconnected session changes one record, not two.
+	implied uint64
+
+	blocks   []*block                   // by ascending numbers
+	emptied  int                        // number of those that are empty, until compact removes them
+	live     int                        // number of unfinished deliveries
+	replayed int                        // number of those that are retained messages for new subscriptions
+	direct   struct{ count, bytes int } // the direct messages among them, which have separate limits
+	bytes    int                        // size of those that are neither retained nor direct messages
+	expiring container.Heap[*block]     // the blocks with unsent deliveries that can expire
+}
+
+// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the size of the delivery
+// without its message.
+func (m *Machine) fits(s *session, b *body, own int) bool {
+	m.expireQueue(s)
+	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
+		(s.account == m.groups.reassigning || !m.exceedsDelivery(s, b, own).found())
+}
+
+// roomInQueue reports whether the limits for one queue allow one more delivery.
+func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
+	count, bytes := q.live-q.replayed-q.direct.count, q.bytes
+	if b.sender != nil {
+		count, bytes = q.direct.count, q.direct.bytes
+	}
+	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
+}
+
+// roomInAll reports whether the limits for all queues together allow one more delivery, if each has the given overhead.
+func (m *Machine) roomInAll(b *body, own, overhead int) bool {
+	fresh := oneIf(b.uses == 0)*b.message.size() + own
+	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
+}
+
+// reserve takes count delivery numbers of a session, and returns the first.
+func (m *Machine) reserve(s *session, count uint64) uint64 {
+	q := &s.queue
+	q.next += count
+	switch {
+	case s.connected:
+		q.offered = q.next
+	case m.level >= level.Queues:
+		q.implied += count
+	}
+	if q.implied == 0 && s.changeIndex == 0 { // checking here saves a call of touch for each delivery
+		m.changes.touch(s)
+	}
+	return q.next - count
+}
+
+// enqueue queues a delivery under a number that was reserved for it.
+func (m *Machine) enqueue(s *session, number uint64, p pending) {
+	m.addDelivery(s.blockFor(number, m.level < level.Queues), number, p)
+}
+
+// addDelivery adds a delivery to its block, and counts it.
+func (m *Machine) addDelivery(b *block, number uint64, p pending) {
+	b.watch(b.insert(number, p, &m.changes))
+	m.countDelivery(b.session, &p, 1)
+	m.addUse(&p)
+}
+
+// complete removes the delivery with the given number, if there is one. The caller compacts the queue.
+func (m *Machine) complete(q *queue, number uint64) {
+	if b, i := q.find(number); b != nil {
+		m.completeAt(b, i)
+	}
+}
+
+func (m *Machine) completeAt(b *block, i int) {
+	q := &b.session.queue
+	if b.number(i) >= q.next-q.implied {
+		q.implied = 0
+		m.changes.touch(b.session)
+	}
+	m.countDelivery(b.session, &b.list[i], -1)
+	m.removeUse(&b.list[i])
+	b.remove(i, &m.changes)
+	if b.deleted {
+		q.emptied++
+		b.unwatch()
+	}
+}
+
+// countDelivery updates the counts for a delivery that is added (sign 1) or removed (sign -1).
+func (m *Machine) countDelivery(s *session, p *pending, sign int) {
+	q, own := &s.queue, p.ownBytes()
+	q.live += sign
+	m.counts.Queued += sign
+	m.counts.QueuedBytes += sign * own
+	m.chargeWaiting(s.account, p.body, own, sign)
+	switch {
+	case p.replayed:
+		q.replayed += sign
+	case p.body.sender != nil:
+		q.direct.count += sign
+		q.direct.bytes += sign * (p.body.message.size() + own)
+	default:
+		q.bytes += sign * (p.body.message.size() + own)
+	}
+}
+
+// search returns the index that the block of a number has, or would have.
+func (q *queue) search(number uint64) (i int, found bool) {
+	first := number - number%blockSize
+	if last := len(q.blocks) - 1; last >= 0 && q.blocks[last].first == first {
+		return last, true
+	}
+	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
+}
+
+// blockFor returns the block for a new delivery, and creates it if necessary. With single, a new block is stored in the old format.
+func (s *session) blockFor(number uint64, single bool) *block {
+	q := &s.queue
+	i, found := q.search(number)
+	switch {
+	case !found:
+		q.blocks = slices.Insert(q.blocks, i, nil)
+	case q.blocks[i].deleted:
+		q.emptied--
+	default:
+		return q.blocks[i]
+	}
+	q.blocks[i] = newBlock(s, number, single)
+	return q.blocks[i]
+}
+
+// find returns the block of the delivery with the given number and its index there, or nil if there is none.
+func (q *queue) find(number uint64) (*block, int) {
+	if at, found := q.search(number); found {
+		if i, found := q.blocks[at].search(number); found {
+			return q.blocks[at], i
+		}
+	}
+	return nil, 0
+}
+
+// from returns the deliveries from a number on, with their numbers. The queue must not change meanwhile.
+func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
+	return func(yield func(uint64, *pending) bool) {
+		start, _ := q.search(least)
+		for _, b := range q.blocks[start:] {
+			for i := range b.list {
+				if number := b.number(i); number >= least && !yield(number, &b.list[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// compact removes the empty blocks once they are the majority.
+func (q *queue) compact() {
+	if 2*q.emptied > len(q.blocks) {
+		q.blocks, q.emptied = shrunk(slices.DeleteFunc(q.blocks, func(b *block) bool { return b.deleted })), 0
+		q.expiring = shrunk(q.expiring)
+	}
+}
+
+// clearQueue removes all deliveries.
+func (m *Machine) clearQueue(q *queue) {
+	for _, b := range q.blocks {
+		for !b.deleted {
+			m.completeAt(b, len(b.list)-1)
+		}
+	}
+	q.compact()
+}
+
+// unfinished lists the deliveries in the queue.
+func (q *queue) unfinished() []Unfinished {
+	list := make([]Unfinished, 0, q.live)
+	for number, p := range q.from(0) {
+		list = append(list, Unfinished{Delivery: p.delivery(number), Received: p.received})
+	}
+	return list
+}
+
+// fromGroups lists the deliveries in the queue that belong to shared subscriptions.
+func (q *queue) fromGroups() []numbered {
+	return q.where(func(p *pending) bool { return p.group() != "" })
+}
+
+// where returns copies of the deliveries that meet a condition.
+func (q *queue) where(meets func(*pending) bool) (list []numbered) {
+	for number, p := range q.from(0) {
+		if meets(p) {
+			list = append(list, numbered{number, *p})
+		}
+	}
+	return list
+}
+
+func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
+	if s.work != nil {
+		m.acknowledgeJobs(s, a)
+	}
+	q := &s.queue
+	for _, number := range a.Received {
+		if b, i := q.find(number); b != nil && b.list[i].qos == 2 {
+			b.list[i].received = true
+			b.touch(i, &m.changes)
+		}
+	}
+	for _, number := range a.Done {
+		m.complete(q, number)
+	}
+	q.compact()
+	return Applied
+}
+
+// Only deliveries that were never offered to a connection expire in the state. Others may have been sent, which only the
+// connection's node can tell.
+
+// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered
+// before.
+func (q *queue) offer() uint64 {
+	for _, b := range q.expiring {
+		b.watched = 0
+	}
+	first := q.offered
+	q.offered, q.implied, q.expiring = q.next, 0, nil
+	return first
+}
+
+// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent
+// without DUP.
+func (q *queue) withdraw(unsent uint64) {
+	if unsent >= q.offered {
+		return
+	}
+	q.offered = unsent
+	start, _ := q.search(unsent)
+	for _, b := range q.blocks[start:] {
+		for i := range b.list {
+			b.watch(i)
+		}
+	}
+}
+
+// expireQueue removes the deliveries that have expired.
+func (m *Machine) expireQueue(s *session) {
+	q := &s.queue
+	for len(q.expiring) > 0 && q.expiring[0].expires <= m.time {
+		b := q.expiring.Remove(0)
+		for i := 0; i < len(b.list); {
+			if at, ok := b.deadline(i); ok && at <= m.time {
+				m.loseDelivery(loss.MessageExpired, s, &b.list[i])
+				m.completeAt(b, i)
+				m.counts.QueueExpired++
+			} else {
+				b.watch(i)
+				i++
+			}
+		}
+	}
+	q.compact()
+}
+
+// deadline returns when a delivery expires, if it can.
+func (b *block) deadline(i int) (at int64, ok bool) {
+	body := b.list[i].body
+	if !body.message.HasExpiry || b.number(i) < b.session.queue.offered {
+		return 0, false
+	}
+	return body.message.deadline(body.time), true
+}
+
+// watch makes sure that expireQueue examines the block when the delivery expires.
+func (b *block) watch(i int) {
+	if at, ok := b.deadline(i); ok && (b.watched == 0 || at < b.expires) {
+		b.unwatch()
+		b.expires = at
+		b.session.queue.expiring.Push(b)
+	}
+}
+
+func (b *block) unwatch() {
+	if b.watched > 0 {
+		b.session.queue.expiring.Remove(b.watched - 1)
+	}
+}
+
+// Before implements queues.Item. The order of equal times does not matter.
+func (b *block) Before(other *block) bool { return b.expires < other.expires }
+
+// Moved implements queues.Item.
+func (b *block) Moved(index int) { b.watched = index + 1 }

@@ -1,0 +1,195 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// subscriptionOptions are the options of a subscription.
+type subscriptionOptions struct {
+	id                uint32 // subscription identifier; 0 is none
+	qos               byte
+	noLocal           bool
+	retainAsPublished bool
+	order             bool
+}
+
+// storedSubscription is a session's subscription in the state.
+type storedSubscription struct {
+	recordState
+	subscriptionOptions
+	session *session
+	filter  string
+	joined  uint64  // index of the SUBSCRIBE that created it, which orders the members of a shared one; 0 if not shared
+	cursor  *cursor // nil unless it has retained messages yet to get
+}
+
+// levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition to its name.
+const levelOverhead = 256
+
+// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes. Brokers count
+// those of local sessions in the same way.
+func SubscriptionCost(filter string) int {
+	return 2*len(filter) + levelOverhead*(2+strings.Count(filter, "/"))
+}
+
+func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
+	if !s.persistent && !c.allShared() {
+		return Invalid
+	}
+	codes := make([]mqtt.ReasonCode, len(c.Subscriptions))
+	res.effect(Subscribed, s)
+	res.Effects[len(res.Effects)-1].Codes = codes
+	first, left := len(res.Effects), m.newBatch()
+	for i := range c.Subscriptions {
+		if c.From != nil {
+			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
+			continue
+		}
+		if c.joins(c.Subscriptions[i].Filter) {
+			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
+			continue
+		}
+		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
+		waiting := max(s.queue.replayed, len(res.Effects)-first)
+		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // cursors can push the total above the limit
+		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
+	}
+	if last := s.lastCursor(); last != nil && last.index == m.index {
+		res.effect(Paused, s)
+	}
+	return Applied
+}
+
+// grant creates a subscription and sends the matching retained messages if the client requested them. It refuses a
+// subscription that exceeds a limit, or that requests retained messages although mayReplay is false.
+func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
+	_, known := s.subscriptions[want.Filter]
+	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
+	if !known && !m.maySubscribe(s, want.Filter) || replays && !mayReplay {
+		m.counts.SubscriptionsRefused++
+		return mqtt.QuotaExceeded
+	}
+	sub := subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
+	m.setSubscription(s, want.Filter, sub)
+	if replays {
+		m.startReplay(s.subscriptions[want.Filter], left, res)
+	}
+	return mqtt.ReasonCode(want.QoS)
+}
+
+func shared(filter string) bool {
+	group, _, _ := topic.Parse(filter)
+	return group != ""
+}
+
+func (c *Subscribe) allShared() bool {
+	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) })
+}
+
+func (m *Machine) roomForSubscription(s *session, filter string) bool {
+	return len(s.subscriptions) < m.limits.SessionSubscriptions &&
+		m.sessions.subscriptionBytes+SubscriptionCost(filter) <= m.limits.SubscriptionBytes
+}
+
+// maySubscribe checks the limits and the user's share for a new subscription.
+func (m *Machine) maySubscribe(s *session, filter string) bool {
+	return m.roomForSubscription(s, filter) && m.allows(m.exceedsSubscriptions(s.account, SubscriptionCost(filter)))
+}
+
+// setSubscription creates or replaces a subscription [MQTT-3.8.4-3].
+func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOptions) {
+	h := s.subscriptions[filter]
+	if h == nil {
+		h = &storedSubscription{session: s, filter: filter}
+		if shared(filter) {
+			h.joined = m.index
+		}
+		m.addSubscription(h)
+	}
+	h.subscriptionOptions = sub
+	m.changes.touch(h)
+	if h.joined == 0 && !m.updateBookmark(h) {
+		m.sessions.filters.Subscribe(filter, s, sub)
+	}
+}
+
+// addSubscription adds a new subscription to its session and, if it is shared, to the group.
+func (m *Machine) addSubscription(h *storedSubscription) {
+	m.counts.Subscriptions++
+	m.chargeSubscription(h.session, SubscriptionCost(h.filter))
+	if h.session.subscriptions == nil {
+		h.session.subscriptions = map[string]*storedSubscription{}
+	}
+	h.session.subscriptions[h.filter] = h
+	if h.joined > 0 {
+		m.groups.join(h)
+	}
+}
+
+// removeSubscription removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
+func (m *Machine) removeSubscription(s *session, filter string) {
+	m.counts.Subscriptions--
+	m.chargeSubscription(s, -SubscriptionCost(filter))
+	h := s.subscriptions[filter]
+	m.dropCursor(h)
+	m.stopReading(h)
+	m.changes.drop(h)
+	delete(s.subscriptions, filter)
+	if h.joined > 0 {
+		m.groups.leave(h)
+	} else {
+		m.sessions.filters.Unsubscribe(filter, s)
+	}
+}
+
+func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
+	codes := make([]mqtt.ReasonCode, len(c.Filters))
+	for i, filter := range c.Filters {
+		if w := m.workerOf(s, filter); w != nil {
+			m.removeWorker(w)
+		} else if _, known := s.subscriptions[filter]; known {
+			m.removeSubscription(s, filter)
+		} else {
+			codes[i] = mqtt.NoSubscriptionExisted
+		}
+	}
+	res.effect(Unsubscribed, s)
+	res.Effects[len(res.Effects)-1].Codes = codes
+	return Applied
+}
+
+// Subscribed reports whether the client's lasting session is subscribed to the filter.
+func (m *Machine) Subscribed(client, filter string) bool {
+	s := m.sessions.byClient[client]
+	return s != nil && s.subscriptions[filter] != nil
+}
+
+// Shares returns the filters of the client's shared subscriptions and work queues, sorted.
+func (m *Machine) Shares(client string) (filters []string) {
+	s := m.sessions.byClient[client]
+	if s == nil {
+		return nil
+	}
+	for filter, h := range s.subscriptions {
+		if h.joined > 0 {
+			filters = append(filters, filter)
+		}
+	}
+	for _, w := range s.workers() {
+		filters = append(filters, w.view().Filter)
+	}
+	slices.Sort(filters)
+	return filters
+}
+
+// Matching calls f for each subscription of a lasting session that matches the topic, except shared ones. Id is the
+// subscription identifier. The Filter field is not set.
+func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
+	m.sessions.filters.Match(topic, func(s *session, sub subscriptionOptions) {
+		f(s.client, sub.id, Subscription{QoS: sub.qos, NoLocal: sub.noLocal, RetainAsPublished: sub.retainAsPublished, Order: sub.order})
+	})
+}

@@ -1,0 +1,110 @@
+package replica
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+)
+
+// page is a set of packet identifiers of a session that wait for PUBREL, out of a range of 256.
+type page struct {
+	recordState
+	session *session
+	number  byte      // the range starts at 256 × number
+	ids     [4]uint64 // a bit each
+}
+
+// A session's pages count towards PoolWillBytes, except for the first freePages, which hold 1,024 consecutive identifiers. They do not
+// count towards Limits.SessionBytes, because a state from below level.Shares may have reached that limit without them.
+const (
+	freePages    = 5
+	pageOverhead = 192
+)
+
+func (s *session) pageCost() int { return max(0, s.pages-freePages) * pageOverhead }
+
+// chargePage counts a page that gets its first identifier (sign 1) or loses its last (sign -1).
+func (m *Machine) chargePage(s *session, sign int) {
+	had := s.pageCost()
+	s.pages += sign
+	m.chargePages(s, s.pageCost()-had)
+}
+
+func (m *Machine) chargePages(s *session, bytes int) {
+	m.sessions.pageBytes += bytes
+	s.account.add(PoolWillBytes, bytes)
+}
+
+// mayAddUnreleased checks the user's share for one more packet identifier.
+func (m *Machine) mayAddUnreleased(s *session, id uint16) bool {
+	return s.pages < freePages || !s.unreleased[byte(id>>8)].empty() ||
+		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))
+}
+
+func (p *page) empty() bool { return p == nil || p.ids == [4]uint64{} }
+
+// bit returns where the packet identifier's bit is in its page.
+func (p *page) bit(id uint16) (word *uint64, mask uint64) {
+	return &p.ids[id>>6&3], 1 << (id & 63)
+}
+
+func (s *session) isUnreleased(id uint16) bool {
+	p := s.unreleased[byte(id>>8)]
+	if p == nil {
+		return false
+	}
+	word, mask := p.bit(id)
+	return *word&mask != 0
+}
+
+// addUnreleased adds a packet identifier, which waits for PUBREL from now on.
+func (m *Machine) addUnreleased(s *session, id uint16) {
+	number := byte(id >> 8)
+	p := s.unreleased[number]
+	if p.empty() {
+		m.chargePage(s, 1)
+	}
+	if p == nil {
+		if s.unreleased == nil {
+			s.unreleased = map[byte]*page{}
+		}
+		p = &page{session: s, number: number}
+		s.unreleased[number] = p
+	}
+	word, mask := p.bit(id)
+	*word |= mask
+	m.changes.revive(p)
+}
+
+func (m *Machine) release(s *session, id uint16) Outcome {
+	if !s.isUnreleased(id) {
+		return Unknown
+	}
+	p := s.unreleased[byte(id>>8)]
+	word, mask := p.bit(id)
+	*word &^= mask
+	m.changes.touch(p)
+	if p.deleted = p.empty(); p.deleted { // an empty page is kept for reuse until the next Flush
+		m.chargePage(s, -1)
+	}
+	return Applied
+}
+
+// forgetPage removes an empty page. A map never shrinks, so it is copied when few pages are left.
+func (s *session) forgetPage(p *page) {
+	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
+		s.unreleased = maps.Collect(maps.All(s.unreleased))
+	}
+}
+
+// unreleasedIDs lists the packet identifiers that wait for PUBREL, ascending.
+func (s *session) unreleasedIDs() (ids []uint16) {
+	for _, number := range slices.Sorted(maps.Keys(s.unreleased)) {
+		for i, word := range s.unreleased[number].ids {
+			for ; word != 0; word &= word - 1 {
+				ids = append(ids, uint16(number)<<8|uint16(i)<<6|uint16(bits.TrailingZeros64(word)))
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,222 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// groups holds the shared subscriptions.
+type groups struct {
+	changes *changes
+	byName  map[string]*group // by $share/group/filter
+	filters topic.Trie[*group, struct{}]
+
+	// During reassignShared, the account that gives deliveries away. Moving them to its other sessions needs no more of its share.
+	reassigning *account
+}
+
+// group is a shared subscription. Each message is sent to one of its members, which may be connected to any node. A
+// group always has at least one member.
+type group struct {
+	recordState
+	name    string                // $share/group/filter
+	members []*storedSubscription // in the order in which they joined
+	online  []*storedSubscription // the connected members, in the same order
+	next    int                   // index of the member that is tried first for the next message
+}
+
+// join adds a subscription to its group, and creates the group if necessary.
+func (all *groups) join(h *storedSubscription) {
+	g := all.byName[h.filter]
+	if g == nil {
+		g = &group{name: h.filter}
+		all.byName[g.name] = g
+		all.changes.touch(g)
+		_, filter, _ := topic.Parse(g.name)
+		all.filters.Subscribe(filter, g, struct{}{})
+	}
+	g.members = append(g.members, h)
+	if h.session.connected {
+		g.markOnline(h)
+	}
+}
+
+// searchJoined returns the index of the first member in the list that joined at the given stream index or later.
+func searchJoined(list []*storedSubscription, joined uint64) (index int, found bool) {
+	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int { return cmp.Compare(h.joined, joined) })
+}
+
+// markOnline records that a member has connected.
+func (g *group) markOnline(h *storedSubscription) {
+	if index, found := searchJoined(g.online, h.joined); !found {
+		g.online = slices.Insert(g.online, index, h)
+	}
+}
+
+// markOffline records that a member has disconnected.
+func (g *group) markOffline(h *storedSubscription) {
+	if index, found := searchJoined(g.online, h.joined); found {
+		g.online = slices.Delete(g.online, index, index+1)
+	}
+}
+
+// eachMembership calls f for each shared subscription of a session.
+func (all *groups) eachMembership(s *session, f func(*group, *storedSubscription)) {
+	for _, h := range s.subscriptions {
+		if h.joined > 0 {
+			f(all.byName[h.filter], h)
+		}
+	}
+}
+
+// leave ends a membership.
+func (all *groups) leave(h *storedSubscription) {
+	g := all.byName[h.filter]
+	index, _ := searchJoined(g.members, h.joined)
+	g.markOffline(h)
+	g.members = slices.Delete(g.members, index, index+1)
+	if index < g.next {
+		g.next--
+	}
+	if len(g.members) > 0 {
+		all.setNext(g, g.next)
+		return
+	}
+	delete(all.byName, g.name)
+	all.changes.drop(g)
+	_, filter, _ := topic.Parse(g.name)
+	all.filters.Unsubscribe(filter, g)
+}
+
+// setNext sets the member that is tried first for the next message. An index past the end wraps around.
+func (all *groups) setNext(g *group, index int) {
+	g.next = index % len(g.members)
+	all.changes.touch(g)
+}
+
+// How well a member can take a message. The member with the highest ability gets it; among equals, the next one in round-robin order.
+const (
+	unable  = iota
+	waiting // not connected, but with a lasting session
+	able    // connected
+)
+
+// choose returns the member that gets a message, or nil if none can take it, and advances the round robin. It ignores members whose ability
+// is below least.
+func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
+	to := m.firstAble(g, g.online, able, b)
+	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
+		to = m.firstAble(g, g.members, waiting, b)
+	}
+	if to != nil {
+		index, _ := searchJoined(g.members, to.joined)
+		m.groups.setNext(g, index+1)
+	}
+	return to
+}
+
+// firstAble returns the next member of the list in round-robin order that has the given ability, or nil. Connected members have a list of
+// their own, so that they are found quickly even if most members are not connected.
+func (m *Machine) firstAble(g *group, list []*storedSubscription, ability int, b *body) *storedSubscription {
+	start, _ := searchJoined(list, g.members[g.next].joined)
+	for i := range list {
+		if h := list[(start+i)%len(list)]; m.ability(h, b) == ability {
+			return h
+		}
+	}
+	return nil
+}
+
+func (m *Machine) ability(to *storedSubscription, b *body) int {
+	kept := min(to.qos, b.message.QoS) > 0
+	switch {
+	case kept && !m.fits(to.session, b, ownBytes(to.filter, oneIf(to.id != 0))):
+		return unable
+	case to.session.connected:
+		return able
+	case kept && to.session.expiry > 0: // otherwise the session is about to end
+		return waiting
+	default:
+		return unable
+	}
+}
+
+// sendToGroup sends a message to one member. If all queues are full, the next connected member gets an Overflow.
+func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
+	if to := m.choose(g, b, waiting); to != nil {
+		m.sendToMember(g, to, b, res)
+		return
+	}
+	m.counts.SharedLost++
+	m.loseShared(g, b)
+	if len(g.online) > 0 {
+		start, _ := searchJoined(g.online, g.members[g.next].joined)
+		next := g.online[start%len(g.online)]
+		at, _ := searchJoined(g.members, next.joined)
+		m.groups.setNext(g, at+1)
+		m.overflow(next.session, res)
+	}
+}
+
+func (m *Machine) sendToMember(g *group, to *storedSubscription, b *body, res *Result) {
+	m.send(to.session, pending{
+		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain, order: to.order,
+	}, res)
+}
+
+// shares reports whether the session has a shared subscription, or unfinished deliveries from one.
+func (s *session) shares() bool {
+	for filter := range s.subscriptions {
+		if shared(filter) {
+			return true
+		}
+	}
+	return len(s.queue.fromGroups()) > 0
+}
+
+// reassignShared moves the QoS 1 deliveries from shared subscriptions of a disconnected session to other members: to connected
+// ones or, if the session ends, to any. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when
+// it ends [MQTT-4.8.2-5].
+func (m *Machine) reassignShared(s *session, res *Result) {
+	m.expireQueue(s)
+	least, ends := able, s.expiry == 0
+	if ends {
+		least = waiting
+	}
+	m.groups.reassigning = s.account
+	defer func() { m.groups.reassigning = nil }()
+	q := &s.queue
+	refused := map[string]int{} // by group: size of the smallest message that no member could take
+	for _, p := range q.fromGroups() {
+		size := p.body.message.size()
+		smallest, known := refused[p.group()]
+		hopeless := p.qos != 1 || known && size >= smallest
+		switch {
+		case !hopeless && m.reassignToGroup(m.groups.byName[p.group()], p.body, least, res):
+			m.complete(q, p.number)
+			continue
+		case !hopeless:
+			refused[p.group()] = size
+		}
+		if ends {
+			m.counts.SharedLost++
+		}
+	}
+	q.compact()
+}
+
+// reassignToGroup sends a message to another member of the group and reports whether one can take it. The group is nil if it no
+// longer exists.
+func (m *Machine) reassignToGroup(g *group, b *body, least int, res *Result) bool {
+	if g == nil {
+		return false
+	}
+	to := m.choose(g, b, least)
+	if to == nil {
+		return false
+	}
+	m.sendToMember(g, to, b, res)
+	return true
+}

@@ -1,0 +1,152 @@
+package replica
+
+import (
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// worker is the membership of a session in a lane.
+type worker struct {
+	recordState
+	heapIndex // in lane.ready
+	subscriptionOptions
+	lane     *lane
+	session  *session
+	window   uint16 // see QueueTerms
+	servedAt uint64 // the queue's serial when it joined or last got a job
+}
+
+// workerCost is what a worker counts towards Limits.SubscriptionBytes.
+const workerCost = 4 * levelOverhead
+
+// Before implements queues.Item.
+func (w *worker) Before(other *worker) bool { return w.servedAt < other.servedAt }
+
+func (w *worker) view() Subscription {
+	filter := topic.QueuePrefix + w.lane.name + "/" + w.lane.queue.filter
+	return Subscription{Filter: filter, QoS: w.qos, RetainAsPublished: w.retainAsPublished, Order: w.order}
+}
+
+// sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its jobs after an UNSUBSCRIBE, but not after
+// its connection ends.
+type sessionWork struct {
+	workers map[*lane]*worker
+	jobs    map[uint64]*job // by delivery number
+	load    map[*lane]int   // how many of them each lane has
+}
+
+// ensureWork returns the session's sessionWork, and creates it if necessary.
+func (s *session) ensureWork() *sessionWork {
+	if s.work == nil {
+		s.work = &sessionWork{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}}
+	}
+	return s.work
+}
+
+func (s *session) workers() map[*lane]*worker {
+	if s.work == nil {
+		return nil
+	}
+	return s.work.workers
+}
+
+// joins reports whether one of the command's filters names a work queue.
+func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
+
+// joinQueue makes a session a member of a queue, which it creates if necessary. The subscription must have the queue's filter,
+// since that is what its node has checked the permissions for. It grants QoS 1 at most: a job may be sent more than once.
+func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
+	name, filter, ok := topic.ParseQueue(want.Filter)
+	l := m.work.lane(name)
+	w := s.workers()[l]
+	switch {
+	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
+		return mqtt.TopicFilterInvalid
+	case l == nil && !m.roomForQueue(filter), w == nil && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
+		l == nil && !m.mayCreateQueue(s.account, filter), w == nil && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
+		m.counts.SubscriptionsRefused++
+		return mqtt.QuotaExceeded
+	case l == nil:
+		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
+	}
+	if s.subscriptions[want.Filter] != nil { // it replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3]
+		m.removeSubscription(s, want.Filter)
+	}
+	if w == nil {
+		w = &worker{lane: l, session: s}
+		m.addWorker(w)
+	}
+	w.subscriptionOptions = subscriptionOptions{id: c.ID, qos: min(want.QoS, 1), retainAsPublished: want.RetainAsPublished, order: want.Order}
+	w.window = c.Queues.Window
+	m.moveToBack(w)
+	m.updateReady(w)
+	return mqtt.ReasonCode(w.qos)
+}
+
+// workerOf returns the membership that $queue/name or $queue/name/filter names, or nil.
+func (m *Machine) workerOf(s *session, subscribed string) *worker {
+	if s == nil || s.work == nil {
+		return nil
+	}
+	name, filter, ok := topic.ParseQueue(subscribed)
+	if w := s.work.workers[m.work.lane(name)]; ok && w != nil && (filter == "" || filter == w.lane.queue.filter) {
+		return w
+	}
+	return nil
+}
+
+func (m *Machine) addWorker(w *worker) {
+	w.lane.workers[w.session], w.session.ensureWork().workers[w.lane] = w, w
+	m.counts.Subscriptions++
+	m.chargeSubscription(w.session, workerCost)
+	m.watchIdle(w.lane.queue, m.time)
+}
+
+func (m *Machine) removeWorker(w *worker) {
+	removeFromHeap(&w.lane.ready, w.heapIndex)
+	delete(w.lane.workers, w.session)
+	delete(w.session.work.workers, w.lane)
+	m.counts.Subscriptions--
+	m.chargeSubscription(w.session, -workerCost)
+	m.watchIdle(w.lane.queue, m.time)
+	m.changes.drop(w)
+}
+
+// moveToBack puts a worker last in the round robin. The caller must then call updateReady.
+func (m *Machine) moveToBack(w *worker) {
+	q := w.lane.queue
+	removeFromHeap(&w.lane.ready, w.heapIndex)
+	q.serial++
+	w.servedAt = q.serial
+	m.changes.touch(q)
+	m.changes.touch(w)
+}
+
+// updateReady adds a worker to its lane's ready workers or removes it, depending on whether it can take a job. The worker may be nil.
+func (m *Machine) updateReady(w *worker) {
+	if w == nil {
+		return
+	}
+	s, l := w.session, w.lane
+	switch {
+	case !s.connected || s.work.load[l] >= min(int(w.window), int(l.queue.Prefetch)):
+		removeFromHeap(&l.ready, w.heapIndex)
+	case w.heapIndex == 0:
+		l.ready.Push(w)
+		m.work.wake(l)
+	}
+}
+
+// updateWorkers requeues a session's jobs and updates its workers after its connection has begun or ended. The result does not depend on
+// the order of the maps.
+func (m *Machine) updateWorkers(s *session) {
+	if s.work == nil {
+		return
+	}
+	for _, j := range s.work.jobs {
+		m.requeue(j, false)
+	}
+	for _, w := range s.work.workers {
+		m.updateReady(w)
+	}
+}
