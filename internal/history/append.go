@@ -64,7 +64,7 @@ func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	}
 }
 
-// Append records the transaction that the machine has just applied.
+// Append records the transaction that the state machine has just applied.
 func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	for i := range r.Effects {
 		if e := &r.Effects[i]; e.Kind == replica.Changed {
@@ -94,7 +94,7 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	s.advance(m, held)
 }
 
-// advance prepares for the index after the machine's. The caller holds mu.
+// advance prepares for the index after the state machine's. The caller holds mu.
 func (s *Store) advance(m *replica.Machine, held uint64) {
 	s.last.Store(m.Index())
 	s.held.Store(held)

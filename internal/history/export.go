@@ -39,7 +39,7 @@ func (x *Export) Empty() bool {
 // Holds reports whether the store keeps a backlog for bridges.
 func (s *Store) Holds() bool { return s.held.Load() > 0 }
 
-// Write writes the settings, and then the segments up to the machine's index from the newest to the oldest. It leaves out what
+// Write writes the settings, and then the segments up to the state machine's index from the newest to the oldest. It leaves out what
 // this node lacks or cannot prove.
 func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine) error {
 	from := m.Bridges().Held
@@ -74,7 +74,7 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 	return w.End()
 }
 
-// serves reports whether subscribers or the machine's bridges can still get a message.
+// serves reports whether subscribers or the state machine's bridges can still get a message.
 func (s *Store) serves(m *replica.Machine, p Place, name string) bool {
 	return !s.LeavesOut(name) || p.Index >= m.Bridges().Held && m.Bridged(name)
 }
@@ -99,7 +99,7 @@ func (o *Outline) Add(key, value []byte) {
 	}
 }
 
-// Machine returns the machine for Export.Write and NewRestore, given the number of the cluster's founders.
+// Machine returns the state machine for Export.Write and NewRestore, given the number of the cluster's founders.
 func (o *Outline) Machine(members int) (*replica.Machine, error) {
 	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
 		for _, r := range o.records {

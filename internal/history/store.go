@@ -1,5 +1,5 @@
 // Package history keeps the ordered stream on a node's disk, for bridges, receipts and subscribers that read it back
-// (docs/history.md). It has one ledger.Entry for each index, in segments of consecutive indexes.
+// (docs/history.md). It has one leaf.Entry for each index, in segments of consecutive indexes.
 //
 // The history is derived from the log. It is synced before each checkpoint. A start cuts it back to the checkpoint, and the replay of
 // the log appends the rest again, so it never holds an index that the state does not. What is missing is fetched from other members.

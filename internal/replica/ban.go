@@ -107,7 +107,7 @@ type BanEntry struct {
 	Index  uint64 // of the transaction
 }
 
-// bans holds the active bans. The brokers enforce them, because the machine knows neither users nor addresses.
+// bans holds the active bans. The brokers enforce them, because the state machine knows neither users nor addresses.
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban
@@ -123,7 +123,7 @@ type ban struct {
 
 func (b *ban) ends() bool { return b.Until != math.MaxInt64 }
 
-// Before implements queues.Item.
+// Before implements container.Item.
 func (b *ban) Before(other *ban) bool {
 	if b.Until != other.Until {
 		return b.Until < other.Until
@@ -131,7 +131,7 @@ func (b *ban) Before(other *ban) bool {
 	return b.Index < other.Index
 }
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (b *ban) Moved(index int) { b.heapIndex = index }
 
 // put adds a ban, replacing an older one of the same target, and returns it.
@@ -195,7 +195,7 @@ func (m *Machine) liftBan(b *ban, res *Result) {
 	res.Effects = append(res.Effects, Effect{Kind: Unbanned, Ban: b.BanEntry})
 }
 
-// expireBans lifts the bans that have expired by the machine's time, in the order of expiry.
+// expireBans lifts the bans that have expired by the state machine's time, in the order of expiry.
 func (m *Machine) expireBans(res *Result) {
 	for b := m.bans.first(); b != nil && b.Until <= m.time; b = m.bans.first() {
 		m.liftBan(b, res)

@@ -28,7 +28,7 @@ func (b *bencher) do(cmd replica.Command) {
 	b.header.Number++
 }
 
-// BenchmarkApplyPublishToTen measures a PUBLISH at QoS 1 to ten connected lasting sessions, and their acknowledgements.
+// BenchmarkApplyPublishToTen measures a PUBLISH at QoS 1 to ten connected persistent sessions, and their acknowledgements.
 func BenchmarkApplyPublishToTen(b *testing.B) {
 	m := newBencher()
 	subscription := []replica.Subscription{{Filter: "some/#", QoS: 1}}
@@ -48,7 +48,7 @@ func BenchmarkApplyPublishToTen(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyPublishOnce measures a PUBLISH at QoS 2 of a lasting session to nobody, and its PUBREL.
+// BenchmarkApplyPublishOnce measures a PUBLISH at QoS 2 of a persistent session to nobody, and its PUBREL.
 func BenchmarkApplyPublishOnce(b *testing.B) {
 	m := newBencher()
 	m.do(&replica.Connect{Connection: 1, ClientID: "client", Expiry: 10})

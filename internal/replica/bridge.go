@@ -26,8 +26,8 @@ const (
 // BridgeSpec is the configuration of a bridge.
 type BridgeSpec struct {
 	Name    string
-	Config  string   // the machine does not interpret it
-	Sends   bool     // the bridge has a place in the stream
+	Config  string   // the state machine does not interpret it
+	Sends   bool     // the bridge has a position in the stream
 	Filters []string // match the messages that it sends
 }
 
@@ -66,7 +66,7 @@ const (
 // Bridges is an immutable view of all bridges.
 type Bridges struct {
 	All  []Bridge // by name
-	Held uint64   // the lowest place; 0 if there is none
+	Held uint64   // the lowest position; 0 if there is none
 }
 
 // Offset is a position in a source of the remote system, such as a Kafka partition. Offsets are compared element by element.
@@ -143,7 +143,7 @@ func (m *Machine) Serves(member int) bool {
 	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }
 
-// KeepsBridges reports whether the machine's level supports bridges.
+// KeepsBridges reports whether the state machine's level supports bridges.
 func (m *Machine) KeepsBridges() bool { return m.level >= level.Queues }
 
 // Bridges returns the bridges. It returns the same pointer until one of them changes.

@@ -13,7 +13,7 @@ type bridgeCommand interface {
 	apply(m *Machine, res *Result) Outcome
 }
 
-// SetBridges replaces all bridges. It is an operator's command. A bridge whose name stays keeps its owner, place and offsets.
+// SetBridges replaces all bridges. It is an operator's command. A bridge whose name stays keeps its owner, position and offsets.
 // A new one begins at the next index.
 type SetBridges struct {
 	Specs []BridgeSpec // by name
@@ -27,11 +27,11 @@ const (
 	// Claim makes the submitter the owner, if the bridge has none. Index is the first index that the submitter's history has; it must not be
 	// above the bridge's position.
 	Claim BridgeAction = iota
-	// Advance moves the place forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
+	// Advance moves the position forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
 	Advance
 	// Yield is an Advance after which nobody owns the bridge.
 	Yield
-	// Skip moves the place to Index and records the loss, if that is forward.
+	// Skip moves the position to Index and records the loss, if that is forward.
 	Skip
 	// Pause makes the owner stop sending and receiving.
 	Pause
@@ -151,7 +151,7 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 	return m.changedBridge(b)
 }
 
-// skip moves the place forward. A loss that continues the last one for the same cause extends it.
+// skip moves the position forward. A loss that continues the last one for the same cause extends it.
 func (b *Bridge) skip(to uint64, cause LossCause) {
 	loss, kept := Loss{b.Place, to - 1, cause}, b.Losses
 	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {

@@ -53,7 +53,7 @@ func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 	}
 }
 
-// rememberRemote records a message as the other side's value.
+// rememberRemote records a message as the remote system's value.
 func (m *Machine) rememberRemote(b *bridge, theirs *Message, index uint64) {
 	b.replaced[shortHash([]byte(theirs.Topic))] = replaced{shortHash(theirs.Payload), index}
 	if len(b.replaced) > MaxBridgeReplaced {

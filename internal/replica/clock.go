@@ -8,7 +8,7 @@ import (
 )
 
 // Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected.
-// Sessions and bans should not expire because of that. So from level.Queues on, the machine measures durations by a time of
+// Sessions and bans should not expire because of that. So from level.Queues on, the state machine measures durations by a time of
 // its own, which is consensus time without such gaps. Periods in which the cluster was merely idle do count: while any
 // timer is set, members submit transactions often enough (see Deadline).
 const (
@@ -16,7 +16,7 @@ const (
 	tickEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
 )
 
-// advance sets the machine's time to that of a transaction.
+// advance sets the state machine's time to that of a transaction.
 func (m *Machine) advance(now int64) {
 	if passed := now - m.Time(); passed > shortestGap && m.level >= level.Queues {
 		m.gaps += passed
@@ -61,7 +61,7 @@ func (t *timer) Before(other *timer) bool {
 	}
 }
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (t *timer) Moved(index int) { t.heapIndex = index }
 
 // schedule has timers, the earliest first.
@@ -106,7 +106,7 @@ func (all *sessions) startTimer(t *timer) {
 	}
 }
 
-// runTimers runs the timers that have expired by the machine's time, in order.
+// runTimers runs the timers that have expired by the state machine's time, in order.
 func (m *Machine) runTimers(res *Result) {
 	for len(m.sessions.urgentTimers)+len(m.sessions.otherTimers) > 0 {
 		next := due(m.sessions.urgentTimers, m.time)

@@ -32,7 +32,7 @@ const Never = 1<<32 - 1
 
 // Connect is an accepted CONNECT. It supersedes a connection with the same client ID on any node [MQTT-3.1.4-3].
 //
-// The session is lasting if Expiry is above 0, or if Clean is false and the state has a session of that client ID whose
+// The session is persistent if Expiry is above 0, or if Clean is false and the state has a session of that client ID whose
 // expiry is above 0. Any other session is local. For MQTT 3, a clean session has Clean set and Expiry 0, and any other
 // session has the longest expiry that the broker grants.
 //
@@ -59,23 +59,23 @@ type End struct {
 	PublishWill bool   // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
 	HasExpiry   bool   // DISCONNECT had a new session expiry interval
 	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
-	HasUnsent   bool   // Unsent is valid; only for a lasting session, or with Failed
+	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
 	Unsent      uint64 // the connection has sent no delivery with this or a higher number
-	Failed      bool   // the client caused the end, which counts against its jobs below Unsent (see blame)
+	Failed      bool   // the client caused the end, which counts against its jobs below Unsent (see failOldestJobs)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
 // payload is empty [MQTT-3.3.1-5] [MQTT-3.3.1-6].
 type Publish struct {
 	Connection uint64
-	// PacketID is the packet identifier of a PUBLISH at QoS 2 in a lasting session, otherwise 0. If it is used
+	// PacketID is the packet identifier of a PUBLISH at QoS 2 in a persistent session, otherwise 0. If it is used
 	// again before its Release, the Publish is Repeated: it is acknowledged like the first, but has no effect. For
 	// local sessions, the node detects duplicates itself.
 	PacketID uint16
 	Message  Message
 }
 
-// Release is a PUBREL in a lasting session. The packet identifier may then be used for another message. The outcome is
+// Release is a PUBREL in a persistent session. The packet identifier may then be used for another message. The outcome is
 // Unknown if no Publish had used it. PUBCOMP is sent in either case.
 type Release struct {
 	Connection uint64
@@ -99,7 +99,7 @@ type Subscription struct {
 	QoS               byte // maximum QoS
 	NoLocal           bool // never with a shared one [MQTT-3.8.3-4]
 	RetainAsPublished bool
-	Order             bool // send each message with its Place; only from level.Queues on
+	Order             bool // send each message with its Position; only from level.Queues on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 
@@ -109,7 +109,7 @@ type Unsubscribe struct {
 	Filters    []string // at least one
 }
 
-// Ack reports the progress of numbered Deliveries, which are those of lasting sessions and of shared subscriptions.
+// Ack reports the progress of numbered Deliveries, which are those of persistent sessions and of shared subscriptions.
 // The lists are in ascending order. Numbers that are not in flight are ignored.
 type Ack struct {
 	Connection uint64
@@ -151,7 +151,7 @@ type Suspect struct {
 	Withdraw    bool
 }
 
-// Tick has no effect of its own, but advances the consensus time. A node submits it when a timer of the machine is due
+// Tick has no effect of its own, but advances the consensus time. A node submits it when a timer of the state machine is due
 // and no other transaction advances the time; see Machine.Deadline.
 type Tick struct{}
 
@@ -168,7 +168,7 @@ func (*Suspect) connection() uint64       { return 0 }
 func (*Tick) connection() uint64          { return 0 }
 
 // Header precedes every command in the stream. Its numbers ensure that a transaction takes effect only once, and that a
-// node's transactions take effect in the order of submission: the machine accepts a node's transaction only if it is
+// node's transactions take effect in the order of submission: the state machine accepts a node's transaction only if it is
 // the next one of the node's latest incarnation (docs/semantics.md, "The stream").
 type Header struct {
 	Incarnation uint64 // identifies a run of the submitting node; increases with every restart, from 1

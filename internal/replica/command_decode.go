@@ -30,7 +30,7 @@ func DecodeCommand(b []byte) (Command, error) {
 // decoder adds the fields of commands and records to a codec.Decoder.
 type decoder struct {
 	codec.Decoder
-	level  uint64    // of the machine
+	level  uint64    // of the state machine
 	topics *interner // nil: topics are not interned
 	owned  bool      // a message may refer into the input
 }

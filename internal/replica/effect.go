@@ -15,7 +15,7 @@ const (
 	// the effects.
 	Deliver Kind = iota + 1
 	// Connected: Conn is now the connection of ClientID, and its CONNACK may be sent. Session is the state of a
-	// lasting session, or nil for a local one.
+	// persistent session, or nil for a local one.
 	Connected
 	// Superseded: a newer connection has taken over Conn's client ID. Conn's node closes it with 0x8E
 	// [MQTT-3.1.4-3]. Its later transactions have no effect.
@@ -23,7 +23,7 @@ const (
 	// Ended: Conn has ended, and its later transactions have no effect. If its node still has the connection, it
 	// closes it.
 	Ended
-	// Send: send Delivery on Conn, in the order of the effects. The client has a lasting session, or was chosen
+	// Send: send Delivery on Conn, in the order of the effects. The client has a persistent session, or was chosen
 	// from a shared subscription.
 	Send
 	// Overflow: a message at QoS 1 or 2 was refused because too many messages wait to be sent on Conn. Conn's node
@@ -78,19 +78,19 @@ type Effect struct {
 // Delivery is a message to be sent to one client. It is immutable.
 type Delivery struct {
 	Message *Message
-	// Number counts the deliveries at QoS 1 and 2 of a session, from 0. In a lasting session the packet identifier is
+	// Number counts the deliveries at QoS 1 and 2 of a session, from 0. In a persistent session the packet identifier is
 	// 1 + Number mod 65,535, so that it does not depend on which node sends the message. At QoS 0 it is meaningless.
 	Number uint64
 	Time   int64    // start of the message's expiry interval, on the clock of Result.Time
 	IDs    []uint32 // subscription identifiers, ascending
 	QoS    byte     // QoS to send it with
 	Retain bool     // RETAIN flag to send it with
-	Order  bool     // the client asked for the place
+	Order  bool     // the client asked for the position
 	Queue  string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
 	Place  Place
 }
 
-// Session is the state of a lasting session when its client connects. It is immutable.
+// Session is the state of a persistent session when its client connects. It is immutable.
 type Session struct {
 	Epoch   uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present bool   // session present flag: the session existed before
@@ -161,7 +161,7 @@ type Result struct {
 	Effects []Effect
 	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	// Own means that this node submitted the transaction since its start, with Token. Own results arrive once each,
-	// in the order of submission, and never with the outcome Ignored. The machine leaves both fields zero; the node
+	// in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; the node
 	// package sets them.
 	Own   bool
 	Token Token

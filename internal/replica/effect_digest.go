@@ -73,7 +73,7 @@ func (d *digest) delivery(v *Delivery, received bool) {
 	}
 }
 
-// session adds the state of a lasting session, which may be nil.
+// session adds the state of a persistent session, which may be nil.
 func (d *digest) session(s *Session) {
 	d.buffer = append(d.buffer, bit(s != nil, 1))
 	if s == nil {

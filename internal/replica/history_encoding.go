@@ -57,7 +57,7 @@ func appendPast(dst []byte, messages []Past) []byte {
 	return dst
 }
 
-// past reads the rest of the input as messages in ascending order before a place.
+// past reads the rest of the input as messages in ascending order before a position.
 func (d *decoder) past(end Start, most int) (messages []Past) {
 	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
 		p := Past{Place: Place{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}

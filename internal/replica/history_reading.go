@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// MaxBehind is how many subscriptions of a session may read the history at a time. In a lasting session, those that have caught up
+// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, those that have caught up
 // count too.
 const MaxBehind = 64
 

@@ -31,14 +31,14 @@ const (
 type Recall struct {
 	Connection uint64
 	Version    uint64 // see Machine.Reading
-	To         Start  // Messages has all that the client gets before this place
+	To         Start  // Messages has all that the client gets before this position
 	Near       bool   // the end of the stream is near
 	Messages   []Past
 }
 
 func (r *Recall) connection() uint64 { return r.Connection }
 
-// bookmark is a lasting session's place in the history.
+// bookmark is a persistent session's position in the history.
 type bookmark struct {
 	recordState
 	session *session
@@ -58,10 +58,10 @@ type parking struct {
 
 func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
 
-// Recalls reports whether the machine's level lets lasting sessions read the history.
+// Recalls reports whether the state machine's level lets persistent sessions read the history.
 func (m *Machine) Recalls() bool { return m.level >= level.Queues }
 
-// Reading returns the subscriptions of a lasting session that read the history, and their version.
+// Reading returns the subscriptions of a persistent session that read the history, and their version.
 func (m *Machine) Reading(client string) (r Reading, version uint64) {
 	if s := m.sessions.byClient[client]; s != nil && s.bookmark != nil {
 		return s.bookmark.reading, s.bookmark.version

@@ -15,7 +15,7 @@ const (
 	MaxEntryValue = 64 << 10
 )
 
-// Entry is a value that operators keep in the replicated state, such as a user of the cluster. The machine does not
+// Entry is a value that operators keep in the replicated state, such as a user of the cluster. The state machine does not
 // interpret it. An Entry is immutable.
 type Entry struct {
 	Key   string // a name space, a slash and a name, such as user/alice
@@ -138,7 +138,7 @@ func (m *Machine) put(c *Put, res *Result) Outcome {
 	return Applied
 }
 
-// KeepsEntries reports whether the machine's level supports Put.
+// KeepsEntries reports whether the state machine's level supports Put.
 func (m *Machine) KeepsEntries() bool { return m.level >= level.Queues }
 
 // Entries calls f for each entry, in no particular order.

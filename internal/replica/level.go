@@ -41,7 +41,7 @@ func (d *decoder) rise() *Rise {
 // Trust sets the function that verifies the signature of a level promise. Without it, the level never rises.
 func (m *Machine) Trust(signed func(*event.Word) bool) { m.members.signed = signed }
 
-// Level returns the machine's level. If it is above level.Highest, this program does not support it and must not apply
+// Level returns the state machine's level. If it is above level.Highest, this program does not support it and must not apply
 // further transactions.
 func (m *Machine) Level() uint64 { return m.level }
 

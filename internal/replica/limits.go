@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Limits bounds the machine's state. All nodes must have the same limits, or their states would differ, so limits are
+// Limits bounds the state machine's state. All nodes must have the same limits, or their states would differ, so limits are
 // not a node's setting. A command that would exceed a limit is refused with Full, with reason code 0x97 for a
 // subscription, or with Overflow.
 type Limits struct {
@@ -14,7 +14,7 @@ type Limits struct {
 	Retained      int // number of retained messages
 	RetainedBytes int // total size of retained messages, including the publisher's client ID and messageOverhead
 
-	Sessions             int // number of lasting sessions
+	Sessions             int // number of persistent sessions
 	SessionBytes         int // total size of all sessions and connections, see session.cost
 	SessionSubscriptions int // subscriptions of one session
 	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
@@ -92,9 +92,9 @@ type Counts struct {
 	Connections   int `json:"connections"`
 	Retained      int `json:"retained"`
 	RetainedBytes int `json:"retained_bytes"`
-	Sessions      int `json:"sessions"`      // lasting ones
+	Sessions      int `json:"sessions"`      // persistent ones
 	SessionBytes  int `json:"session_bytes"` // of wills, and of long client ids
-	Subscriptions int `json:"subscriptions"` // of lasting sessions, and shared ones
+	Subscriptions int `json:"subscriptions"` // of persistent sessions, and shared ones
 	Groups        int `json:"groups"`        // shared subscriptions, each counting once
 	Queued        int `json:"queued"`        // unfinished deliveries at QoS 1 and 2
 	QueuedBytes   int `json:"queued_bytes"`  // of their messages
@@ -148,7 +148,7 @@ func (m *Machine) count(o Outcome) {
 // Connections returns the number of the member's live connections.
 func (m *Machine) Connections(member int) int { return len(m.members.get(member).connections) }
 
-// Counts returns the machine's current counts.
+// Counts returns the state machine's current counts.
 func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes

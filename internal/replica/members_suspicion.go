@@ -58,5 +58,5 @@ func (m *Machine) Incarnation(member int) uint64 { return m.members.get(member).
 // Suspected returns the members that consider the member down, in ascending order. The list is valid until the next Apply.
 func (m *Machine) Suspected(member int) []int { return m.members.get(member).suspectedBy }
 
-// Deaths returns how often the member was declared dead since this node created the machine.
+// Deaths returns how often the member was declared dead since this node created the state machine.
 func (m *Machine) Deaths(member int) uint64 { return m.members.get(member).deaths }

@@ -2,18 +2,18 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// Places reports whether subscriptions may request places.
+// Places reports whether subscriptions may request positions.
 func (m *Machine) Places() bool { return m.level >= level.Queues }
 
 // Place is the position in the stream at which a message was published. Index is 0 if it is unknown, because the
-// message was queued before the machine reached level.Queues.
+// message was queued before the state machine reached level.Queues.
 type Place struct {
 	Index  uint64
 	Gaps   int64  // Result.Gaps at that index
 	Number uint32 // among the messages of that index
 }
 
-// position returns the place of the next message of the transaction being applied.
+// position returns the position of the next message of the transaction being applied.
 func (m *Machine) position() Place {
 	if m.level < level.Queues {
 		return Place{}
@@ -21,7 +21,7 @@ func (m *Machine) position() Place {
 	return Place{m.index, m.gaps, m.messages}
 }
 
-// positionOf returns the place of a retained message.
+// positionOf returns the position of a retained message.
 func (m *Machine) positionOf(r *Retained) Place {
 	if m.level < level.Queues {
 		return Place{}
@@ -67,7 +67,7 @@ func (l *loader) number() uint32 {
 	return d.uint32()
 }
 
-// position reads the place that appendWithPosition may have written before the numbers.
+// position reads the position that appendWithPosition may have written before the numbers.
 func (l *loader) position() (p Place) {
 	number := l.number()
 	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {

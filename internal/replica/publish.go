@@ -81,7 +81,7 @@ type match struct {
 	serial uint64
 	qos    byte
 	retain bool // one of them has Retain As Published
-	order  bool // one of them requests the message's place
+	order  bool // one of them requests the message's position
 	ids    []uint32
 }
 
@@ -109,7 +109,7 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 }
 
 // deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
-// match their subscriptions, then with a Send each to the lasting sessions, oldest first, and to the groups.
+// match their subscriptions, then with a Send each to the persistent sessions, oldest first, and to the groups.
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
@@ -128,7 +128,7 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	m.messages++
 }
 
-// deliverToSessions sends the message to lasting sessions and groups. A session gets it once for all its matching
+// deliverToSessions sends the message to persistent sessions and groups. A session gets it once for all its matching
 // subscriptions, at their highest QoS and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. Its shared
 // subscriptions are independent of that.
 func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {

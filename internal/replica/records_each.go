@@ -3,7 +3,7 @@ package replica
 import "bytes"
 
 // EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly
-// after a Flush. F may keep key and value, which are not modified later. It must not call the machine.
+// after a Flush. F may keep key and value, which are not modified later. It must not call the state machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)

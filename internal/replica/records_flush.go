@@ -78,9 +78,9 @@ func (c *changes) reset() {
 }
 
 // Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash. The value of a
-// deleted record is nil. F may keep key and value, which are not modified later. It must not call the machine.
+// deleted record is nil. F may keep key and value, which are not modified later. It must not call the state machine.
 //
-// The machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
+// The state machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
 func (m *Machine) Flush(f func(key, value []byte)) {
 	m.addUntracked()
 	list := make([]change, 0, len(m.changes))

@@ -12,12 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// Load restores a machine from all records that Flush has produced for the state, sorted by key. The machine behaves
+// Load restores a machine from all records that Flush has produced for the state, sorted by key. The state machine behaves
 // like the original one and has the same Hash. It keeps no references to the records.
 //
 // Load returns ErrMalformed if the records are not in the form that Flush produces, are inconsistent, or exceed a
 // limit, so they may come from an untrusted source. Only Hash can tell whether they are complete and correct. If
-// reading the records fails, the caller must end the sequence and discard the machine.
+// reading the records fails, the caller must end the sequence and discard the state machine.
 func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	m := New(members, limits)
 	l := loader{machine: m, bodies: map[uint64]*body{}, sessions: map[uint64]*session{}}
@@ -45,7 +45,7 @@ type loader struct {
 	last          []byte  // the previous key
 	clients       interner
 	bodies        map[uint64]*body    // by id
-	sessions      map[uint64]*session // by epoch
+	sessions      map[uint64]*session // by createdAt
 	unused        int                 // bodies with a record that no queue has used so far
 	missingGroups int                 // groups that have members, but whose own record has not been read yet
 }

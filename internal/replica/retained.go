@@ -13,7 +13,7 @@ type Retained struct {
 	Index   uint64
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
 	Gaps    int64  // as Result.Gaps, from level.Queues on; 0 below
-	Number  uint32 // as Place.Number
+	Number  uint32 // as Position.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
 }
@@ -42,10 +42,10 @@ type retainedEntry struct {
 	body      *body // see bodyOf; nil unless it was sent to a new subscription below level.Queues
 }
 
-// Before implements queues.Item.
+// Before implements container.Item.
 func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() < other.deadline() }
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (e *retainedEntry) Moved(index int) { e.heapIndex = index }
 
 // growth returns how much the store grows if the message replaces old, which may be nil.

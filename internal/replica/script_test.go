@@ -368,7 +368,7 @@ func showDelivery(d *replica.Delivery) string {
 	return s
 }
 
-// showSession prints what a lasting session brings with it.
+// showSession prints what a persistent session brings with it.
 func showSession(s *replica.Session) string {
 	out := " new"
 	if s.Present {

@@ -18,7 +18,7 @@ type sessions struct {
 	unconverted       []*block // blocks that are still stored in the old format, see convert
 }
 
-// session is the state of a client. Every connected client has one, and disconnected ones whose session is lasting.
+// session is the state of a client. Every connected client has one, and disconnected ones whose session is persistent.
 type session struct {
 	recordState
 	client     string
@@ -159,7 +159,7 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	old.endAt.stop()
 }
 
-// resume returns the state of a lasting session for its new connection, which may send all queued deliveries from now on.
+// resume returns the state of a persistent session for its new connection, which may send all queued deliveries from now on.
 func (m *Machine) resume(s *session, present bool) *Session {
 	m.expireQueue(s)
 	return &Session{

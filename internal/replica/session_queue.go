@@ -299,8 +299,8 @@ func (b *block) unwatch() {
 	}
 }
 
-// Before implements queues.Item. The order of equal times does not matter.
+// Before implements container.Item. The order of equal times does not matter.
 func (b *block) Before(other *block) bool { return b.expires < other.expires }
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (b *block) Moved(index int) { b.watched = index + 1 }

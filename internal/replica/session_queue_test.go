@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// sleepers returns a script whose machine has those limits and whose clients s1, s2, … have lasting sessions that
+// sleepers returns a script whose machine has those limits and whose clients s1, s2, … have persistent sessions that
 // subscribe to everything and are not connected; node 1's connection 1 may publish.
 func sleepers(limits replica.Limits, count int) *script {
 	s := &script{machine: replica.New(2, limits)}
@@ -78,7 +78,7 @@ func TestQueuesTogether(t *testing.T) {
 	}
 }
 
-// BenchmarkApplyPublishToSession measures a PUBLISH at QoS 1 that goes to one lasting session, and its acknowledgement.
+// BenchmarkApplyPublishToSession measures a PUBLISH at QoS 1 that goes to one persistent session, and its acknowledgement.
 func BenchmarkApplyPublishToSession(b *testing.B) {
 	m := replica.New(1, replica.DefaultLimits)
 	var res replica.Result

@@ -162,7 +162,7 @@ func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	return Applied
 }
 
-// Subscribed reports whether the client's lasting session is subscribed to the filter.
+// Subscribed reports whether the client's persistent session is subscribed to the filter.
 func (m *Machine) Subscribed(client, filter string) bool {
 	s := m.sessions.byClient[client]
 	return s != nil && s.subscriptions[filter] != nil
@@ -186,7 +186,7 @@ func (m *Machine) Shares(client string) (filters []string) {
 	return filters
 }
 
-// Matching calls f for each subscription of a lasting session that matches the topic, except shared ones. Id is the
+// Matching calls f for each subscription of a persistent session that matches the topic, except shared ones. Id is the
 // subscription identifier. The Filter field is not set.
 func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
 	m.sessions.filters.Match(topic, func(s *session, sub subscriptionOptions) {

@@ -99,7 +99,7 @@ func (all *groups) setNext(g *group, index int) {
 // How well a member can take a message. The member with the highest ability gets it; among equals, the next one in round-robin order.
 const (
 	unable  = iota
-	waiting // not connected, but with a lasting session
+	waiting // not connected, but with a persistent session
 	able    // connected
 )
 

@@ -35,7 +35,7 @@ func (l *loader) tree() record {
 	return &m.tree
 }
 
-// Enter tells the machine which event carries the transactions that follow.
+// Enter tells the state machine which event carries the transactions that follow.
 func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 
 // Tree returns the right edge of the tree over the stream. Its last leaf is that of Index.

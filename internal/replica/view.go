@@ -8,7 +8,7 @@ import (
 // This file has the views of the state for operators. Nothing here changes the state. Unless a function says otherwise, its sequence has no
 // order, and transactions may be applied while it is iterated, as with a Go map.
 
-// SessionView describes a session, local or lasting.
+// SessionView describes a session, local or persistent.
 type SessionView struct {
 	ClientID      string
 	Node          int // of its connection, or of the last one

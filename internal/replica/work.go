@@ -88,7 +88,7 @@ type lane struct {
 // heapIndex is 1 + the index of an item in its heap, or 0 if it is not there.
 type heapIndex int
 
-// Moved implements queues.Item.
+// Moved implements container.Item.
 func (h *heapIndex) Moved(index int) { *h = heapIndex(index + 1) }
 
 // removeFromHeap removes an item from a heap, if it is there.
@@ -105,7 +105,7 @@ func (q *workQueue) lanes() [2]*lane { return [2]*lane{&q.live, &q.dead} }
 func (q *workQueue) ends() int64     { return after(q.idleSince, q.Expiry) }
 func (q *workQueue) members() int    { return len(q.live.workers) + len(q.dead.workers) }
 
-// Before implements queues.Item. The order of equal times does not matter.
+// Before implements container.Item. The order of equal times does not matter.
 func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends() }
 
 // lane returns the lane with the name, or nil.

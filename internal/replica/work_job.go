@@ -25,7 +25,7 @@ type job struct {
 // jobOverhead is the memory that a job takes beyond deliveryOverhead, in bytes.
 const jobOverhead = 160
 
-// Before implements queues.Item. A job that is requeued goes before newer ones.
+// Before implements container.Item. A job that is requeued goes before newer ones.
 func (j *job) Before(other *job) bool { return j.serial < other.serial }
 
 type jobExpiry struct {
@@ -34,7 +34,7 @@ type jobExpiry struct {
 	at        int64
 }
 
-// Before implements queues.Item. The order of equal times does not matter.
+// Before implements container.Item. The order of equal times does not matter.
 func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
 
 // deliverToQueues adds the message of a Deliver effect to each work queue in filters that matches its topic.

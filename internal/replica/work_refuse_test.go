@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// refusing returns a machine with the publisher "x" on connection 1, the lasting subscriber "y", and a queue "a" that refuses.
+// refusing returns a machine with the publisher "x" on connection 1, the persistent subscriber "y", and a queue "a" that refuses.
 func refusing(t *testing.T, limits replica.Limits, settings replica.QueueSettings) *reloaded {
 	r := newReloaded(t, level.Shares, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99, Will: &replica.Message{Topic: "t", QoS: 1}})

@@ -19,7 +19,7 @@ type worker struct {
 // workerCost is what a worker counts towards Limits.SubscriptionBytes.
 const workerCost = 4 * levelOverhead
 
-// Before implements queues.Item.
+// Before implements container.Item.
 func (w *worker) Before(other *worker) bool { return w.servedAt < other.servedAt }
 
 func (w *worker) view() Subscription {

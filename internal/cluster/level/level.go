@@ -38,7 +38,7 @@ const Lifetime = int64(time.Minute)
 // Carried reports whether the promises suffice to raise a cluster of the given size to the level at the consensus time now.
 // The promises must be sorted by creator. Signed verifies a signature; it is called last because it is the slowest check.
 //
-// Every member must have signed a word, except members that a supermajority of the promises excludes. Each word of that
+// Every member must have signed a promise, except members that a supermajority of the promises excludes. Each promise of that
 // supermajority must name all excluded members. The remaining members' promises are needed too, as they must support the level.
 func Carried(members int, level uint64, now int64, promises []event.Word, signed func(*event.Word) bool) bool {
 	quorum := event.Members(members).Quorum()

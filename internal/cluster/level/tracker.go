@@ -18,7 +18,7 @@ const (
 type Speaker struct {
 	Speaks  uint64        // the highest level that it supports
 	Next    uint64        // the highest level that all members support, as far as it knows
-	In      time.Duration // time left until it signs its word for Next
+	In      time.Duration // time left until it signs its promise for Next
 	Without []int         // members that its operator agreed to exclude, ascending
 }
 
@@ -29,7 +29,7 @@ type Roster struct {
 	delay        int64      // time between the last member supporting a level and the upgrade to it
 	next         uint64     // the highest level that all members support
 	since        int64      // when next last changed, or when the delay starts again
-	promisedAt   int64      // when this member first signed a word for next; 0: it has not
+	promisedAt   int64      // when this member first signed a promise for next; 0: it has not
 	consentUntil int64      // when the local operator's consent to exclude members expires
 	quorum       int        // size of a supermajority
 }
@@ -127,7 +127,7 @@ func (r *Roster) Next(now int64) (level uint64, at int64) {
 	return r.next, at
 }
 
-// promiseTime returns when another member signs its word for the next level. A member that does not know yet that all support
+// promiseTime returns when another member signs its promise for the next level. A member that does not know yet that all support
 // the level has not started its delay.
 func (r *Roster) promiseTime(member int, now int64) int64 {
 	h := &r.reports[member]
@@ -137,7 +137,7 @@ func (r *Roster) promiseTime(member int, now int64) int64 {
 	return h.at + int64(h.In)
 }
 
-// Give reports whether this member may sign a word for the level, and if so records that it did.
+// Give reports whether this member may sign a promise for the level, and if so records that it did.
 func (r *Roster) Give(level uint64, now int64) bool {
 	r.update(now)
 	if level > r.next || now < r.since+r.delay {

@@ -40,7 +40,7 @@ type List struct {
 	Members []Member // by ascending number
 }
 
-// Founding returns the first list of a cluster, in which numbers and places are the same.
+// Founding returns the first list of a cluster, in which numbers and slots are the same.
 func Founding(keys []*ecdsa.PublicKey) *List {
 	l := &List{Number: 1, Members: make([]Member, len(keys))}
 	for i, key := range keys {
@@ -52,7 +52,7 @@ func Founding(keys []*ecdsa.PublicKey) *List {
 // Size returns how many members there are.
 func (l *List) Size() event.Members { return event.Members(len(l.Members)) }
 
-// Keys returns the members' keys, by place.
+// Keys returns the members' keys, by slot.
 func (l *List) Keys() []*ecdsa.PublicKey {
 	keys := make([]*ecdsa.PublicKey, len(l.Members))
 	for i, m := range l.Members {
@@ -61,7 +61,7 @@ func (l *List) Keys() []*ecdsa.PublicKey {
 	return keys
 }
 
-// Numbers returns the numbers of the members in these places.
+// Numbers returns the numbers of the members in these slots.
 func (l *List) Numbers(slots []int) []int {
 	numbers := slices.Clone(slots)
 	for i, slot := range slots {
@@ -78,12 +78,12 @@ func Numbers(members []Member) (numbers []int) {
 	return numbers
 }
 
-// Place returns the place of the member with the number, or -1.
+// Place returns the slot of the member with the number, or -1.
 func (l *List) Place(number int) int {
 	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Number == number })
 }
 
-// Find returns the place of the member with the key, or -1.
+// Find returns the slot of the member with the key, or -1.
 func (l *List) Find(key *ecdsa.PublicKey) int {
 	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Key != nil && m.Key.Equal(key) })
 }
@@ -184,7 +184,7 @@ type Change struct {
 	Round uint64            // the last of the old graph
 	State [sha256.Size]byte // digest of the state with which the new graph begins
 	Next  event.Domain      // of the new graph; after Round, the old members vote on this instead of their state
-	Votes []event.Vote      // by ascending place in the old list
+	Votes []event.Vote      // by ascending slot in the old list
 }
 
 // End returns the change, without votes, that ends the graph with that domain. The next domain is a hash of the old domain and the state,

@@ -30,7 +30,7 @@ type Approval struct {
 	digest event.Domain // of List; cached, so that a faulty member cannot make each transaction hash a long list
 }
 
-// Ready says that a newcomer has the state and follows the graph.
+// Ready says that a joining member has the state and follows the graph.
 type Ready struct {
 	Member int          // by its number in the list
 	List   event.Domain // the digest
@@ -123,7 +123,7 @@ func (p *Poll) decide(present, l *List) *Poll {
 type Tally struct {
 	List     *List
 	Approved []int // numbers in the present list, ascending
-	Ready    []int // numbers of newcomers in List, ascending
+	Ready    []int // numbers of joining members in List, ascending
 }
 
 func (p *Poll) tally(l *List) Tally {

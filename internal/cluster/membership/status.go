@@ -33,7 +33,7 @@ type Proposal struct {
 	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
 }
 
-// Status describes the poll. NotSwitched are places in the present list.
+// Status describes the poll. NotSwitched are slots in the present list.
 func (p *Poll) Status(present *List, notSwitched []int) Status {
 	s := Status{Number: present.Number, Members: Numbers(present.Members)}
 	if s.Number > 1 {

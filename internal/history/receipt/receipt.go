@@ -1,4 +1,4 @@
-// Package receipt issues and verifies proofs that a supermajority of the members signed a message's place in the stream.
+// Package receipt issues and verifies proofs that a supermajority of the members signed a message's position in the stream.
 // docs/receipts.md has the format and the rules.
 package receipt
 

@@ -21,7 +21,7 @@ type Entry struct {
 // Kind is the kind of an Item.
 type Kind uint8
 
-// Kinds of items. All but Message are client events, named after the machine's effects.
+// Kinds of items. All but Message are client events, named after the state machine's effects.
 const (
 	Message Kind = iota + 1
 	Connected
