@@ -8,9 +8,6 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// recordQuota is the kind of a quota's record, see records.go.
-const recordQuota = 50
-
 // Special values of a quota.
 const (
 	NoQuota   = math.MaxInt64 // only the user's share applies

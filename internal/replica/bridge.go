@@ -103,9 +103,6 @@ type bridge struct {
 }
 
 func (s *bridges) add(name string) *bridge {
-	if s.byName == nil {
-		s.byName = map[string]*bridge{}
-	}
 	b := &bridge{offsets: map[string]Offset{}, replaced: map[uint64]replaced{}, publisher: session{client: BridgeClient(name)}}
 	s.byName[name] = b
 	return b

@@ -74,9 +74,6 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 	return messages
 }
 
-// recordBookmark is the kind of a bookmark's record. It refers to a session and its subscriptions.
-const recordBookmark = 31
-
 func (b *bookmark) appendKey(dst []byte) []byte {
 	return appendSessionKey(dst, recordBookmark, b.session)
 }

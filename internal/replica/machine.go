@@ -60,6 +60,7 @@ func New(members int, limits Limits) *Machine {
 	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
 	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
+	m.bridges.byName = map[string]*bridge{}
 	m.work.byName = map[string]*workQueue{}
 	m.hasher.sum = m.hasher.hash.Sum()
 	m.matching.init()

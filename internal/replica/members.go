@@ -24,7 +24,7 @@ type node struct {
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session // by the superseded connection (session.go)
+	overtaken   map[uint64]*session // by the number of the superseded connection, see overtake
 	suspectedBy []int               // members that consider this one down, ascending
 	partial     partial             // see Piece
 	deaths      uint64              // how often it was declared dead; not part of the replicated state

@@ -25,7 +25,8 @@ import (
 //	entry         key                    the entry: index, submitting member, key, value
 //	block         session, first number   up to 64 unfinished deliveries, in ranges (session_block.go)
 //	cursor        session, end number     the retained messages that a subscription has yet to get (retained_cursor.go)
-//	bridge        name                   its configuration, owner, place, losses and offsets
+//	bridge        name                   its configuration, owner, position, losses and offsets
+//	bookmark      session                its position in the history, and its parked messages (history_recall.go)
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //	piece         member, number         a part of the Publish that the member is sending (command_piece.go)
 //	work queue    name                   its filter and settings (work_records.go)
@@ -52,6 +53,12 @@ const (
 	recordCursor
 	recordBridge
 	recordPiece
+	recordBookmark  = 31
+	recordTree      = 32
+	recordWorkQueue = 40
+	recordWorker    = 41
+	recordJob       = 42
+	recordQuota     = 50
 )
 
 // The flags of a session's record.

@@ -91,55 +91,35 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 
 // record reads the value of a record of the given kind. It returns nil only after a failure.
 func (l *loader) record(kind byte) record {
-	if !l.check(kind == recordMeta || l.machine.index > 0, "no meta record before it") {
+	if !l.check(kind == recordMeta || l.machine.index > 0, "no meta record before it") || !l.check(recordReaders[kind] != nil, "unknown kind") {
 		return nil
 	}
-	switch kind {
-	case recordMeta:
-		return l.meta()
-	case recordTree:
-		return l.tree()
-	case recordPiece:
-		return l.piece()
-	case recordMember:
-		return l.member()
-	case recordBody:
-		return l.body()
-	case recordRetained:
-		return l.retained()
-	case recordSession:
-		return l.session()
-	case recordSubscription:
-		return l.subscription()
-	case recordBookmark:
-		return l.bookmark()
-	case recordPage:
-		return l.page()
-	case recordQueued:
-		return l.single()
-	case recordBlock:
-		return l.block()
-	case recordCursor:
-		return l.cursor()
-	case recordGroup:
-		return l.group()
-	case recordWorkQueue:
-		return l.workQueue()
-	case recordWorker:
-		return l.worker()
-	case recordJob:
-		return l.job()
-	case recordBan:
-		return l.ban()
-	case recordBridge:
-		return l.bridge()
-	case recordEntry:
-		return l.entry()
-	case recordQuota:
-		return l.quota()
-	}
-	l.decoder.Fail("unknown kind")
-	return nil
+	return recordReaders[kind](l)
+}
+
+// recordReaders has the function that reads each kind of record.
+var recordReaders = [256]func(*loader) record{
+	recordMeta:         (*loader).meta,
+	recordTree:         (*loader).tree,
+	recordPiece:        (*loader).piece,
+	recordMember:       (*loader).member,
+	recordBody:         (*loader).body,
+	recordRetained:     (*loader).retained,
+	recordSession:      (*loader).session,
+	recordSubscription: (*loader).subscription,
+	recordBookmark:     (*loader).bookmark,
+	recordPage:         (*loader).page,
+	recordQueued:       (*loader).single,
+	recordBlock:        (*loader).block,
+	recordCursor:       (*loader).cursor,
+	recordGroup:        (*loader).group,
+	recordWorkQueue:    (*loader).workQueue,
+	recordWorker:       (*loader).worker,
+	recordJob:          (*loader).job,
+	recordBan:          (*loader).ban,
+	recordBridge:       (*loader).bridge,
+	recordEntry:        (*loader).entry,
+	recordQuota:        (*loader).quota,
 }
 
 // pastIndex reads the index of a transaction that was already applied.
@@ -254,13 +234,13 @@ func (l *loader) share(id uint64, e *retainedEntry) *body {
 }
 
 func (l *loader) group() record {
-	turn := l.decoder.Uvarint()
+	next := l.decoder.Uvarint()
 	g := l.machine.groups.byName[string(l.decoder.Block(1<<16-1))]
 	if !l.check(g != nil, "group without members") {
 		return nil
 	}
-	l.check(turn < uint64(len(g.members)), "turn of nobody")
-	g.next = int(turn)
+	l.check(next < uint64(len(g.members)), "turn of nobody")
+	g.next = int(next)
 	slices.SortFunc(g.members, func(a, b *storedSubscription) int { return cmp.Compare(a.joined, b.joined) })
 	for i, h := range g.members[1:] {
 		l.check(h.joined > g.members[i].joined, "two members in one place")

@@ -20,9 +20,6 @@ type tree struct {
 	entry leaf.Entry
 }
 
-// recordTree is the kind of the record with the tree's edge. It refers to the meta record only.
-const recordTree = 32
-
 func (*tree) appendKey(dst []byte) []byte     { return append(dst, recordTree) }
 func (t *tree) appendValue(dst []byte) []byte { return t.Edge().Append(dst) }
 

@@ -6,13 +6,6 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// The kinds of the records of work queues, see records.go.
-const (
-	recordWorkQueue = iota + 40
-	recordWorker
-	recordJob
-)
-
 func (q *workQueue) appendKey(dst []byte) []byte {
 	return append(append(dst, recordWorkQueue), q.live.name...)
 }

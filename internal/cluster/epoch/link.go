@@ -75,7 +75,7 @@ func sameState(a, b *event.Stand) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
 
-// next returns the domain of the epoch after the one with the given domain. The stands must agree. The hash includes a random
+// next returns the domain of the epoch after the one with the given domain. The reports must agree. The hash includes a random
 // value of each member, so that no domain is ever used twice.
 func next(domain event.Domain, stands []event.Stand) event.Domain {
 	b := append([]byte("foxmq epoch\n"), domain[:]...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -40,7 +41,7 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	if !r.included() {
 		return nil, errors.New("the message does not match the signed hash")
 	}
-	trusted := listOf(book)
+	trusted := identity.ListOf(book)
 	list, err := r.follow(membership.Founding(book.Origin().Keys()), trusted)
 	if err != nil {
 		return nil, err
@@ -55,19 +56,6 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
 	}
 	return &Proven{r, list, membership.Numbers(signers.Members)}, nil
-}
-
-// listOf returns the members of an address book.
-func listOf(book *addressbook.Book) *membership.List {
-	l := membership.Founding(book.Keys())
-	if book.Later != nil {
-		l.Number = book.Later.List
-	}
-	for i := range l.Members {
-		l.Members[i].Number = book.Number(i)
-	}
-	slices.SortFunc(l.Members, func(a, b membership.Member) int { return a.Number - b.Number })
-	return l
 }
 
 // included reports whether the paths lead from the message to the root in the head.
