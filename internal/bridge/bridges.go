@@ -15,11 +15,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Config connects the bridges to their node.
 type Config struct {
-	Cluster     string // identifies the cluster to other systems
+	Cluster     string // identifies the cluster to remote systems
 	SecretsDir  string
 	NodeTimeout time.Duration
 
@@ -31,7 +32,7 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// Stream is the way into the ordered stream.
+// Stream submits commands to the ordered stream.
 type Stream interface {
 	// Order submits commands in their order, and returns their outcomes when all have been applied on this node.
 	Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error)
@@ -45,32 +46,32 @@ type Node interface {
 	Ready() (ready bool, reason string)
 }
 
-// Bridges are the bridges as one node runs them.
+// Bridges runs the cluster's bridges on one node.
 type Bridges struct {
 	cfg     Config
 	status  *rpc.Question[struct{}, []Status]
 	view    atomic.Pointer[replica.Bridges]
-	changed signal                    // the view has changed
-	runners atomic.Pointer[[]*runner] // by name
-	leave   signal
+	changed pace.Signal               // the view has changed
+	runners atomic.Pointer[[]*runner] // sorted by name
+	leave   pace.Signal
 	left    chan struct{} // closed when Run has returned
 }
 
 // New returns bridges that do nothing before Run.
 func New(cfg Config) *Bridges {
-	b := &Bridges{cfg: cfg, changed: newSignal(), leave: newSignal(), left: make(chan struct{})}
+	b := &Bridges{cfg: cfg, changed: pace.NewSignal(), leave: pace.NewSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))
 	b.status = rpc.Define(cfg.Members, "bridges", func(context.Context, *struct{}) ([]Status, error) { return b.Status(), nil })
 	return b
 }
 
-// Observe takes the state after each transaction. It returns the first index that a bridge needs, or 0.
+// Observe is called with the state machine after each transaction. It returns the first index that a bridge still needs, or 0.
 func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	view := m.Bridges()
 	if view != b.view.Load() {
 		b.view.Store(view)
-		b.changed.raise()
+		b.changed.Raise()
 	}
 	return view.Held
 }
@@ -95,9 +96,9 @@ func (b *Bridges) Run(ctx context.Context) {
 	}
 }
 
-// Leave gives up this node's bridges, so that other nodes continue at once and repeat nothing. It returns when Run has.
+// Leave gives up this node's bridges, so that other nodes take over at once and repeat nothing. It waits for Run to return.
 func (b *Bridges) Leave() {
-	b.leave.raise()
+	b.leave.Raise()
 	<-b.left
 }
 
@@ -131,7 +132,7 @@ func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
 	}
 }
 
-// state returns a bridge as the cluster has it. Its name is empty if there is none.
+// state returns the replicated state of a bridge. Its name is empty if there is no such bridge.
 func (b *Bridges) state(name string) *replica.Bridge {
 	all := b.view.Load().All
 	if i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) }); ok {
@@ -152,4 +153,26 @@ func (b *Bridges) order(ctx context.Context, cmd replica.Command) (replica.Outco
 func (b *Bridges) ready() bool {
 	ready, _ := b.cfg.Node.Ready()
 	return ready
+}
+
+const (
+	// tick is how often a bridge's state is polled, and how often a busy owner orders its position.
+	tick = 50 * time.Millisecond
+	// grace is how long a stopping owner waits for batches in flight.
+	grace = 2 * time.Second
+)
+
+// await polls until a condition holds. It returns false if ctx has ended.
+func await(ctx context.Context, holds func() bool) bool {
+	for ctx.Err() == nil && !holds() {
+		pace.Sleep(ctx, tick)
+	}
+	return ctx.Err() == nil
+}
+
+// withGrace returns a context that ends with parent, or one grace period after ctx.
+func withGrace(ctx, parent context.Context) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(parent)
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
+	return later, func() { stop(); cancel() }
 }

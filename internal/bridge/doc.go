@@ -1,14 +1,15 @@
 // Package bridge runs the cluster's bridges on one node (docs/bridges.md).
 //
-// The replicated state says which bridges there are, who owns each, and its place in the stream. Every node has a runner for every
-// bridge, which claims it when it is free (runner.go) and enforces its limit (limit.go). An owner lasts for one term. It keeps its
-// lease and its connection (owner.go), and moves messages:
+// The replicated state says which bridges there are, which node owns each, and its position in the stream. Every node has a runner for
+// every bridge, which claims it when it has no owner (runner.go) and enforces its backlog limit (limit.go). An owner exists for one term,
+// from the claim until the node gives the bridge up. It keeps its lease and its connection (owner.go), and moves messages:
 //
-//	out: history → read.go → window.go → send.go → side
-//	in:  side → inbox.go → the ordered stream
+//	out: history → read.go → window.go → send.go → connector
+//	in:  connector → inbox.go, retained.go → the ordered stream
 //
-// What cannot pass is retained on topics of its own (refused.go). Operators look through status.go and act through operator.go.
-// Package plan reads the configuration, and package side is the interface to the kinds of other sides.
+// A message that cannot be delivered becomes a dead letter, which is retained below $foxmq/refused/ (deadletter.go) until an operator
+// sends it again (resend.go). suspect.go finds messages that break the connection. Operators see status.go and problems.go, and act
+// through operator.go. Package spec reads the configuration, and package connector is the interface to the remote systems.
 //
 // # Concurrency
 //

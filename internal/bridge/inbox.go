@@ -33,16 +33,16 @@ var (
 	errNoRoom    = errors.New("the cluster has no room for another retained message")
 )
 
-// inbox is the side.Inbox of one connection.
+// inbox is the connector.Inbox of one connection.
 type inbox struct {
 	*owner
-	refresh
+	retainedSync
 	ordering sync.Mutex
 	closed   bool // guarded by ordering
 	dropped  atomic.Uint64
 }
 
-// close returns when nothing is being ordered. Nothing is ordered afterwards.
+// close waits for the imports that are being ordered, and prevents further ones.
 func (in *inbox) close() {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -53,7 +53,7 @@ func (in *inbox) close() {
 	}
 }
 
-// Take implements side.Inbox. It waits while a queue, or another bridge, refuses one of the messages.
+// Take implements connector.Inbox. It waits while a queue or another bridge is too full for one of the messages.
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
@@ -72,12 +72,12 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	return in.order(ctx, commands)
 }
 
-// order orders imports. One that only counts if it is retained, and finds no room, is dropped.
+// order orders imports. A dead letter or a synchronized retained message is dropped if the store of retained messages is full.
 func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if in.closed {
-		<-ctx.Done() // an error now would cut off the acknowledgements of the batch before
+		<-ctx.Done() // an error now would cut off the acknowledgements of the previous batch
 		return ctx.Err()
 	}
 	outcomes, err := in.cfg.Stream.Order(ctx, in.submitter(), imports...)
@@ -97,7 +97,7 @@ func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	return err
 }
 
-// drop tells of a message that is given up so that the others can pass.
+// drop counts and logs a message that is discarded so that it does not block the others.
 func (in *inbox) drop(name string, cause error) {
 	in.cfg.Losses.Add(loss.Drop{Reason: loss.RetainedFull, Owner: loss.Owner{Kind: loss.Bridge, Name: in.spec.Name}, Count: 1}, time.Now())
 	if n := in.dropped.Add(1); n&(n-1) == 0 { // the first, the second, the fourth and so on
@@ -105,8 +105,8 @@ func (in *inbox) drop(name string, cause error) {
 	}
 }
 
-// queueRefuses reports whether a queue refuses one of the imports now. The machine refuses no import, since a later one would move
-// the offset past it.
+// queueRefuses reports whether a queue is too full for one of the imports. This is checked before ordering: if the state machine refused an
+// import, a later one would move the offset past it.
 func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		refuses = m.RefusesImports(imports)
@@ -114,7 +114,7 @@ func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	return refuses
 }
 
-// Offsets implements side.Inbox. Its tick waits behind the imports that an earlier connection has left in the pool.
+// Offsets implements connector.Inbox. It first orders a tick, to wait for the imports that an earlier connection has left in the pool.
 func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, error) {
 	if _, err := in.cfg.Stream.Order(ctx, in.submitter(), &replica.Tick{}); err != nil {
 		return nil, err
@@ -125,9 +125,10 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, erro
 	})
 }
 
-// command returns what publishes a message, or sets it aside if no client could have published it. Nil means neither.
+// command returns the import that publishes a message, or that stores it as a dead letter if no client could have published it. It returns
+// nil if the message is to be ignored.
 func (in *inbox) command(m *connector.Incoming) *replica.Import {
-	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: inward(&m.Message)}
+	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: toReplica(&m.Message)}
 	to := &cmd.Message
 	if m.From >= 0 {
 		rule := &in.plan.In[m.From]
@@ -135,7 +136,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 		to.Retain = rule.RetainOf(to.Retain)
 	}
 	route := connector.Route(m.Properties, connector.ViaMark, connector.FetchedMark)
-	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.condition(cmd, m, returns) || !m.Stored && returns {
+	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
 		return nil
 	}
 	invalid := in.cfg.Stream.Check(to)
@@ -153,7 +154,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 			in.drop(to.Topic, fmt.Errorf("%w; %w", invalid, err))
 			return nil
 		}
-		if m.Stored { // it comes again after every outage
+		if m.Stored { // it arrives again after every outage, so it needs a stable ID
 			sum := sha256.Sum256(append([]byte(m.Topic+"\x00"), m.Payload...))
 			cmd.Message.Topic = fmt.Sprintf("%s%s%x", replica.RefusedTopics(in.spec.Name), incomingID, sum[:13])
 		}
@@ -162,10 +163,10 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	return cmd
 }
 
-// submitter returns the key under which imports share the stream fairly with clients, whose numbers count upwards.
+// submitter returns the key under which imports share the stream fairly with clients. Its number counts down, and theirs count up.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
 
-// publish orders imports.
+// publish orders imports, and fails if one is not applied.
 func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
 	outcomes, err := o.cfg.Stream.Order(ctx, o.submitter(), imports...)
 	for _, outcome := range outcomes {

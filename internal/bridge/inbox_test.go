@@ -72,7 +72,7 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 			}
 		}
 		take("a", "large", "$large", "b", "$twice", "$twice")
-		in.aside.count = maxAside
+		in.deadLetters.count = maxDeadLetters
 		take("$late", "c", "a")
 		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
 		if lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count; fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {

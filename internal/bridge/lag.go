@@ -5,11 +5,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// bucketSpan is how many indexes a tally counts together. After a skip, the lag is too high by less than that.
+// bucketSpan is how many indexes share a bucket. After a skip, the lag may be too high by the records of one bucket.
 const bucketSpan = 1024
 
-// tally counts records by their indexes, without keeping them.
-type tally struct {
+// recordCounter counts records by their indexes, without keeping them.
+type recordCounter struct {
 	next    uint64 // the first index that has not been counted
 	buckets container.FIFO[bucket]
 	total   int
@@ -21,7 +21,7 @@ type bucket struct {
 }
 
 // add counts a record. Indexes do not decrease.
-func (t *tally) add(index uint64) {
+func (t *recordCounter) add(index uint64) {
 	if n := t.buckets.Len(); n == 0 || index >= t.buckets.At(n-1).first+bucketSpan {
 		t.buckets.Push(bucket{first: index})
 	}
@@ -30,7 +30,7 @@ func (t *tally) add(index uint64) {
 }
 
 // remove takes the first record out, if it was counted.
-func (t *tally) remove(index uint64) {
+func (t *recordCounter) remove(index uint64) {
 	if t.trim(index); t.buckets.Len() > 0 && t.buckets.First().first <= index {
 		t.buckets.First().count--
 		t.total--
@@ -38,7 +38,7 @@ func (t *tally) remove(index uint64) {
 }
 
 // trim forgets the buckets before an index.
-func (t *tally) trim(index uint64) {
+func (t *recordCounter) trim(index uint64) {
 	for ; t.buckets.Len() > 0 && t.buckets.First().last < index; t.buckets.Pop() {
 		t.total -= t.buckets.First().count
 	}
@@ -51,8 +51,8 @@ func (w *window) uncounted() (from uint64, behind bool) {
 	return max(w.next, w.beyond.next), w.bytes >= windowBytes/2
 }
 
-// tally takes the indexes of the records up to the index before next.
-func (w *window) tally(indexes []uint64, next uint64) {
+// countBeyond counts records that do not fit into the window. The indexes are those of all records before next.
+func (w *window) countBeyond(indexes []uint64, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, index := range indexes {

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Admit decides about a client's message before it is ordered. If it is not to be ordered, the code is the client's answer.
@@ -19,9 +20,9 @@ func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 		return mqtt.Success, true
 	}
 	switch via := connector.Route(m.Properties, connector.ViaMark); {
-	case slices.Contains(via, b.cfg.Cluster): // another cluster's bridge brings back what has left here
+	case slices.Contains(via, b.cfg.Cluster): // another cluster's bridge returns a message that came from here
 		return mqtt.Success, false
-	case len(via) >= connector.MaxRoute: // the bridge that brings it sets it aside
+	case len(via) >= connector.MaxRoute: // the sending bridge makes it a dead letter
 		return mqtt.NotAuthorized, false
 	case b.refuses(m.Topic, nil):
 		return mqtt.QuotaExceeded, false
@@ -37,12 +38,12 @@ func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 	return mqtt.UserProperties(nil).Add(connector.ClusterProperty, b.cfg.Cluster)
 }
 
-// refuses reports whether a bridge that would send a message has no room for it.
+// refuses reports whether a bridge that sends the topic is refusing publishers because its backlog is at the limit.
 func (b *Bridges) refuses(topic string, except *runner) bool {
 	return slices.ContainsFunc(*b.runners.Load(), func(r *runner) bool { return r.refusing.Load() && r != except && r.plan.Match(topic) != nil })
 }
 
-// backlog returns how much of this node's disk a bridge holds, in bytes.
+// backlog returns how many bytes of history this node keeps for a bridge.
 func (b *Bridges) backlog(s *replica.Bridge) int64 {
 	if !s.Sends {
 		return 0
@@ -53,7 +54,7 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 // watchBacklog enforces the limit and logs losses. Every node does that, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
 	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
-	for r.spec.Sends && sleep(ctx, tick) {
+	for r.spec.Sends && pace.Sleep(ctx, tick) {
 		s := r.state()
 		bytes := r.bridges.backlog(s)
 		if s.Lost > lost {
@@ -75,9 +76,9 @@ func (r *runner) watchBacklog(ctx context.Context) {
 	}
 }
 
-// watchGaps skips what all members say they lack, as after a restore from a backup. Otherwise nobody could claim the bridge.
+// watchGaps skips the part of the stream that no member has, as after a restore. Otherwise no node could claim the bridge.
 func (r *runner) watchGaps(ctx context.Context) {
-	for r.spec.Sends && sleep(ctx, time.Second) {
+	for r.spec.Sends && pace.Sleep(ctx, time.Second) {
 		s := r.state()
 		to := r.available(s.Place)
 		if s.Term != 0 || to == s.Place {
@@ -96,13 +97,13 @@ func (r *runner) watchGaps(ctx context.Context) {
 	}
 }
 
-// available returns the first index from a place on that this node has, or is about to get.
-func (r *runner) available(place uint64) uint64 {
+// available returns the first index at or after a position that this node has or is about to get.
+func (r *runner) available(position uint64) uint64 {
 	next := r.cfg.History.Last() + 1
 	for _, have := range r.cfg.History.Ranges() {
-		if have.Last >= place {
-			return max(place, have.First)
+		if have.Last >= position {
+			return max(position, have.First)
 		}
 	}
-	return max(place, next)
+	return max(position, next)
 }

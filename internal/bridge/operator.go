@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -21,7 +22,7 @@ var (
 	ErrSkip    = errors.New("nothing skipped")
 )
 
-// Applied says what a configuration has changed, by names of bridges.
+// Applied lists the names of the bridges by what a configuration has done to them.
 type Applied struct {
 	Added     []string `json:"added"`
 	Changed   []string `json:"changed"`
@@ -29,7 +30,7 @@ type Applied struct {
 	Removed   []string `json:"removed"`
 }
 
-// Apply makes the plans the cluster's bridges. It removes others only if that is allowed.
+// Apply makes the plans the cluster's bridges. It fails if that would remove a bridge, unless remove is set.
 func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (Applied, error) {
 	if err := b.catchUp(ctx); err != nil {
 		return Applied{}, err
@@ -57,12 +58,12 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	return a, err
 }
 
-// catchUp returns when this node has applied what was ordered before the call, and has the level for bridges.
+// catchUp waits until this node has applied all that was ordered before the call. It fails if the machine level has no bridges.
 func (b *Bridges) catchUp(ctx context.Context) error {
 	supported := false
 	_, err := b.order(ctx, &replica.Tick{})
 	if err == nil {
-		err = b.cfg.Node.Do(func(m *replica.Machine) { supported = m.KeepsBridges() })
+		err = b.cfg.Node.Do(func(m *replica.Machine) { supported = m.Level() >= level.Queues })
 	}
 	if err == nil && !supported {
 		return ErrLevel
@@ -105,7 +106,7 @@ const (
 	PastAll    uint64 = math.MaxUint64 // the end of the stream
 )
 
-// Skip has a bridge continue at a later index, and returns what it has passed over.
+// Skip makes a bridge continue at a later index, and returns the skipped range.
 func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error) {
 	s, err := b.lookUp(ctx, name)
 	switch end := b.cfg.History.Last() + 1; {
@@ -131,7 +132,7 @@ func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error
 }
 
 func (b *Bridges) pastOldest(ctx context.Context, s *replica.Bridge) (uint64, error) {
-	answer, _ := b.status.One(ctx, s.Owner, &struct{}{}) // without one, the status is zero
+	answer, _ := b.status.One(ctx, s.Owner, &struct{}{}) // without an answer, the status is zero
 	switch status := find(answer, s.Name); {
 	case !status.Running:
 		return 0, fmt.Errorf("%w: no owner says which message waits; give an index", ErrSkip)

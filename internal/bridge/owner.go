@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,12 +14,14 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
-	defaultLease = 5 * time.Second // if nodes never declare each other dead
-	mostLate     = 2               // one late renewal is normal after a time without a quorum
-	idleStride   = 1024            // indexes without a record after which the place is ordered anyway
+	defaultLease = 5 * time.Second // used if there is no node timeout
+	retryJitter  = 0.25
+	maxLate      = 2    // renewals in a row; one is normal after a time without a quorum
+	idleStride   = 1024 // after this many indexes without a record, the position is ordered anyway
 )
 
 var (
@@ -31,29 +34,29 @@ var (
 // owner runs a bridge for one term.
 type owner struct {
 	*runner
-	term    uint64
-	client  string // the client ID of what the bridge publishes
-	lease   time.Duration
-	renewed atomic.Pointer[time.Time] // when the last command that kept the term was submitted
-	window  *window
-	problem trouble // why messages do not pass
-	partial troubles
-	aside   aside
+	term        uint64
+	client      string // the client ID of what the bridge publishes
+	lease       time.Duration
+	renewed     atomic.Pointer[time.Time] // when the last successful renewal was submitted
+	window      *window
+	problem     problem         // of the whole bridge
+	partial     partialProblems // of single filters, topics or keys
+	deadLetters deadLetterUsage
 
 	// These belong to the goroutine that connects and sends.
-	redial    backoff
+	redial    pace.Backoff
 	batchSize int
-	evidence  evidence
-	ahead     ahead
-	notBefore time.Time // the other side has asked for no traffic until then
+	health    remoteHealth
+	committed targetPositions
+	notBefore time.Time // the remote system has asked for no traffic until then
 }
 
 func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
-	retry := backoff{least: r.plan.RetryMin.Duration(), most: r.plan.RetryMax.Duration()}
+	retry := pace.Backoff{Min: r.plan.RetryMin.Duration(), Max: r.plan.RetryMax.Duration(), Jitter: retryJitter}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
 		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
-		partial: troubles{causes: map[string]string{}},
+		partial: partialProblems{causes: map[string]string{}},
 	}
 	o.renewed.Store(&claimed)
 	return o
@@ -70,7 +73,7 @@ func (o *owner) run(ctx, alive context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.renew(working) })
 	group.Go(func() error { return o.connect(working, alive) })
-	group.Go(func() error { o.watchAside(working); return nil })
+	group.Go(func() error { o.watchDeadLetters(working); return nil })
 	if o.spec.Sends {
 		group.Go(func() error { return o.read(working) })
 		group.Go(func() error { o.count(working); return nil })
@@ -78,50 +81,50 @@ func (o *owner) run(ctx, alive context.Context) error {
 	err := group.Wait()
 	yielding, cancel := context.WithTimeout(alive, grace)
 	defer cancel()
-	place, _ := o.window.progress()
-	o.steer(yielding, replica.SteerBridge{Action: replica.Yield, Term: o.term, Index: place})
+	position, _ := o.window.progress()
+	o.steer(yielding, replica.SteerBridge{Action: replica.Yield, Term: o.term, Index: position})
 	return err
 }
 
-// renew orders the bridge's place when records have been finished or the lease is due. That the place has moved is not enough:
-// each Advance is an index itself. A node that lags by more than the lease could never send, so it gives the bridge up.
+// renew orders the bridge's position when records have been finished or the lease is due. A moved position alone is no reason, since each
+// Advance command takes an index itself. A node that lags by more than the lease could never send, so it gives the bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
 	late := 0 // renewals in a row that came after their own lease had ended
-	for sleep(ctx, tick) {
+	for pace.Sleep(ctx, tick) {
 		s := o.state()
 		if s.Term != o.term {
 			return errDeposed
 		}
 		o.window.skip(connector.Place{Index: s.Place})
-		place, finished := o.window.progress()
-		moved := place > s.Place && (finished > reported || o.farApart(s.Place, place))
+		position, finished := o.window.progress()
+		moved := position > s.Place && (finished > reported || o.farApart(s.Place, position))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
-			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: place}) {
+			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: position}) {
 				o.renewed.Store(&now)
 				if late++; o.leased() {
 					late = 0
 				}
 			}
 		}
-		if late == mostLate {
+		if late == maxLate {
 			return errSlow
 		}
 	}
 	return nil
 }
 
-// farApart reports whether the place must be ordered although no record was finished. Other traffic would otherwise count as backlog,
-// and take a bridge that has nothing to send to its limit.
+// farApart reports whether the position must be ordered although no record was finished. Otherwise unrelated traffic would count as
+// backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
 	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
 }
 
-// connect keeps a connection to the other side. It returns an error if this node has lost a secret.
+// connect keeps a connection to the remote system. It returns an error if this node can no longer read a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
 	for await(ctx, func() bool { return o.leased() && !o.state().Paused && time.Now().After(o.notBefore) }) {
-		current, stop := o.whileSecretsStay(ctx)
-		dial, err := o.plan.Load(o.cfg.Cluster, o.cfg.SecretsDir, note{o})
+		current, stop := o.untilSecretsChange(ctx)
+		dial, err := o.plan.Load(o.cfg.Cluster, o.cfg.SecretsDir, o)
 		if err != nil {
 			stop()
 			return err
@@ -134,21 +137,21 @@ func (o *owner) connect(ctx, alive context.Context) error {
 		stop()
 		if ctx.Err() == nil && !errors.Is(err, errPaused) {
 			o.report(err)
-			o.heed(err)
-			due := time.Now().Add(o.redial.next())
+			o.delayIfAsked(err)
+			due := time.Now().Add(o.redial.Next())
 			await(ctx, func() bool { return time.Now().After(due) || o.state().Paused })
 		}
 	}
 	return nil
 }
 
-// exchange sends and receives until the connection fails, the bridge is paused or ctx ends. What is under way then may still finish,
-// so that it is not repeated.
+// exchange sends and receives until the connection fails, the bridge is paused or ctx ends. Batches in flight then get a grace period to
+// finish, so that they need not be repeated.
 func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error {
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
-	finishing, cancel := linger(ctx, alive)
+	finishing, cancel := withGrace(ctx, alive)
 	defer cancel()
 	in := &inbox{owner: o}
 	if len(o.plan.In) > 0 || o.plan.Traits.Replies {
@@ -156,11 +159,11 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 	}
 	fail(o.send(ctx, finishing, conn))
 	in.close()
-	sleep(finishing, tick) // for the last acknowledgements
+	pace.Sleep(finishing, tick) // for the last acknowledgements
 	return context.Cause(ctx)
 }
 
-// report records why messages do not pass, or with nil that they do.
+// report records why the bridge is failing, or with nil that it works.
 func (o *owner) report(err error) {
 	switch {
 	case !o.problem.set(err):
@@ -171,16 +174,32 @@ func (o *owner) report(err error) {
 	}
 }
 
-// note is the bridge's side.Note.
-type note struct{ *owner }
+// Get implements connector.Note.
+func (o *owner) Get() string { return o.state().Note }
 
-// Get implements side.Note.
-func (n note) Get() string { return n.state().Note }
-
-// Set implements side.Note.
-func (n note) Set(ctx context.Context, text string) error {
-	if !n.steer(ctx, replica.SteerBridge{Action: replica.Remember, Term: n.term, Note: text}) {
+// Set implements connector.Note.
+func (o *owner) Set(ctx context.Context, text string) error {
+	if !o.steer(ctx, replica.SteerBridge{Action: replica.Remember, Term: o.term, Note: text}) {
 		return cmp.Or(ctx.Err(), errDeposed)
 	}
 	return nil
+}
+
+// errNewSecrets wraps errPaused, so that the reconnection does not count as a failure.
+var errNewSecrets = fmt.Errorf("%w to read its secrets again", errPaused)
+
+// untilSecretsChange returns a context that ends when the bridge's secret or certificate files change. Files that are not usable yet, such
+// as a certificate whose key has not been written, do not end it.
+func (o *owner) untilSecretsChange(ctx context.Context) (context.Context, func()) {
+	ctx, end := context.WithCancelCause(ctx)
+	loaded := connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector)
+	go func() {
+		for pace.Sleep(ctx, time.Second) {
+			if connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector) != loaded && o.checkFit() == nil {
+				o.log.Info("bridge's secrets have changed; connecting again")
+				end(errNewSecrets)
+			}
+		}
+	}()
+	return ctx, func() { end(nil) }
 }

@@ -15,9 +15,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// cursor reads the history, and seeks only if it is not where it is wanted.
+// cursor reads the history, and seeks only when a scan does not continue the previous one.
 type cursor struct {
 	store  *history.Store
 	reader *history.Reader
@@ -34,13 +35,13 @@ func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *
 	return c.reader.Index(), err
 }
 
-// read fills the window from the history. It does not depend on a connection, so the place passes what the bridge does not send.
+// read fills the window from the history. It runs without a connection too, so the position moves past entries with nothing to send.
 func (o *owner) read(ctx context.Context) error {
 	c := cursor{store: o.cfg.History}
 	for ctx.Err() == nil {
 		from, full := o.window.unread()
 		if full {
-			o.window.freed.wait(ctx, time.Second)
+			o.window.freed.Wait(ctx, time.Second)
 			continue
 		}
 		var records []*connector.Record
@@ -66,7 +67,7 @@ func (o *owner) count(ctx context.Context) {
 	for ctx.Err() == nil {
 		from, behind := o.window.uncounted()
 		if !behind {
-			sleep(ctx, 5*tick)
+			pace.Sleep(ctx, 5*tick)
 			continue
 		}
 		found = found[:0]
@@ -78,8 +79,8 @@ func (o *owner) count(ctx context.Context) {
 				}
 			}
 		})
-		if o.window.tally(found, next); err != nil || next > o.cfg.History.Last() { // read reports errors when it gets there
-			sleep(ctx, tick)
+		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() { // read reports the error when it reaches that index
+			pace.Sleep(ctx, tick)
 		}
 	}
 }
@@ -97,19 +98,19 @@ func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	if item.Kind != leaf.Message {
 		return nil, slices.Contains(o.plan.Events, clientEvents[item.Kind].name)
 	}
-	if item.Erased || item.ClientID == o.client { // No Local
+	if item.Erased || item.ClientID == o.client { // a bridge never sends what it has imported
 		return nil, false
 	}
 	rule := o.plan.Match(item.Topic)
 	return rule, rule != nil && !refusedTwice(item)
 }
 
-// refusedTwice reports whether a message is the set-aside copy of a set-aside copy. Two bridges could refuse each other's for ever.
+// refusedTwice reports whether a message is the dead letter of a dead letter. Two bridges could refuse each other's forever.
 func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false
 	}
-	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the bridge's come first
+	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the bridge's properties come first
 		if name == replica.RefusedFrom {
 			return strings.HasPrefix(value, replica.RefusedPrefix)
 		}
@@ -117,7 +118,7 @@ func refusedTwice(item *leaf.Item) bool {
 	return false
 }
 
-// appendRecords appends what the bridge sends of an index, by ascending numbers.
+// appendRecords appends the records that the bridge sends for one entry, in the order of their numbers.
 func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf.Entry) []*connector.Record {
 	first := len(records)
 	for i := range e.Items {
@@ -135,8 +136,8 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			r.Event, r.Reason, r.Place.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
 			r.Target = o.plan.EventsTo
 		} else {
-			r.Message = outward(history.Message(item))
-			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID)) // a bridge in MQTT 3.1.1 could not mark it
+			r.Message = toConnector(history.Message(item))
+			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID)) // a bridge that uses MQTT 3.1.1 cannot add the mark itself
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)
 			if o.plan.Key == spec.ByTopic {
@@ -147,4 +148,16 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 	}
 	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.Place.Number, b.Place.Number) })
 	return records
+}
+
+func toReplica(m *connector.Message) replica.Message {
+	return replica.Message{
+		Topic: m.Topic, Payload: m.Payload, Properties: m.Properties, Expiry: m.Expiry, HasExpiry: m.HasExpiry, QoS: m.QoS, Retain: m.Retain,
+	}
+}
+
+func toConnector(m *replica.Message) connector.Message {
+	return connector.Message{
+		Topic: m.Topic, Payload: m.Payload, Properties: m.Properties, Expiry: m.Expiry, HasExpiry: m.HasExpiry, QoS: m.QoS, Retain: m.Retain,
+	}
 }

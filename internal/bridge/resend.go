@@ -32,8 +32,8 @@ type Resent struct {
 	Reason string `json:"reason,omitzero" jsonschema:"why the first of those is"`
 }
 
-// Resend sends a message that was set aside again, or with the ID "+" all of a bridge, in the order in which they were refused.
-// Those that came in are published on the topic to, or else by the present rules.
+// Resend sends a dead letter again, or with the ID "+" all of a bridge's, in the order in which they were refused. Incoming ones are
+// published on the topic to; if that is empty, the bridge's present rules choose the topic.
 func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
 	var found []replica.Retained
 	var current uint64
@@ -57,9 +57,9 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 	backlog := b.backlog(b.state(name))
 	for _, r := range found {
 		cmd := &replica.Resend{Name: name, ID: strings.TrimPrefix(r.Message.Topic, replica.RefusedTopics(name))}
-		if l := readLetter(r.Message); strings.HasPrefix(cmd.ID, incomingID) {
-			cmd.Message, err = b.reenter(p, &l, to)
-		} else if err = b.mayLeave(p, &l, cmd.ID, backlog); err == nil {
+		if l := decodeDeadLetter(r.Message); strings.HasPrefix(cmd.ID, incomingID) {
+			cmd.Message, err = b.republish(p, &l, to)
+		} else if err = b.checkResend(p, &l, cmd.ID, backlog); err == nil {
 			cmd.Message = replica.Message{Topic: replica.ResendPrefix + name, Payload: r.Message.Payload, Properties: r.Message.Properties}
 			err = connector.Want(to == "", "it is on its way out, where the bridge's rules choose the topic")
 			backlog += int64(recordOverhead + messageSize(&cmd.Message))
@@ -85,23 +85,23 @@ func (r *Resent) keep(id, reason string) {
 	r.Kept, r.Reason = r.Kept+1, cmp.Or(r.Reason, id+": "+reason)
 }
 
-// mayLeave returns an error if the bridge would drop the message once it is back in the stream.
-func (b *Bridges) mayLeave(p *spec.Plan, l *letter, id string, backlog int64) error {
+// checkResend returns an error if the bridge would drop an outgoing dead letter once it is back in the stream.
+func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog int64) error {
 	if p == nil {
 		return errors.New("its bridge is gone; apply one of the same name")
 	}
-	place, _ := connector.ParsePlace(id) // nothing is erased at the zero place
+	record, _ := connector.ParseRecordID(id) // nothing is erased at the zero ID
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
-		connector.Want(!b.cfg.History.Erased(history.Place{Index: place.Index, Number: place.Number}), "it was erased"),
+		connector.Want(!b.cfg.History.Erased(history.Place{Index: record.Index, Number: record.Number}), "it was erased"),
 		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
 		connector.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
 	)
 }
 
-// reenter returns a message that came in as it is to be published.
-func (b *Bridges) reenter(p *spec.Plan, l *letter, to string) (m replica.Message, err error) {
+// republish returns the message to publish for an incoming dead letter.
+func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.Message, err error) {
 	m = l.Message
 	for i := 0; to == "" && p != nil && i < len(p.In); i++ {
 		if p.In[i].From == l.From {
@@ -119,8 +119,8 @@ func (b *Bridges) reenter(p *spec.Plan, l *letter, to string) (m replica.Message
 	return m, b.cfg.Stream.Check(&m)
 }
 
-// unwrap returns an item of the stream and its time as the bridge is to see them. A message that is sent again is the original for
-// its own bridge, and erased for all others.
+// unwrap restores the original message and time if an item of the stream is a resent dead letter of this bridge. The resent dead letters of
+// other bridges appear as erased, and all other items as they are.
 func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
 	if !resent {
@@ -129,7 +129,7 @@ func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	if name != o.spec.Name || item.ClientID != o.client || item.Erased {
 		return &leaf.Item{Kind: leaf.Message, Erased: true}, at
 	}
-	l := readLetter(&replica.Message{Payload: item.Payload, Properties: item.Properties})
+	l := decodeDeadLetter(&replica.Message{Payload: item.Payload, Properties: item.Properties})
 	m := &l.Message
 	original := &leaf.Item{
 		Kind: leaf.Message, Node: l.Node, ClientID: l.Client, User: l.User, Number: item.Number, Topic: m.Topic, QoS: m.QoS, Retain: m.Retain,

@@ -3,22 +3,20 @@ package bridge
 import (
 	"context"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// runner stands for one configuration of a bridge on this node, whether the node owns the bridge or not.
+// runner represents one configuration of a bridge on this node, whether the node owns the bridge or not.
 type runner struct {
 	bridges *Bridges
 	cfg     *Config
@@ -29,7 +27,7 @@ type runner struct {
 	done    chan struct{} // closed when run has returned
 
 	owner    atomic.Pointer[owner] // nil unless this node owns the bridge
-	unfit    trouble               // why this node does not take the bridge
+	unfit    problem               // why this node cannot run the bridge
 	refusing atomic.Bool           // publishers are refused because the backlog is at its limit
 
 	sent, received, retried, refused, expired atomic.Uint64
@@ -39,7 +37,7 @@ func (b *Bridges) newRunner(s *replica.Bridge) *runner {
 	r := &runner{bridges: b, cfg: &b.cfg, spec: s.BridgeSpec, log: b.cfg.Log.With(zap.String("bridge", s.Name)), done: make(chan struct{})}
 	var err error
 	r.plan, err = spec.Of(&r.spec)
-	r.judge(err)
+	r.reportFit(err)
 	return r
 }
 
@@ -52,10 +50,10 @@ func (r *runner) steer(ctx context.Context, cmd replica.SteerBridge) bool {
 	return outcome == replica.Applied
 }
 
-// run claims the bridge whenever it is free, until ctx ends. The node goes on ordering until alive ends.
+// run claims the bridge whenever it has no owner, until ctx ends. The context alive lasts longer: until the node stops ordering.
 func (r *runner) run(ctx, alive context.Context) {
 	defer close(r.done)
-	if !await(ctx, r.bridges.ready) { // until then the state may be one that the log replays
+	if !await(ctx, r.bridges.ready) { // until then the node may be replaying old states from its log
 		return
 	}
 	var watching sync.WaitGroup
@@ -64,22 +62,22 @@ func (r *runner) run(ctx, alive context.Context) {
 		watching.Go(func() { r.watchBacklog(ctx) })
 		watching.Go(func() { r.watchGaps(ctx) })
 	}
-	for checked := (time.Time{}); sleep(ctx, tick); {
+	for checked := (time.Time{}); pace.Sleep(ctx, tick); {
 		if r.plan != nil && time.Since(checked) > time.Second {
-			r.judge(r.fitness())
+			r.reportFit(r.checkFit())
 			checked = time.Now()
 		}
 		switch s := r.state(); {
-		case s.OwnedBy(r.cfg.Members.Self()): // by a claim that was ordered after its runner had stopped
+		case s.OwnedBy(r.cfg.Members.Self()): // the claim was ordered after the runner that submitted it had stopped
 			r.steer(ctx, replica.SteerBridge{Action: replica.Yield, Term: s.Term})
-		case s.Term == 0 && r.unfit.get() == "" && r.bridges.ready() && sleep(ctx, r.precedence()):
+		case s.Term == 0 && r.unfit.get() == "" && r.bridges.ready() && pace.Sleep(ctx, r.claimDelay()):
 			r.claim(ctx, alive)
 		}
 	}
 }
 
-// fitness returns why this node cannot run the bridge, or nil.
-func (r *runner) fitness() error {
+// checkFit returns why this node cannot run the bridge, or nil.
+func (r *runner) checkFit() error {
 	if s := r.state(); s.Sends && !r.cfg.History.Has(s.Place) && r.state().Place == s.Place {
 		return errNoStream
 	}
@@ -89,8 +87,8 @@ func (r *runner) fitness() error {
 
 var errNoStream = errors.New("it lacks the stream from the bridge's place on")
 
-// judge records whether this node can run the bridge.
-func (r *runner) judge(err error) {
+// reportFit records why this node cannot run the bridge, or with nil that it can.
+func (r *runner) reportFit(err error) {
 	switch {
 	case !r.unfit.set(err):
 	case err != nil:
@@ -100,8 +98,8 @@ func (r *runner) judge(err error) {
 	}
 }
 
-// precedence returns how long this node lets others claim first. It depends on the name, so that bridges spread over the nodes.
-func (r *runner) precedence() time.Duration {
+// claimDelay returns how long this node waits before it claims. It depends on the bridge's name, so that bridges spread over the nodes.
+func (r *runner) claimDelay() time.Duration {
 	members := r.cfg.Members.Numbers()
 	rank := crc32.ChecksumIEEE([]byte(r.spec.Name)) + uint32(slices.Index(members, r.cfg.Members.Self()))
 	return 2 * tick * time.Duration(rank%uint32(len(members)))
@@ -110,7 +108,7 @@ func (r *runner) precedence() time.Duration {
 // claim tries to take the bridge, and runs it for a term if that succeeds.
 func (r *runner) claim(ctx, alive context.Context) {
 	s, submitted := r.state(), time.Now()
-	if s.Term != 0 || r.fitness() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Place}) {
+	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Place}) {
 		return
 	}
 	if s = r.state(); !s.OwnedBy(r.cfg.Members.Self()) || s.Config != r.spec.Config {
@@ -122,33 +120,5 @@ func (r *runner) claim(ctx, alive context.Context) {
 	err := o.run(ctx, alive)
 	r.owner.Store(nil)
 	r.log.Info("this node no longer runs the bridge", zap.Error(err))
-	sleep(ctx, time.Second) // another node may do better
-}
-
-// trouble is the text of an error that lasts. It is safe for concurrent use.
-type trouble struct{ text atomic.Value }
-
-func (t *trouble) get() string {
-	text, _ := t.text.Load().(string)
-	return text
-}
-
-// set reports whether the trouble has begun or ended.
-func (t *trouble) set(err error) (turned bool) {
-	text := ""
-	if err != nil {
-		text = printable(err.Error())
-	}
-	old, _ := t.text.Swap(text).(string)
-	return (old == "") != (text == "")
-}
-
-// printable makes what another system has said fit for a terminal and for an MQTT property.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, fmt.Sprintf("%.400s", text))
+	pace.Sleep(ctx, time.Second) // another node may do better
 }

@@ -5,59 +5,61 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// settledAfter is how long a connection has to last until the bridge counts as working. Sending may succeed while receiving fails.
-const settledAfter = time.Second
+// stableAfter is how long a connection must last before the bridge counts as working. Sending may succeed while receiving fails.
+const stableAfter = time.Second
 
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
 func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
 	o.resume(conn.Committed())
-	o.ahead, o.evidence.healthy = o.aheadOf(conn), false
+	o.committed, o.health.healthy = o.loadTargetPositions(conn), false
 	for connected := time.Now(); await(ctx, o.leased); {
 		s := o.state()
 		if s.Paused {
 			return errPaused
 		}
 		if left := time.Until(o.notBefore); left > 0 {
-			sleep(ctx, min(tick, left))
+			pace.Sleep(ctx, min(tick, left))
 			continue
 		}
 		o.window.skip(connector.Place{Index: s.Place})
-		if err := o.callWitness(finishing, conn); err != nil {
+		if err := o.sendProbe(finishing, conn); err != nil {
 			return err
 		}
 		batch := o.nextBatch(time.Now())
 		if len(batch) == 0 {
-			o.window.filled.wait(ctx, min(tick, o.plan.RetryMin.Duration()))
+			o.window.filled.Wait(ctx, min(tick, o.plan.RetryMin.Duration()))
 		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
 			return err
 		}
-		settled := time.Since(connected) > settledAfter
-		if settled || len(batch) > 0 {
-			o.redial.reset()
+		stable := time.Since(connected) > stableAfter
+		if stable || len(batch) > 0 {
+			o.redial.Reset()
 		}
-		if settled && !o.window.delayed() {
+		if stable && !o.window.delayed() {
 			o.report(nil)
 		}
 	}
 	return ctx.Err()
 }
 
-// heed holds all traffic back if the other side asks for that.
-func (o *owner) heed(err error) {
+// delayIfAsked pauses all traffic if the error is a connector.Wait.
+func (o *owner) delayIfAsked(err error) {
 	if w, ok := errors.AsType[*connector.Wait](err); ok && w.For > time.Until(o.notBefore) {
 		o.notBefore = time.Now().Add(w.For)
 	}
 }
 
-// resume skips what the other side has committed. Its place counts only if it lies in this stream: indexes are given anew after
-// a restore, or a power loss of all machines.
+// resume skips what the remote system has committed, if that record is in this node's stream. It may not be: indexes are reused after a
+// restore, or after all machines have lost power.
 func (o *owner) resume(committed connector.Place) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
@@ -65,65 +67,65 @@ func (o *owner) resume(committed connector.Place) {
 	}
 }
 
-// sendBatch sends a batch, sets aside what is refused, and settles it. The error is that of the connection.
+// sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the window. It returns the connection's error.
 func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
 	outcomes := make([]error, len(batch))
-	defer func() { o.window.settle(time.Now(), outcomes) }()
-	records, positions := o.sendable(batch)
+	defer func() { o.window.complete(time.Now(), outcomes) }()
+	records, inBatch := o.sendable(batch)
 	if len(records) == 0 {
 		return nil
 	}
 	began := time.Now()
-	answers, err := conn.Send(ctx, records, o.window.through(records))
+	answers, err := conn.Send(ctx, records, o.window.commitPosition(records))
 	var refused []int
 	var failure error
-	open, broke := -1, err // the first record that a break has left open
-	for i, at := range positions {
-		o.heed(answers[i])
+	open, connErr := -1, err // open is the first record that a connection failure has left without an outcome
+	for i, at := range inBatch {
+		o.delayIfAsked(answers[i])
 		if open < 0 && !connector.Settled(answers[i]) && (err != nil || unanswered(answers[i])) {
-			open, broke = at, cmp.Or(err, answers[i])
+			open, connErr = at, cmp.Or(err, answers[i])
 		}
 		switch outcomes[at] = answers[i]; {
 		case answers[i] == nil:
 			o.sent.Add(1)
-			o.evidence.passed(o.window.key(batch[at]), batch[at])
+			o.health.delivered(o.window.key(batch[at]), batch[at])
 		case connector.Refused(answers[i]):
 			refused = append(refused, at)
 		case err != nil || errors.Is(answers[i], connector.ErrUnsent):
 			outcomes[at] = connector.ErrUnsent
-		case open < 0 && o.holdsUp(batch[at]):
+		case open < 0 && o.blocksBridge(batch[at]):
 			refused = append(refused, at)
 		default:
 			o.retried.Add(1)
 			failure = answers[i]
 		}
 	}
-	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(broke, connector.ErrLease) && time.Now().After(o.notBefore) {
-		if outcomes[open] = o.blame(batch[open], len(records) == 1, time.Since(began), broke); connector.Refused(outcomes[open]) {
+	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(connErr, connector.ErrLease) && time.Now().After(o.notBefore) {
+		if outcomes[open] = o.blameRecord(batch[open], len(records) == 1, time.Since(began), connErr); connector.Refused(outcomes[open]) {
 			refused = append(refused, open)
 		}
 		if err != nil && len(records) == 1 {
 			err = fmt.Errorf("%w; the message was for %.80q", err, batch[open].Target)
 		}
 	}
-	if broke == nil {
+	if connErr == nil {
 		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
-	} else if o.evidence.healthy = false; len(batch) > 1 { // a slow side may never finish a large batch in time
+	} else if o.health.healthy = false; len(batch) > 1 { // a slow remote system may never finish a large batch in time
 		o.batchSize = len(batch) / 2
 	}
-	if failure = cmp.Or(o.setAside(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
+	if failure = cmp.Or(o.storeDeadLetters(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
 		o.report(failure)
 	}
 	return err
 }
 
-// sendable returns the records to send, with the expiry interval that is left, and their positions in the batch. Brokers and
-// workers get no expired messages [MQTT-3.3.2-5]. The other sides keep a record of what was published, and get all.
-func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, positions []int) {
-	records, positions = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
+// sendable returns the records to send, with their remaining expiry interval, and where each is in the batch. Brokers and workers get no
+// expired messages [MQTT-3.3.2-5]. Other remote systems keep a log of what was published, and get all.
+func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
+	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
-		if o.ahead.has(&r) || o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // erased since it was read
+		if o.committed.has(&r) || o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // erased since it was read
 			continue
 		}
 		if r.HasExpiry {
@@ -135,7 +137,55 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 			}
 			r.Expiry -= min(waited, r.Expiry)
 		}
-		records, positions = append(records, r), append(positions, i)
+		records, inBatch = append(records, r), append(inBatch, i)
 	}
-	return records, positions
+	return records, inBatch
+}
+
+// targetPositions has the last committed record of each target that was written to while an earlier record was still waiting.
+type targetPositions map[string]connector.Place
+
+// loadTargetPositions returns a connection's positions per target, without those that are not in this node's stream.
+func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositions) {
+	if committer, ok := conn.(connector.Passer); ok {
+		positions = committer.Ahead()
+	}
+	maps.DeleteFunc(positions, func(_ string, p connector.Place) bool {
+		e, err := o.cfg.History.Entry(p.Index)
+		return err != nil || e.Event != p.Event
+	})
+	return positions
+}
+
+// has reports whether the remote system has already committed the record.
+func (a targetPositions) has(r *connector.Record) bool {
+	last, ok := a[r.Target]
+	return ok && !before(last, r.Place)
+}
+
+// commitPosition returns the position to commit with a batch: its last record, or zero if an earlier record waits outside the batch.
+func (w *window) commitPosition(batch []connector.Record) (last connector.Place) {
+	for i := range batch {
+		if before(last, batch[i].Place) {
+			last = batch[i].Place
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.lanes {
+		if len(l.records) > 0 && before(l.records[0].Place, last) {
+			return connector.Place{}
+		}
+	}
+	return last
+}
+
+// blocksBridge reports whether a failing record is about to stop the whole bridge. Later records have been delivered, but the bridge's
+// position cannot move past this one, so the window or the backlog is filling up.
+func (o *owner) blocksBridge(r *connector.Record) bool {
+	if last := o.health.last; !o.plan.Traits.Commits || last == nil || !before(r.Place, last.Place) {
+		return false
+	}
+	_, full := o.window.unread()
+	return full || o.bridges.backlog(o.state()) > o.plan.Limit.Bytes()/2
 }

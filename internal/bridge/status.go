@@ -19,7 +19,7 @@ type Status struct {
 	LostFirst uint64 `json:"skipped_first"` // of the latest loss
 	LostLast  uint64 `json:"skipped_last"`
 
-	Available uint64 `json:"available"` // the first index from the place on that this node has
+	Available uint64 `json:"available"` // the first index at or after the position that this node has
 	Bytes     int64  `json:"backlog_bytes"`
 	Limit     int64  `json:"limit_bytes"`
 	Refusing  bool   `json:"refusing"`
@@ -42,7 +42,7 @@ type Status struct {
 	LastRefusal string  `json:"last_refusal,omitempty"`
 }
 
-// Status returns what this node knows, by name. It does not wait for the node.
+// Status returns what this node knows about each bridge, sorted by name. It does not wait for the state machine.
 func (b *Bridges) Status() []Status {
 	all := []Status{}
 	for _, r := range *b.runners.Load() {
@@ -72,12 +72,13 @@ func (r *runner) status() Status {
 
 func (o *owner) describe(s *Status) {
 	if !s.Paused {
-		s.Problem = o.partial.after(o.problem.get())
+		s.Problem = o.partial.summary(o.problem.get())
 	}
 	if !o.leased() {
 		s.Problem = "the owner's lease has expired, because its commands are not ordered within half of --node-timeout"
 	}
-	s.Running, s.Failing, s.Aside, s.LastRefusal = true, s.Problem != "", o.aside.len(), o.aside.last()
+	s.Running, s.Failing = true, s.Problem != ""
+	s.Aside, s.LastRefusal = o.deadLetters.get()
 	records, oldest := o.window.lag()
 	if s.LagMessages = records; oldest != nil {
 		s.Oldest, s.LagSeconds = oldest.Place.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
@@ -138,7 +139,7 @@ type Unfit struct {
 	Reason string `json:"reason"`
 }
 
-// List asks all nodes.
+// List asks all nodes for their status, and combines the answers.
 func (b *Bridges) List(ctx context.Context) Overview {
 	list := Overview{Bridges: []Bridge{}, Silent: []rpc.Silent{}}
 	if len(b.view.Load().All) == 0 {

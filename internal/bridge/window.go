@@ -8,46 +8,47 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Bounds in bytes, each of which one read or record may exceed.
+// Sizes in bytes. A window may exceed its bound by one read, and a batch by one record.
 const (
 	windowBytes    = 16 << 20
 	batchBytes     = 4 << 20
 	recordOverhead = 256
 )
 
-// window holds the records that have been read and are not finished, and decides which are sent next. The records of a key leave
-// in their order. A key that has failed waits in a lane of its own while others pass. It is safe for concurrent use.
+// window holds the records that have been read but not finished, and decides which are sent next. The records of a key are sent in order.
+// Those of a failing key wait in a lane of their own, so that other keys can go on. It is safe for concurrent use.
 type window struct {
-	retry         backoff
+	retry         pace.Backoff
 	byTarget      bool // a record's target counts as its key
-	filled, freed signal
+	filled, freed pace.Signal
 
 	mu       sync.Mutex
-	next     uint64          // the first index that has not been read
-	floor    connector.Place // records before it are not wanted
-	fresh    container.FIFO[*connector.Record]
-	lanes    map[string]*lane    // by key; their records precede the fresh ones
-	flight   []*connector.Record // taken and not settled
-	count    int                 // of all three
+	next     uint64                            // the first index that has not been read
+	floor    connector.Place                   // records before it are skipped
+	fresh    container.FIFO[*connector.Record] // read, and in no lane or batch yet
+	lanes    map[string]*lane                  // by key; their records precede the fresh ones
+	flight   []*connector.Record               // the batch that is being sent
+	count    int                               // records in fresh, lanes and flight
 	bytes    int
 	finished uint64
-	beyond   tally // of the records from next on
+	beyond   recordCounter // the records from next on, which have not been read into the window
 }
 
-// lane holds the records of a key from one that has failed on.
+// lane holds a key's failed record and those that follow it.
 type lane struct {
 	records []*connector.Record
-	backoff backoff
+	backoff pace.Backoff
 	due     time.Time
-	doubted bool // its last failure was side.ErrDoubt
+	denied  bool // its last failure was connector.ErrDenied
 
 	suspicion suspicion
 }
 
-func newWindow(place uint64, retry backoff, byTarget bool) *window {
-	return &window{retry: retry, byTarget: byTarget, filled: newSignal(), freed: newSignal(), next: place, lanes: map[string]*lane{}}
+func newWindow(position uint64, retry pace.Backoff, byTarget bool) *window {
+	return &window{retry: retry, byTarget: byTarget, filled: pace.NewSignal(), freed: pace.NewSignal(), next: position, lanes: map[string]*lane{}}
 }
 
 func sizeOf(r *connector.Record) int {
@@ -65,14 +66,14 @@ func (w *window) key(r *connector.Record) string {
 	return r.Key
 }
 
-// unread returns the index to read next, and whether that has to wait.
+// unread returns the index to read next, and whether the window is full.
 func (w *window) unread() (from uint64, full bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.next, w.bytes >= windowBytes
 }
 
-// add takes the records up to the index before next.
+// add appends the records that were read from the indexes before next.
 func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -86,16 +87,16 @@ func (w *window) add(records []*connector.Record, next uint64) {
 	w.next = max(w.next, next)
 	w.beyond.trim(w.next)
 	if len(records) > 0 {
-		w.filled.raise()
+		w.filled.Raise()
 	}
 }
 
-// take returns the next batch of at most size records, without suspects. Unless it is empty, it has to be settled before the next call.
+// take returns the next batch of at most size records, without suspects. Unless it is empty, complete must be called before the next take.
 func (w *window) take(now time.Time, size int) []*connector.Record {
 	return w.takeKeys(now, size, func(string) bool { return true })
 }
 
-// takeKeys is take for some keys. The records of the others wait in their lanes.
+// takeKeys returns the next batch from the wanted keys only. The records of other keys wait in their lanes.
 func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*connector.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -133,14 +134,15 @@ func (w *window) quota(l *lane, now time.Time) int {
 		return 0
 	case l.due.IsZero():
 		return len(l.records)
-	case l.doubted:
-		return connector.Doubted
+	case l.denied:
+		return connector.MaxDenied
 	}
 	return 1
 }
 
-// settle takes the outcomes of the batch. Nil finishes a record, side.ErrUnsent returns it, and any other error also delays its key.
-func (w *window) settle(now time.Time, outcomes []error) {
+// complete takes the outcomes of the batch in flight. Nil finishes a record, connector.ErrUnsent puts it back, and any other error puts it
+// back and delays its key.
+func (w *window) complete(now time.Time, outcomes []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	returned := map[*lane][]*connector.Record{}
@@ -154,7 +156,7 @@ func (w *window) settle(now time.Time, outcomes []error) {
 		}
 		l = w.laneOf(r)
 		if !errors.Is(outcomes[i], connector.ErrUnsent) && !l.due.After(now) {
-			l.due, l.doubted = now.Add(l.backoff.next()), errors.Is(outcomes[i], connector.ErrDoubt)
+			l.due, l.denied = now.Add(l.backoff.Next()), errors.Is(outcomes[i], connector.ErrDenied)
 		}
 		returned[l] = append(returned[l], r)
 	}
@@ -162,10 +164,10 @@ func (w *window) settle(now time.Time, outcomes []error) {
 		l.records = slices.Concat(records, l.records)
 	}
 	w.flight = nil
-	w.freed.raise()
+	w.freed.Raise()
 }
 
-// laneOf returns the lane of a record, which it may have to add. The caller holds mu.
+// laneOf returns the lane of a record's key, which it creates if necessary. The caller holds mu.
 func (w *window) laneOf(r *connector.Record) *lane {
 	if w.lanes[w.key(r)] == nil {
 		w.lanes[w.key(r)] = &lane{backoff: w.retry}
@@ -176,14 +178,14 @@ func (w *window) laneOf(r *connector.Record) *lane {
 // release ends the delay of a lane whose first record is gone.
 func (l *lane) release() {
 	l.due = time.Time{}
-	l.backoff.reset()
+	l.backoff.Reset()
 }
 
 func (w *window) finish(r *connector.Record) {
 	w.count, w.bytes, w.finished = w.count-1, w.bytes-sizeOf(r), w.finished+1
 }
 
-// skip forgets the records before a place.
+// skip forgets the records before a position.
 func (w *window) skip(to connector.Place) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -202,7 +204,7 @@ func (w *window) skip(to connector.Place) {
 			l.release()
 		}
 	}
-	w.freed.raise()
+	w.freed.Raise()
 }
 
 // oldest returns the first record that is not finished, or nil. The caller holds mu.
@@ -225,7 +227,7 @@ func (w *window) oldest() (first *connector.Record) {
 }
 
 // progress returns the first index that is not finished, and how many records have been.
-func (w *window) progress() (place, finished uint64) {
+func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r := w.oldest(); r != nil {

@@ -12,11 +12,12 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 var (
 	errLater  = errors.New("later")
-	testRetry = backoff{least: time.Second, most: 4 * time.Second}
+	testRetry = pace.Backoff{Min: time.Second, Max: 4 * time.Second, Jitter: retryJitter}
 )
 
 func record(index uint64, key string) *connector.Record {
@@ -56,7 +57,7 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 				w.skip(connector.Place{Index: to})
 				open = slices.DeleteFunc(open, func(r *connector.Record) bool { return r.Place.Index < to })
 			}
-			w.settle(now, outcomes)
+			w.complete(now, outcomes)
 			place, _ := w.progress()
 			if lag, _ := w.lag(); lag != len(open) || place != append(open, record(next, ""))[0].Place.Index || step > 5000 {
 				t.Fatalf("seed %d, step %d: place %d and lag %d with %d open", seed, step, place, lag, len(open))
@@ -75,7 +76,7 @@ func TestFailingKeyBacksOff(t *testing.T) {
 		if len(w.take(now, 9)) != 1 {
 			t.Fatalf("no attempt before the delay of %v", delay)
 		}
-		if w.settle(now, []error{errLater}); len(w.take(now.Add(delay*3/4), 9)) != 0 {
+		if w.complete(now, []error{errLater}); len(w.take(now.Add(delay*3/4), 9)) != 0 {
 			t.Fatalf("an attempt well within the delay of %v", delay)
 		}
 		now = now.Add(delay)
@@ -91,7 +92,7 @@ func TestLagCountsEachRecordOnce(t *testing.T) {
 		}
 	}
 	w.add([]*connector.Record{record(1, "")}, 2)
-	w.tally([]uint64{1, 2, 2, 3, 5000, 9000}, 9001)
+	w.countBeyond([]uint64{1, 2, 2, 3, 5000, 9000}, 9001)
 	expect(6)
 	w.add([]*connector.Record{record(2, ""), record(2, "")}, 3)
 	expect(6)

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
@@ -32,7 +35,7 @@ type accounts struct {
 	hashes         map[string]*passwords.Hash // by normalized name, as in all fields
 	limits         map[string]Limits          // of users with limits
 	names          []string                   // keys of hashes, sorted
-	slow           []*passwords.Hash          // those that are not of generated secrets
+	slow           []*passwords.Hash          // the hashes that are not of generated secrets
 }
 
 func parseAccounts(path string, data []byte) (*accounts, error) {
@@ -46,7 +49,7 @@ func parseAccounts(path string, data []byte) (*accounts, error) {
 		hashes:         make(map[string]*passwords.Hash, len(f.Users)),
 		limits:         map[string]Limits{},
 	}
-	wrong := mistakes{path: path, data: data}
+	wrong := errorList{path: path, data: data}
 	for _, spelled := range slices.Sorted(maps.Keys(f.Users)) {
 		if key, err := a.add(spelled, f.Users[spelled].PasswordHash, f.Users[spelled].limitKeys); err != nil {
 			wrong.add("users."+spelled+key, err)
@@ -61,7 +64,7 @@ func parseAccounts(path string, data []byte) (*accounts, error) {
 
 // add adds a user. For an error it returns the key within the user's record.
 func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err error) {
-	name := normal(spelled)
+	name := Normal(spelled)
 	if err := CheckName(name); err != nil {
 		return "", err
 	}
@@ -101,10 +104,47 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckNewName is CheckName for a typed name. It also refuses surrounding spaces, which are usually pasted by accident.
+// CheckNewName checks a name that an operator has typed. Beyond CheckName it refuses surrounding spaces, which are usually pasted by
+// accident.
 func CheckNewName(name string) error {
 	if strings.TrimSpace(name) != name {
 		return fmt.Errorf("the user name %q has a space at its beginning or end", name)
 	}
 	return CheckName(name)
 }
+
+// Limits are a user's own limits in users.toml, which apply to each node. Zero means no limit.
+type Limits struct {
+	Connections  int `json:"max-connections,omitempty"` // open connections
+	PublishRate  int `json:"publish-rate,omitempty"`    // messages per second, over all connections
+	PublishBytes int `json:"publish-bytes,omitempty"`   // bytes per second, over all connections
+}
+
+// limitKeys has the limits in a user's record.
+type limitKeys struct {
+	MaxConnections int64 `toml:"max-connections"`
+	PublishRate    int64 `toml:"publish-rate"`
+	PublishBytes   int64 `toml:"publish-bytes"`
+}
+
+// limits validates the limits. For an error it returns the key.
+func (k limitKeys) limits() (limits Limits, key string, err error) {
+	for _, l := range []struct {
+		key   string
+		value int64
+		into  *int
+	}{
+		{"max-connections", k.MaxConnections, &limits.Connections},
+		{"publish-rate", k.PublishRate, &limits.PublishRate},
+		{"publish-bytes", k.PublishBytes, &limits.PublishBytes},
+	} {
+		if l.value < 0 || l.value > math.MaxInt32 {
+			return Limits{}, l.key, fmt.Errorf("%s = %d: want 0, which is no limit, to %d", l.key, l.value, math.MaxInt32)
+		}
+		*l.into = int(l.value)
+	}
+	return limits, "", nil
+}
+
+// Normal returns the normalized form of a name. "ü" has two Unicode spellings, which look the same.
+func Normal(name string) string { return norm.NFC.String(name) }

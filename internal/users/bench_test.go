@@ -21,7 +21,7 @@ func BenchmarkReconnect(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	l := newLogin()
+	l := newAuthenticator()
 	for i := range clients {
 		if err := try(l, a, here, fmt.Sprint("client", i), "secret"); err != nil {
 			b.Fatal(err)

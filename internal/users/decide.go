@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Rights are what the rules of a client say; Rules has the methods' documentation. An anonymous client's user is "". The methods are
-// called for every packet and must not block.
+// Rights answer what a client may do; see Rules for the methods. An anonymous client's user is "". The methods are called for every packet
+// and must not block.
 type Rights interface {
 	MayPublish(user, client, topic string, qos byte, retain bool) bool
 	MayAddress(user, client, topic string, qos byte, retain bool) bool
@@ -20,10 +20,48 @@ type Rights interface {
 	MayAskReceipt(user, client, request string, qos byte) bool
 }
 
+// Live implements Rights for rules that may change. The function returns the rules that a user has now.
+type Live func(user string) *Rules
+
+// MayPublish implements Rights.
+func (l Live) MayPublish(user, client, topic string, qos byte, retain bool) bool {
+	return l(user).MayPublish(user, client, topic, qos, retain)
+}
+
+// MayAddress implements Rights.
+func (l Live) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	return l(user).MayAddress(user, client, topic, qos, retain)
+}
+
+// MayRead implements Rights.
+func (l Live) MayRead(user, client, filter string, qos byte) (some, all bool) {
+	return l(user).MayRead(user, client, filter, qos)
+}
+
+// MayReceive implements Rights.
+func (l Live) MayReceive(user, client, topic string) bool {
+	return l(user).MayReceive(user, client, topic)
+}
+
+// MayJoin implements Rights.
+func (l Live) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	return l(user).MayJoin(user, client, queue, filter, qos)
+}
+
+// MayTake implements Rights.
+func (l Live) MayTake(user, client, queue, topic string) bool {
+	return l(user).MayTake(user, client, queue, topic)
+}
+
+// MayAskReceipt implements Rights.
+func (l Live) MayAskReceipt(user, client, request string, qos byte) bool {
+	return l(user).MayAskReceipt(user, client, request, qos)
+}
+
 // Question is what a client wants to do.
 type Question struct {
 	User, Client string // an anonymous client's user is ""
-	Subscribe    bool   // and not publish
+	Subscribe    bool   // false: publish
 	Topic        string // or a filter, to subscribe
 	QoS          byte
 	Retain       bool
@@ -31,8 +69,8 @@ type Question struct {
 	Empty    bool // the message has no payload
 	Program  bool // the client belongs to a program that embeds the node
 	NewQueue bool // the queue does not exist, so that the subscription would create it
-	// Plain means that $to/, $queue/ and $SYS/receipts/ begin ordinary topics. The first two do below machine level 6, and the last
-	// does in a SUBSCRIBE with several filters.
+	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. That holds for the first two below machine level 6, and
+	// for the last in a SUBSCRIBE with several filters.
 	Plain bool
 }
 
@@ -66,8 +104,8 @@ type Verdict struct {
 	May    bool
 	Partly bool // the subscription is granted, but some of its topics are withheld
 
-	cause string // why the answer is no, if that is not up to a rule
-	note  string // what else there is to know
+	cause string // why the answer is no, if no rule is the reason
+	note  string // a remark for Explain
 }
 
 // Decide answers a valid question. The broker and Explain both call it, so that they cannot differ.
@@ -85,7 +123,7 @@ func (q *Question) Decide(r Rights) Verdict {
 	}
 	group, filter, _ := topic.Parse(q.Topic)
 	some, all := r.MayRead(q.User, q.Client, filter, q.QoS)
-	partly := some && !all && group == "" // a group would lose what its member may not read
+	partly := some && !all && group == "" // a group would lose the messages that its member may not read
 	v := Verdict{May: all || partly, Partly: partly}
 	if !q.Plain && topic.IsDirect(filter) {
 		v.note = "a direct message reaches its client without a subscription or a permission"
@@ -94,7 +132,7 @@ func (q *Question) Decide(r Rights) Verdict {
 }
 
 func (q *Question) decidePublish(r Rights) Verdict {
-	clears := q.Retain && q.Empty // a retained message can be older than the meaning of its topic
+	clears := q.Retain && q.Empty // always possible, since the message may have been retained before the prefix became special
 	switch name := q.Topic; {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):
@@ -115,7 +153,7 @@ func (q *Question) decidePublish(r Rights) Verdict {
 func (q *Question) decideJoin(r Rights) Verdict {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	known := filter != ""
-	if !known { // see Store.Settles
+	if !known { // see Store.CanExplain
 		filter = "#"
 	}
 	switch join, create := r.MayJoin(q.User, q.Client, name, filter, q.QoS); {

@@ -84,7 +84,7 @@ func readForAdd(path string, added ...Credential) (data []byte, mode fs.FileMode
 		return nil, 0, err
 	}
 	for _, c := range added {
-		if before.hashes[normal(c.Name)] != nil {
+		if before.hashes[Normal(c.Name)] != nil {
 			return nil, 0, fmt.Errorf("%s: user %q %w", path, c.Name, ErrExists)
 		}
 	}

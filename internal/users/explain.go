@@ -7,9 +7,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Explain answers a question, and says why. Name names a rule by its place in the list of NewRules; 0 is what none matches.
-func (r *Rules) Explain(q *Question, name func(place int) string) (may bool, why string) {
-	w := witness{Rules: r}
+// Explain answers a question, and says why. The function name describes a rule, given its number in the list of NewRules, from 1; 0 stands
+// for the default.
+func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
+	w := tracer{Rules: r}
 	v := q.Decide(&w)
 	switch {
 	case v.cause != "":
@@ -31,42 +32,42 @@ func (r *Rules) Explain(q *Question, name func(place int) string) (may bool, why
 	return v.May, why
 }
 
-// witness is Rules that remember which checks have decided the last call.
-type witness struct {
+// tracer wraps Rules, and remembers which checks decided the last call.
+type tracer struct {
 	*Rules
 	allowed, denied *check
 	unaddressed     bool // no rule matches a direct message
 }
 
 // MayPublish implements Rights.
-func (w *witness) MayPublish(user, client, topic string, qos byte, retain bool) bool {
+func (w *tracer) MayPublish(user, client, topic string, qos byte, retain bool) bool {
 	w.allowed = w.publishing(names{user, client}, topic, caseOf(qos, retain))
 	w.denied = w.allowed
 	return w.Rules.MayPublish(user, client, topic, qos, retain)
 }
 
 // MayAddress implements Rights.
-func (w *witness) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+func (w *tracer) MayAddress(user, client, topic string, qos byte, retain bool) bool {
 	w.MayPublish(user, client, topic, qos, retain)
 	w.unaddressed = w.denied == &w.otherwise
 	return w.Rules.MayAddress(user, client, topic, qos, retain)
 }
 
 // MayRead implements Rights.
-func (w *witness) MayRead(user, client, filter string, qos byte) (some, all bool) {
+func (w *tracer) MayRead(user, client, filter string, qos byte) (some, all bool) {
 	w.allowed, w.denied = w.reading(names{user, client}, filter, caseOf(qos, false))
 	return w.Rules.MayRead(user, client, filter, qos)
 }
 
 // MayJoin implements Rights.
-func (w *witness) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+func (w *tracer) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
 	w.allowed, _ = w.joining(names{user, client}, queue, filter, caseOf(qos, false))
 	w.denied = w.allowed
 	return w.Rules.MayJoin(user, client, queue, filter, qos)
 }
 
 // MayAskReceipt implements Rights.
-func (w *witness) MayAskReceipt(user, client, request string, qos byte) bool {
+func (w *tracer) MayAskReceipt(user, client, request string, qos byte) bool {
 	w.allowed = w.receiptRule(names{user, client}, request, caseOf(qos, false))
 	w.denied = w.allowed
 	return w.Rules.MayAskReceipt(user, client, request, qos)
@@ -83,7 +84,7 @@ func (s *Store) Explain(q *Question) (may bool, why string) {
 	})
 }
 
-// Settles reports whether Explain can answer without a node. It cannot for $queue/<name> if the queue's filter matters.
+// CanExplain reports whether Explain can answer without a running node. It cannot for $queue/<name> if the queue's filter matters.
 func (s *Store) Settles(q *Question) bool {
 	queue, filter, _ := topic.ParseQueue(q.Topic)
 	if !q.Joins() || filter != "" {

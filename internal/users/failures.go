@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// Delays after failed logins from an address. Each failure counts for forgiveAfter. Beyond grace, answers are delayed,
-// twice as long for each further failure.
+// Each failed login adds forgiveAfter to its address's penalty, which runs down in real time. Once the penalty exceeds grace, answers are
+// delayed, twice as long for each further failure.
 const (
 	forgiveAfter = time.Second
 	grace        = 10 * forgiveAfter
-	mostWeight   = 60 * forgiveAfter
+	maxPenalty   = 60 * forgiveAfter
 	firstDelay   = 100 * time.Millisecond
-	mostDelay    = 4 * time.Second
+	maxDelay     = 4 * time.Second
 )
 
-// How many logins may wait from one address, including delayed answers: from a slowed address, and from any other. A whole
-// fleet may share an address.
+// How many logins of one address may wait, including delayed answers: if the address is being slowed, and otherwise. The second is large
+// because a whole fleet may share an address.
 const (
-	mostSlowed = 64
-	mostInLine = maxInside
+	maxWaitingSlowed     = 64
+	maxWaitingPerAddress = maxQueued
 )
 
-// mostFailedAhead is after how many failures from its address a login that has waited meanwhile is refused unchecked. An address
-// that is not slowed yet may fill the queue, which must not earn it as many guesses.
-const mostFailedAhead = 1024
+// A waiting login is refused unchecked if maxFailuresWhileWaiting logins of its address have failed meanwhile. An address that is not
+// slowed yet may fill the whole queue, and must not get that many guesses.
+const maxFailuresWhileWaiting = 1024
 
 // Limits over all addresses: how many are remembered for failures, and how many answers are delayed.
 const (
-	offendersMax = 1 << 16
-	heldMax      = 4096
+	maxOffenders = 1 << 16
+	maxHeld      = 4096
 )
 
 // failures tracks the addresses of failed logins.
@@ -41,7 +41,7 @@ type failures struct {
 	held int                      // delayed answers; guarded by mu
 }
 
-// offender is an address with failed logins. It is guarded by the mu of failures.
+// offender is an address with failed logins. It is guarded by failures.mu.
 type offender struct {
 	forgiven time.Time // when its failures no longer count
 	held     int       // delayed answers
@@ -63,14 +63,14 @@ func (f *failures) allowance(from netip.Addr) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if o := f.from[from]; o != nil && (o.held > 0 || o.delay(time.Now()) > 0) {
-		return mostSlowed - o.held
+		return maxWaitingSlowed - o.held
 	}
-	return mostInLine
+	return maxWaitingPerAddress
 }
 
 // slow records a failure, and delays the answer if necessary, at most until ctx ends. It reports whether it did.
 func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
-	delay := f.note(from)
+	delay := f.record(from)
 	if delay == 0 {
 		return false
 	}
@@ -86,8 +86,8 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	return true
 }
 
-// note returns the delay of the answer; if it is not 0, the answer counts as held until released.
-func (f *failures) note(from netip.Addr) time.Duration {
+// record counts a failure and returns the delay of its answer. If that is not 0, the caller must call release afterwards.
+func (f *failures) record(from netip.Addr) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
@@ -101,11 +101,11 @@ func (f *failures) note(from netip.Addr) time.Duration {
 	if o.forgiven.Before(now) {
 		o.forgiven = now
 	}
-	if o.forgiven = o.forgiven.Add(forgiveAfter); o.forgiven.Sub(now) > mostWeight {
-		o.forgiven = now.Add(mostWeight)
+	if o.forgiven = o.forgiven.Add(forgiveAfter); o.forgiven.Sub(now) > maxPenalty {
+		o.forgiven = now.Add(maxPenalty)
 	}
 	delay := o.delay(now)
-	if delay == 0 || f.held >= heldMax {
+	if delay == 0 || f.held >= maxHeld {
 		return 0
 	}
 	f.held++
@@ -118,7 +118,7 @@ func (o *offender) delay(now time.Time) time.Duration {
 	if excess <= 0 {
 		return 0
 	}
-	return min(mostDelay, firstDelay<<min(10, (excess-1)/forgiveAfter))
+	return min(maxDelay, firstDelay<<min(10, (excess-1)/forgiveAfter))
 }
 
 func (f *failures) release(from netip.Addr) {
@@ -128,11 +128,11 @@ func (f *failures) release(from netip.Addr) {
 	f.from[from].held--
 }
 
-// makeRoom removes an address, if necessary: a forgiven one among a few, or else any without delayed answers.
+// makeRoom removes an address if the map is full. It prefers a forgiven one, and never removes one with delayed answers.
 func (f *failures) makeRoom(now time.Time) {
 	looked := 0
 	for addr, o := range f.from {
-		if len(f.from) < offendersMax {
+		if len(f.from) < maxOffenders {
 			return
 		}
 		if looked++; o.held == 0 && (o.forgiven.Before(now) || looked > forgetAmong) {

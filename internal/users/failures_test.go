@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 func newFailures() *failures { return &failures{from: map[netip.Addr]*offender{}} }
@@ -16,29 +18,29 @@ func TestFailuresAreSlowedMoreAndMore(t *testing.T) {
 		f := newFailures()
 		var delays []time.Duration
 		for range 20 {
-			delay := f.note(address(1))
+			delay := f.record(address(1))
 			if delays = append(delays, delay); delay > 0 {
 				f.release(address(1))
 			}
 		}
 		const ms = time.Millisecond
 		want := append(make([]time.Duration, 10), 100*ms, 200*ms, 400*ms, 800*ms, 1600*ms, 3200*ms,
-			mostDelay, mostDelay, mostDelay, mostDelay)
+			maxDelay, maxDelay, maxDelay, maxDelay)
 		if !slices.Equal(delays, want) {
 			t.Errorf("answers are held back for %v, want %v", delays, want)
 		}
-		if f.note(address(2)) != 0 {
+		if f.record(address(2)) != 0 {
 			t.Error("another address is slowed")
 		}
 		time.Sleep(9 * forgiveAfter)
-		if got := f.note(address(1)); got != 200*ms {
+		if got := f.record(address(1)); got != 200*ms {
 			t.Errorf("after a while, an answer is held back for %v", got)
 		}
 		for range 1000 {
-			f.note(address(3))
+			f.record(address(3))
 		}
-		time.Sleep(mostWeight)
-		if f.note(address(3)) != 0 {
+		time.Sleep(maxPenalty)
+		if f.record(address(3)) != 0 {
 			t.Error("an address is not forgiven after a minute")
 		}
 	})
@@ -60,28 +62,28 @@ func TestWhoIsSlowedMayNotFillTheLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailures()
 		for range 10 {
-			f.note(address(1))
+			f.record(address(1))
 		}
-		if got := f.allowance(address(1)); got != mostInLine {
+		if got := f.allowance(address(1)); got != maxWaitingPerAddress {
 			t.Errorf("%d may wait before any is slowed", got)
 		}
-		for range mostSlowed {
+		for range maxWaitingSlowed {
 			go f.slow(t.Context(), address(1))
 		}
 		synctest.Wait()
 		if got := f.allowance(address(1)); got != 0 {
 			t.Errorf("%d may wait while %d answers are held back", got, f.held)
 		}
-		if got := f.allowance(address(2)); got != mostInLine {
+		if got := f.allowance(address(2)); got != maxWaitingPerAddress {
 			t.Errorf("%d of another address may wait", got)
 		}
-		time.Sleep(mostDelay)
+		time.Sleep(maxDelay)
 		synctest.Wait()
-		if got := f.allowance(address(1)); got != mostSlowed || f.held != 0 {
+		if got := f.allowance(address(1)); got != maxWaitingSlowed || f.held != 0 {
 			t.Errorf("%d may wait when %d answers are held back", got, f.held)
 		}
-		time.Sleep(mostWeight)
-		if got := f.allowance(address(1)); got != mostInLine {
+		time.Sleep(maxPenalty)
+		if got := f.allowance(address(1)); got != maxWaitingPerAddress {
 			t.Errorf("%d may wait when all is forgiven", got)
 		}
 	})
@@ -91,12 +93,12 @@ func TestWhatIsKnownOfFailuresIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailures()
 		for range 11 {
-			f.note(address(0))
+			f.record(address(0))
 		}
-		for i := range uint32(offendersMax + 100) {
-			f.note(netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, i+1))))
+		for i := range uint32(maxOffenders + 100) {
+			f.record(netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, i+1))))
 		}
-		if len(f.from) != offendersMax || f.from[address(0)] == nil {
+		if len(f.from) != maxOffenders || f.from[address(0)] == nil {
 			t.Errorf("%d addresses are known, or the one whose answers are held back is not", len(f.from))
 		}
 	})
@@ -104,12 +106,12 @@ func TestWhatIsKnownOfFailuresIsBounded(t *testing.T) {
 
 func TestAnswersHeldBackAreBounded(t *testing.T) {
 	f := newFailures()
-	for i := range heldMax {
+	for i := range maxHeld {
 		for range 12 { // two of which are slowed
-			f.note(address(i))
+			f.record(address(i))
 		}
 	}
-	if f.held != heldMax {
+	if f.held != maxHeld {
 		t.Errorf("%d answers are held back", f.held)
 	}
 }
@@ -122,11 +124,11 @@ func TestIPv6IsKnownByItsNetwork(t *testing.T) {
 		"fe80::1%eth0":        "fe80::",
 		"::1":                 "::",
 	} {
-		if got := origin(netip.MustParseAddr(in)).String(); got != want {
+		if got := fair.Host(netip.MustParseAddr(in)).String(); got != want {
 			t.Errorf("%s is known as %s", in, got)
 		}
 	}
-	if origin(netip.Addr{}).IsValid() {
+	if fair.Host(netip.Addr{}).IsValid() {
 		t.Error("no address becomes one")
 	}
 }

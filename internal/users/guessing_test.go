@@ -13,15 +13,15 @@ func TestHangingUpMakesNoRoomForMoreGuesses(t *testing.T) {
 		f := newFailures()
 		gone, hangUp := context.WithCancel(t.Context())
 		hangUp()
-		for range 10 + mostSlowed {
+		for range 10 + maxWaitingSlowed {
 			f.slow(gone, address(1))
 		}
 		if got := f.allowance(address(1)); got != 0 {
 			t.Errorf("%d more guesses may come at once", got)
 		}
-		time.Sleep(mostDelay)
+		time.Sleep(maxDelay)
 		synctest.Wait()
-		if got := f.allowance(address(1)); got != mostSlowed {
+		if got := f.allowance(address(1)); got != maxWaitingSlowed {
 			t.Errorf("%d logins may wait when the delays are over", got)
 		}
 	})
@@ -30,8 +30,8 @@ func TestHangingUpMakesNoRoomForMoreGuesses(t *testing.T) {
 // All guesses are in the queue before the first one fails and slows the address.
 func TestFillingTheQueueEarnsNoMoreGuesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const guesses = 3 * mostFailedAhead
-		a, l := accountsOf(t, map[string]string{"alice": "a"}), newLogin()
+		const guesses = 3 * maxFailuresWhileWaiting
+		a, l := accountsOf(t, map[string]string{"alice": "a"}), newAuthenticator()
 		l.queue, l.processors = newLoginQueue(1), newProcessors(1)
 		if err := l.queue.enter(t.Context(), address(1), 1); err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestFillingTheQueueEarnsNoMoreGuesses(t *testing.T) {
 		time.Sleep(time.Minute)
 		// A failure is counted after the next check has begun, so a few more may be checked.
 		failed, refused := l.counters.failed.Load(), l.counters.refused.Load()
-		if failed < mostFailedAhead || failed > 2*mostFailedAhead || failed+refused != guesses {
+		if failed < maxFailuresWhileWaiting || failed > 2*maxFailuresWhileWaiting || failed+refused != guesses {
 			t.Errorf("%d guesses were checked, and %d refused", failed, refused)
 		}
 	})

@@ -45,7 +45,7 @@ func accountsOf(t testing.TB, passwords map[string]string) *accounts {
 }
 
 // try tells whether the login succeeds.
-func try(l *login, a *accounts, from, user, password string) error {
+func try(l *authenticator, a *accounts, from, user, password string) error {
 	_, _, err := l.authenticate(context.Background(), a, netip.MustParseAddr(from), user, []byte(password))
 	return err
 }
@@ -54,7 +54,7 @@ const here = "192.0.2.1"
 
 func TestAuthenticate(t *testing.T) {
 	a := accountsOf(t, map[string]string{"alice": "a", "bob": "b", "a b.c": "", "ü\"": "x"})
-	l := newLogin()
+	l := newAuthenticator()
 	for i, test := range []struct {
 		user, password string
 		want           error
@@ -110,7 +110,7 @@ func TestVerify(t *testing.T) {
 	if got := s.Stats().Failed; got != 3 {
 		t.Errorf("%d logins failed, want 3", got)
 	}
-	if s.login.foreign.Load() != h {
+	if s.auth.foreign.Load() != h {
 		t.Error("the hash is not kept for logins of unknown users")
 	}
 }
@@ -126,18 +126,18 @@ func TestNobodyTakesAsMuchWork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	from, l := netip.MustParseAddr(here), newLogin()
+	from, l := netip.MustParseAddr(here), newAuthenticator()
 	for what, login := range map[string]func() error{
 		"alice":                   func() error { return try(l, a, here, "alice", "guess") },
 		"nobody":                  func() error { return try(l, a, here, "nobody", "guess") },
 		"a client without a name": func() error { return try(l, a, here, "", "guess") },
 		"nobody elsewhere": func() error {
-			elsewhere.login.foreign.Store(a.hashes["alice"])
+			elsewhere.auth.foreign.Store(a.hashes["alice"])
 			_, err := elsewhere.Authenticate(t.Context(), from, "nobody", []byte("guess"))
 			return err
 		},
 		"a user without a hash": func() error {
-			elsewhere.login.foreign.Store(a.hashes["alice"])
+			elsewhere.auth.foreign.Store(a.hashes["alice"])
 			return elsewhere.Verify(t.Context(), from, "bob", nil, false, []byte("guess"))
 		},
 	} {
@@ -154,7 +154,7 @@ func TestNobodyTakesAsMuchWork(t *testing.T) {
 }
 
 // busy tries a login while no slot is free, so only remembered ones succeed.
-func busy(l *login, a *accounts, user, password string) error {
+func busy(l *authenticator, a *accounts, user, password string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	slots := l.queue.free
@@ -167,7 +167,7 @@ func busy(l *login, a *accounts, user, password string) error {
 func TestASuccessIsRememberedForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})
-		l := newLogin()
+		l := newAuthenticator()
 		if busy(l, a, "alice", "a") == nil {
 			t.Fatal("a password was accepted unseen")
 		}
@@ -224,13 +224,13 @@ func TestWhoWasConnectedIsRemembered(t *testing.T) {
 		}
 		time.Sleep(10 * rememberFor)
 		alice.Leave()
-		if busy(f.login, f.accounts.Load(), "alice", "a") != nil {
+		if busy(f.auth, f.accounts.Load(), "alice", "a") != nil {
 			t.Error("who has just left is not remembered")
 		}
 		f.write("users.toml", Record("alice", cheap("new")))
 		f.look(1)
 		alice.Leave()
-		if busy(f.login, f.accounts.Load(), "alice", "a") == nil {
+		if busy(f.auth, f.accounts.Load(), "alice", "a") == nil {
 			t.Error("an old password is remembered")
 		}
 	})
@@ -238,10 +238,10 @@ func TestWhoWasConnectedIsRemembered(t *testing.T) {
 
 func TestWhatIsRememberedIsBounded(t *testing.T) {
 	s := newSuccesses()
-	for i := range rememberMax + 10 {
-		s.remember(s.proof(strconv.Itoa(i), &passwords.Hash{}, nil))
+	for i := range maxRemembered + 10 {
+		s.remember(s.digest(strconv.Itoa(i), &passwords.Hash{}, nil))
 	}
-	if n := len(s.until); n != rememberMax {
+	if n := len(s.until); n != maxRemembered {
 		t.Errorf("%d logins are remembered", n)
 	}
 }
@@ -251,7 +251,7 @@ func TestWhatIsRememberedIsBounded(t *testing.T) {
 func TestAHerdIsCheckedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})
-		l := newLogin()
+		l := newAuthenticator()
 		var refused atomic.Int64
 		herd := func(password string, n int) {
 			slots := l.queue.free
@@ -269,12 +269,12 @@ func TestAHerdIsCheckedOnce(t *testing.T) {
 			}
 			l.queue.mu.Lock()
 			l.queue.free = slots
-			l.queue.callNext()
+			l.queue.grantPermits()
 			l.queue.mu.Unlock()
 			time.Sleep(time.Minute)
 			synctest.Wait()
 		}
-		if herd("a", mostInLine+100); refused.Load() != 0 {
+		if herd("a", maxWaitingPerAddress+100); refused.Load() != 0 {
 			t.Errorf("%d of the herd were refused", refused.Load())
 		}
 		if herd("b", 20); refused.Load() != 20 || l.counters.failed.Load() != 20 || l.counters.slowed.Load() != 10 {
@@ -288,14 +288,14 @@ func TestAHerdIsCheckedOnce(t *testing.T) {
 func TestAFloodDelaysNobodyElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})
-		l := newLogin()
+		l := newAuthenticator()
 		slots := l.queue.free
 		l.queue.free = 0
-		for i := range 2 * mostInLine {
+		for i := range 2 * maxWaitingPerAddress {
 			go func() { _ = try(l, a, here, "alice", strconv.Itoa(i)) }()
 		}
 		synctest.Wait()
-		if got := l.queue.waiting(); got != mostInLine || l.counters.refused.Load() != mostInLine {
+		if got := l.queue.waiting(); got != maxWaitingPerAddress || l.counters.refused.Load() != maxWaitingPerAddress {
 			t.Errorf("%d logins wait, %d were refused", got, l.counters.refused.Load())
 		}
 		good := make(chan uint64)
@@ -308,7 +308,7 @@ func TestAFloodDelaysNobodyElse(t *testing.T) {
 		synctest.Wait()
 		l.queue.mu.Lock()
 		l.queue.free = slots
-		l.queue.callNext()
+		l.queue.grantPermits()
 		l.queue.mu.Unlock()
 		if before := <-good; before > 2*uint64(slots)+2 {
 			t.Errorf("%d checks of the flood came before the good login", before)
@@ -346,4 +346,11 @@ func FuzzAccounts(f *testing.F) {
 			t.Errorf("%d names of %d users", len(a.names), len(a.hashes))
 		}
 	})
+}
+
+// authenticate checks the password of a user in the accounts, as Store.Authenticate does.
+func (l *authenticator) authenticate(ctx context.Context, a *accounts, from netip.Addr, user string, password []byte) (*passwords.Hash, loginDigest, error) {
+	h := a.hashes[user]
+	p, err := l.verify(ctx, a, from, user, h, h != nil, password)
+	return h, p, err
 }

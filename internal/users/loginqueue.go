@@ -3,41 +3,42 @@ package users
 import (
 	"context"
 	"net/netip"
+	"runtime/metrics"
 	"slices"
 	"sync"
 )
 
-// maxInside limits the waiting logins of all addresses together.
-const maxInside = 8192
+// maxQueued limits the waiting logins of all addresses together.
+const maxQueued = 8192
 
-// loginQueue schedules password checks. Each address has a line, and the lines take turns, so many logins from one address
-// delay another's by one check.
+// loginQueue schedules password checks. Each address has a line, and the lines are served round-robin, so many logins from one address
+// delay another address by only one check. A login needs a permit to run its check.
 type loginQueue struct {
 	mu     sync.Mutex
-	free   int                  // free slots, below 0 while spare ones are still to be given back; guarded by mu
-	spare  int                  // slots that were added for spare processors; guarded by mu
-	inside int                  // logins that wait or have a slot; guarded by mu
-	lines  map[netip.Addr]*line // of addresses with logins inside; guarded by mu
-	turns  []*line              // lines with waiting logins, the next one first; guarded by mu
+	free   int                  // free permits; below 0 until withdrawn spare ones have been returned; guarded by mu
+	spare  int                  // permits that were added for spare processors; guarded by mu
+	queued int                  // logins that wait or have a permit; guarded by mu
+	lines  map[netip.Addr]*line // of the addresses of those logins; guarded by mu
+	order  []*line              // lines with waiting logins, the next to be served first; guarded by mu
 }
 
-// line has the logins of one address. It is guarded by the mu of loginQueue.
+// line has the logins of one address. It is guarded by loginQueue.mu.
 type line struct {
-	inside  int
+	queued  int
 	waiting []ticket
 }
 
-// ticket receives true when the login gets a slot, and false when it has to give way to others. Its capacity is 1.
+// ticket receives true when the login gets a permit, and false when it is evicted from a full queue. Its capacity is 1.
 type ticket chan bool
 
-func newLoginQueue(slots int) *loginQueue {
-	return &loginQueue{free: slots, lines: map[netip.Addr]*line{}}
+func newLoginQueue(permits int) *loginQueue {
+	return &loginQueue{free: permits, lines: map[netip.Addr]*line{}}
 }
 
-// enter waits for a slot. It returns ErrBusy if the queue is full, if most logins from that address are inside, or if
-// ctx ends first. After success the caller must call leave.
-func (r *loginQueue) enter(ctx context.Context, from netip.Addr, most int) error {
-	t, err := r.line(from, most)
+// enter waits for a permit. It returns ErrBusy if the queue is full, if the address has limit logins in it, or if ctx ends first. After
+// success the caller must call leave.
+func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) error {
+	t, err := r.enqueue(from, limit)
 	if err != nil {
 		return err
 	}
@@ -53,26 +54,26 @@ func (r *loginQueue) enter(ctx context.Context, from netip.Addr, most int) error
 	}
 }
 
-// line adds a login to the address's line, or gives it a free slot.
-func (r *loginQueue) line(from netip.Addr, most int) (ticket, error) {
+// enqueue adds a login to the address's line, and gives it a permit if one is free.
+func (r *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := r.lines[from]
 	if l == nil {
 		l = &line{}
 	}
-	if l.inside >= most || r.inside >= maxInside && !r.makeRoom(l) {
+	if l.queued >= limit || r.queued >= maxQueued && !r.makeRoom(l) {
 		return nil, ErrBusy
 	}
 	r.lines[from] = l
-	l.inside++
-	r.inside++
+	l.queued++
+	r.queued++
 	t := make(ticket, 1)
 	l.waiting = append(l.waiting, t)
 	if len(l.waiting) == 1 {
-		r.turns = append(r.turns, l)
+		r.order = append(r.order, l)
 	}
-	r.callNext()
+	r.grantPermits()
 	return t, nil
 }
 
@@ -94,38 +95,38 @@ func (r *loginQueue) makeRoom(than *line) bool {
 	return true
 }
 
-// callNext assigns free slots to the next logins.
-func (r *loginQueue) callNext() {
-	for r.free > 0 && len(r.turns) > 0 {
-		l := r.turns[0]
-		r.turns = slices.Delete(r.turns, 0, 1)
+// grantPermits gives the free permits to the next logins.
+func (r *loginQueue) grantPermits() {
+	for r.free > 0 && len(r.order) > 0 {
+		l := r.order[0]
+		r.order = slices.Delete(r.order, 0, 1)
 		next := l.waiting[0]
 		if l.waiting = slices.Delete(l.waiting, 0, 1); len(l.waiting) > 0 {
-			r.turns = append(r.turns, l)
+			r.order = append(r.order, l)
 		}
 		r.free--
 		next <- true
 	}
 }
 
-// setSpare sets how many slots there are beyond those of newLoginQueue.
+// setSpare sets how many permits there are beyond those of newLoginQueue.
 func (r *loginQueue) setSpare(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.free, r.spare = r.free+n-r.spare, n
-	r.callNext()
+	r.grantPermits()
 }
 
-// leave releases a slot.
+// leave returns a permit.
 func (r *loginQueue) leave(from netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.free++
-	r.goOut(from)
-	r.callNext()
+	r.uncount(from)
+	r.grantPermits()
 }
 
-// giveUp withdraws a ticket, which may have got a slot meanwhile.
+// giveUp withdraws a ticket, which may have got a permit meanwhile.
 func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,8 +134,8 @@ func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
 	case ok := <-t:
 		if ok {
 			r.free++
-			r.goOut(from)
-			r.callNext()
+			r.uncount(from)
+			r.grantPermits()
 		}
 	default:
 		r.remove(t, from)
@@ -146,16 +147,16 @@ func (r *loginQueue) remove(t ticket, from netip.Addr) {
 	l := r.lines[from]
 	at := slices.Index(l.waiting, t)
 	if l.waiting = slices.Delete(l.waiting, at, at+1); len(l.waiting) == 0 {
-		at = slices.Index(r.turns, l)
-		r.turns = slices.Delete(r.turns, at, at+1)
+		at = slices.Index(r.order, l)
+		r.order = slices.Delete(r.order, at, at+1)
 	}
-	r.goOut(from)
+	r.uncount(from)
 }
 
-func (r *loginQueue) goOut(from netip.Addr) {
-	r.inside--
-	if l := r.lines[from]; l.inside > 1 {
-		l.inside--
+func (r *loginQueue) uncount(from netip.Addr) {
+	r.queued--
+	if l := r.lines[from]; l.queued > 1 {
+		l.queued--
 	} else {
 		delete(r.lines, from)
 	}
@@ -165,8 +166,55 @@ func (r *loginQueue) goOut(from netip.Addr) {
 func (r *loginQueue) waiting() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, l := range r.turns {
+	for _, l := range r.order {
 		n += len(l.waiting)
 	}
 	return n
+}
+
+// Each correct password adds one credit, and each wrong one takes several away. Spare processors are used from spareCredit on. So guessing
+// never gets them, but a fleet with a few misconfigured devices does.
+const (
+	spareCredit  = 8
+	maxCredit    = 16
+	wrongPenalty = 4
+)
+
+// processors decides how many password checks run at a time. They may always use half of the processors. The spare ones are added while the
+// passwords are correct and no other work waits.
+type processors struct {
+	always, spare int
+	waiting       func() int // returns how many goroutines wait for a processor
+
+	mu     sync.Mutex
+	credit int // guarded by mu
+}
+
+func newProcessors(n int) *processors {
+	p := &processors{always: max(1, n/2), waiting: runnable}
+	if p.spare = n - p.always; p.spare > 1 {
+		p.spare-- // keep one free, so that connected clients are answered at once
+	}
+	return p
+}
+
+// spareAfter records the result of a check, and returns how many spare processors may be used now.
+func (p *processors) spareAfter(right bool) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if right {
+		p.credit = min(p.credit+1, maxCredit)
+	} else {
+		p.credit = max(p.credit-wrongPenalty, 0)
+	}
+	if p.credit < spareCredit || p.waiting() > p.always+p.spare {
+		return 0
+	}
+	return p.spare
+}
+
+func runnable() int {
+	sample := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(sample)
+	return int(sample[0].Value.Uint64())
 }

@@ -38,10 +38,10 @@ func (e *entrance) come(ctx context.Context, name string, from netip.Addr, most 
 func (e *entrance) open() {
 	e.mu.Lock()
 	e.free = 1
-	e.callNext()
+	e.grantPermits()
 	e.mu.Unlock()
 	synctest.Wait()
-	if e.free != 1 || e.inside != 0 || len(e.lines)+len(e.turns) != 0 {
+	if e.free != 1 || e.queued != 0 || len(e.lines)+len(e.order) != 0 {
 		e.t.Errorf("the queue is not as before: %+v", e.loginQueue)
 	}
 }
@@ -85,12 +85,12 @@ func TestWhoGivesUpIsPassedOver(t *testing.T) {
 // If a login is cancelled at the moment when it gets a slot, the next one gets it.
 func TestASlotIsNotLost(t *testing.T) {
 	r := newLoginQueue(1)
-	ticket, err := r.line(address(1), 1)
+	ticket, err := r.enqueue(address(1), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.giveUp(ticket, address(1))
-	if r.free != 1 || r.inside != 0 || len(r.lines) != 0 {
+	if r.free != 1 || r.queued != 0 || len(r.lines) != 0 {
 		t.Errorf("the queue is not as before: %+v", r)
 	}
 }
@@ -98,17 +98,17 @@ func TestASlotIsNotLost(t *testing.T) {
 func TestTheRoomIsBounded(t *testing.T) {
 	at(t, func(e *entrance) {
 		ctx, cancel := context.WithCancel(e.t.Context())
-		for i := range maxInside { // of two addresses
-			if _, err := e.line(address(i%2), maxInside); err != nil {
+		for i := range maxQueued { // of two addresses
+			if _, err := e.enqueue(address(i%2), maxQueued); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if e.come(ctx, "a", address(0), maxInside); e.refused.Load() != 1 {
+		if e.come(ctx, "a", address(0), maxQueued); e.refused.Load() != 1 {
 			t.Error("one more than there is room for was let in, from an address with as many as any")
 		}
-		e.come(ctx, "c", address(2), maxInside)
-		if e.refused.Load() != 1 || e.inside != maxInside || e.waiting() != maxInside || e.lines[address(2)] == nil {
-			t.Errorf("the longest line did not make room: %d inside, %d refused", e.inside, e.refused.Load())
+		e.come(ctx, "c", address(2), maxQueued)
+		if e.refused.Load() != 1 || e.queued != maxQueued || e.waiting() != maxQueued || e.lines[address(2)] == nil {
+			t.Errorf("the longest line did not make room: %d inside, %d refused", e.queued, e.refused.Load())
 		}
 		cancel()
 	})

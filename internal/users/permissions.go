@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
@@ -32,12 +33,12 @@ type permissions struct {
 	file   string
 	text   []byte
 	users  map[string]*Rules
-	others *Rules // of those without an entry
+	others *Rules // for users without an entry
 }
 
 // of returns the user's rules, or those of everyone else.
 func (p *permissions) of(user string) *Rules {
-	if rules, ok := p.users[normal(user)]; ok {
+	if rules, ok := p.users[Normal(user)]; ok {
 		return rules
 	}
 	return p.others
@@ -48,14 +49,14 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	if err := tomlfile.Decode(path, data, &f); err != nil {
 		return nil, err
 	}
-	wrong := mistakes{path: path, data: data}
+	wrong := errorList{path: path, data: data}
 	if d := f.Default.Value; d != "" && d != "allow" && d != "deny" {
 		wrong.add("default", errors.New(`default is "allow" or "deny"`))
 	}
 	otherwise := check{allow: f.Default.Value != "deny", origin: f.Default.Line}
 	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
-		name, entry, key := normal(user), f.Permissions[user], "permissions."+user
+		name, entry, key := Normal(user), f.Permissions[user], "permissions."+user
 		if p.users[name] == nil { // a user with two Unicode spellings has the rules of both
 			p.users[name] = &Rules{otherwise: otherwise}
 		}
@@ -82,8 +83,8 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	return p, nil
 }
 
-// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry is about some cases only.
-// For an error it returns the key.
+// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry has exact, qos or retain. With
+// an error it returns the key that is wrong.
 func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
@@ -116,4 +117,36 @@ func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 		}
 	}
 	return "", nil
+}
+
+// errorList collects the first maxNamed errors of a file.
+type errorList struct {
+	path  string
+	data  []byte
+	lines map[string]int // nil until the first error
+	errs  []*tomlfile.Error
+}
+
+// add adds an error with the line of the key, or of the nearest enclosing table if the key is missing.
+func (m *errorList) add(key string, err error) {
+	if len(m.errs) == maxNamed {
+		return
+	}
+	if m.lines == nil {
+		m.lines = tomlfile.Lines(m.data)
+	}
+	for m.lines[key] == 0 && strings.Contains(key, ".") {
+		key = key[:strings.LastIndexByte(key, '.')]
+	}
+	m.errs = append(m.errs, &tomlfile.Error{File: m.path, Line: m.lines[key], Err: err})
+}
+
+// err returns all errors as one, by line, or nil.
+func (m *errorList) err() error {
+	slices.SortStableFunc(m.errs, func(a, b *tomlfile.Error) int { return a.Line - b.Line })
+	all := make([]error, len(m.errs))
+	for i, err := range m.errs {
+		all[i] = err
+	}
+	return errors.Join(all...)
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A rule names a queue if its filter is $queue/NAME or $queue/NAME/PART, or $queue/#. NAME may be +. PART limits the rule to queues with
-// such filters; without it, or with #, the rule is about the queue whatever it collects.
+// A rule names a queue if its filter is $queue/NAME, $queue/NAME/PART or $queue/#. NAME may be +. PART limits the rule to queues whose own
+// filter it matches. Without PART, or with #, the rule applies whatever the queue's filter is.
 
 // MayJoin reports whether the client may join a queue with this filter, and whether it may also create it.
 func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
@@ -15,9 +15,9 @@ func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, cre
 	return c.allow, create
 }
 
-// joining returns the check that decides. A rule that denies the queue holds wherever it stands. One that allows it replaces the right
-// to read its topics, unless an earlier rule denies some of them. It does not let the client create the queue with a filter of its own
-// choice, which would be a way to read everything.
+// joining returns the check that decides. A rule that denies the queue applies wherever it is in the list. One that allows the queue
+// replaces the right to read its topics, unless an earlier rule denies some of them. It does not let the client create the queue with a
+// filter of its own choice, which would be a way to read everything.
 func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
 	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
 		switch {
@@ -46,7 +46,7 @@ func (r *Rules) joining(who names, queue, filter string, in cases) (decides *che
 	return &r.subscribe[at], !strings.HasPrefix(part, "#") && !strings.HasPrefix(part, "+")
 }
 
-// MayTake is MayReceive for a message from a queue.
+// MayTake reports whether the client may be sent a message on the topic from a queue.
 func (r *Rules) MayTake(user, client, queue, topic string) bool {
 	for qos := range byte(3) {
 		at, _ := r.queueRule(names{user, client}, queue, caseOf(qos, false), func(c *check, who names, part string) bool {
@@ -60,13 +60,13 @@ func (r *Rules) MayTake(user, client, queue, topic string) bool {
 	return false
 }
 
-// before returns the rules for subscribing that come before one that allows. What none of them matches is allowed.
+// before returns the subscribe rules that precede r.subscribe[at], which allows and becomes their default.
 func (r *Rules) before(at int) *Rules {
 	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
 }
 
-// queueRule returns the place in r.subscribe and the PART of the first check that names the queue and fits, or -1. Dead letters have
-// the rules of their queue, unless one spells their name.
+// queueRule returns the index in r.subscribe and the PART of the first check that names the queue and fits, or -1. A dead letter queue has
+// the rules of its queue, unless a rule spells out its own name.
 func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1
@@ -80,8 +80,8 @@ func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check,
 		if !limited {
 			rest = "#"
 		}
-		wild, spelled := name == "+" || name == "#", who.spell(name, queue)
-		if !applies || !wild && !spelled && !who.spell(name, live) || !fits(c, who, rest) {
+		wild, spelled := name == "+" || name == "#", who.matchesLevel(name, queue)
+		if !applies || !wild && !spelled && !who.matchesLevel(name, live) || !fits(c, who, rest) {
 			continue
 		}
 		if at < 0 || spelled {
@@ -92,14 +92,4 @@ func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check,
 		}
 	}
 	return at, part
-}
-
-// MayJoin is Rules.MayJoin with the user's permissions.
-func (s *Store) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
-	return s.permissions.Load().of(user).MayJoin(user, client, queue, filter, qos)
-}
-
-// MayTake is Rules.MayTake with the user's permissions.
-func (s *Store) MayTake(user, client, queue, topic string) bool {
-	return s.permissions.Load().of(user).MayTake(user, client, queue, topic)
 }

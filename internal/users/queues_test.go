@@ -85,7 +85,7 @@ func TestRulesThatNameReceipts(t *testing.T) {
 
 func TestADenyOfReceiptsIsNotHiddenBySYS(t *testing.T) {
 	p := permissions{users: map[string]*Rules{"ann": subscribing(t, "+$SYS/# -$SYS/receipts/# +$SYS/receipts/7")}}
-	if got := fmt.Sprint(p.hidden()); got != "[3]" {
+	if got := fmt.Sprint(p.shadowed()); got != "[3]" {
 		t.Errorf("rules without effect: %s", got)
 	}
 }

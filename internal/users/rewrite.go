@@ -16,7 +16,7 @@ import (
 // ErrUnknown is wrapped by errors about an unknown user.
 var ErrUnknown = errors.New("unknown")
 
-// ErrSpelling is wrapped by errors about a record that does not have its own lines in the form of Record.
+// ErrSpelling is wrapped by errors about a user's record that is not laid out as Record writes it, on lines of its own.
 var ErrSpelling = errors.New("record cannot be changed automatically; edit the file")
 
 // Entry is a user in the result of List.
@@ -44,7 +44,7 @@ func List(path string) ([]Entry, error) {
 
 // Remove removes a user from the file, and keeps everything else.
 func Remove(path, name string) error {
-	name = normal(name)
+	name = Normal(name)
 	return rewrite(path, name, (*document).cut, func(a *accounts) {
 		a.names = slices.DeleteFunc(a.names, func(n string) bool { return n == name })
 		delete(a.hashes, name)
@@ -58,14 +58,14 @@ func SetHash(path, name, text string) error {
 	if err != nil {
 		return err
 	}
-	name = normal(name)
+	name = Normal(name)
 	var old *passwords.Hash
 	change := func(d *document, record lines) { d.replace(record, old.String(), text) }
 	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], h })
 }
 
-// rewrite changes a user's record. It writes the file only if the new content differs from the old one by nothing but
-// the effect.
+// rewrite applies change to the lines of a user's record. It writes the file only if parsing the result gives the old accounts with nothing
+// but effect applied.
 func rewrite(path, name string, change func(*document, lines), effect func(*accounts)) error {
 	data, mode, err := readForEdit(path)
 	if err != nil {
@@ -106,11 +106,11 @@ type document []string
 // lines is a range of lines, 1-based and inclusive.
 type lines struct{ first, last int }
 
-// recordsOf returns the lines of a user's record, including comments: a table, and other keys that belong to it.
+// recordsOf returns the lines of a user's table, including comments, and those of the user's keys elsewhere in the file.
 func recordsOf(name string, data []byte) (all []lines) {
 	inside := false
 	for _, e := range tomlfile.Expressions(data) {
-		mine := len(e.Path) > 1 && e.Path[0] == "users" && normal(e.Path[1]) == name
+		mine := len(e.Path) > 1 && e.Path[0] == "users" && Normal(e.Path[1]) == name
 		switch {
 		case mine && inside:
 			all[len(all)-1].last = e.Last

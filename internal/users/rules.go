@@ -3,6 +3,7 @@ package users
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -11,17 +12,17 @@ import (
 // Rule allows or denies something, whatever source a user comes from.
 type Rule struct {
 	Allow     bool   `json:"allow,omitzero"`
-	Publish   bool   `json:"publish,omitzero"`   // it is about publishing
-	Subscribe bool   `json:"subscribe,omitzero"` // and about subscribing
+	Publish   bool   `json:"publish,omitzero"`   // it applies to publishing
+	Subscribe bool   `json:"subscribe,omitzero"` // it applies to subscribing
 	Filter    string `json:"filter"`             // of the topics, in which %u and %c stand for the client's names
 	Exact     bool   `json:"exact,omitzero"`     // a/# means a subscription to a/#, not to a/b, and %u and %c are no placeholders
 
-	QoS        [3]bool `json:"qos,omitzero"`        // only at these; none: at all
+	QoS        [3]bool `json:"qos,omitzero"`        // it applies only at these QoS; if none is set, at every QoS
 	Retained   bool    `json:"retained,omitzero"`   // only for publishes with RETAIN
 	Unretained bool    `json:"unretained,omitzero"` // only for those without; neither: for all
 }
 
-// QoSList returns the field QoS of a rule for a list of them.
+// QoSList converts a list of QoS values to Rule.QoS.
 func QoSList(list []int) (set [3]bool, err error) {
 	for _, qos := range list {
 		if qos < 0 || qos > 2 {
@@ -38,8 +39,8 @@ func QoSList(list []int) (set [3]bool, err error) {
 // Rules are what a client may do: for each action, the first rule that matches decides. They are immutable.
 type Rules struct {
 	publish, subscribe []check
-	otherwise          check    // decides about what none matches
-	suspect            []string // filters that seem to have unknown placeholders, as they were written
+	otherwise          check    // the default, which decides if no rule matches
+	oddFilters         []string // filters that seem to have unknown placeholders, as they were written
 }
 
 // check is what a Rule says about one action.
@@ -49,10 +50,10 @@ type check struct {
 	exact  bool  // only a subscription to this very filter matches
 	plain  bool  // the filter has no placeholders, whatever it looks like
 	cases  cases // in which it applies
-	origin int   // where the rule comes from: its place in a list, or a line of a file
+	origin int   // the rule's number in a list, or its line in a file
 }
 
-// cases are a set of actions: one bit for each QoS, and for publishes with RETAIN three others.
+// cases is a set of bits: one for each QoS without RETAIN, and one for each with it.
 type cases byte
 
 const (
@@ -68,7 +69,7 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules checks the rules. What none matches is denied, or allowed if open is set: a superuser has only AddressAll, and open is set.
+// NewRules validates the rules. If no rule matches, open decides. A superuser has open set, and AddressAll as the only rule.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -87,12 +88,12 @@ func (r *Rules) add(one *Rule, origin int) error {
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
 	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards there is no difference
 	if !one.Exact && seemsPlaceholder(one.Filter) {
-		r.suspect = append(r.suspect, one.Filter)
+		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
 	if !one.Allow && !one.Exact {
 		c.filter = widenUnknown(c.filter)
 	}
-	both := !one.Allow && !one.Publish && !one.Subscribe // a rule that denies and names no action must not be without effect
+	both := !one.Allow && !one.Publish && !one.Subscribe // a denial that names no action applies to both
 	if (one.Publish || both) && !c.exact {
 		r.publish = append(r.publish, c)
 	}
@@ -122,11 +123,11 @@ func (r *Rule) cases() cases {
 	return in
 }
 
-// verbatim are the names with which placeholders stand for themselves.
+// verbatim leaves placeholders unchanged when it is filled in.
 var verbatim = names{user: "%u", client: "%c"}
 
-// resolve returns the filter and the names with which the check applies to a client, and whether it applies. With names that do not
-// fit, a check that allows does not apply, and one that denies takes them as they are: no choice of a name gets around it.
+// resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names do not fit
+// (see names.fit), a check that allows does not apply, and one that denies gets them filled in anyway. So no name evades a denial.
 func (c *check) resolve(who names) (string, names, bool) {
 	switch {
 	case c.plain:
@@ -165,18 +166,17 @@ func (r *Rules) publishing(who names, topic string, in cases) *check {
 	return &r.otherwise
 }
 
-// MayRead reports whether the client may subscribe at the QoS to some, or all, of the topics that a filter matches, which is without
-// $share/group/.
+// MayRead reports whether the client may subscribe at the QoS to some, or all, of the topics that a filter matches. The filter has no
+// prefix $share/group/.
 func (r *Rules) MayRead(user, client, filter string, qos byte) (some, all bool) {
 	allowed, denied := r.reading(names{user, client}, filter, caseOf(qos, false))
 	return allowed != nil, denied == nil
 }
 
-// reading returns the first check that allows some of the topics, and the first that denies some; nil if there is none. The first
-// rule that covers the filter decides about what the earlier, overlapping rules have left.
+// reading returns the first check that allows some of the filter's topics, and the first that denies some; nil if there is none. The search
+// ends at the first rule that covers the whole filter.
 //
-// The answers ignore exactly what earlier rules leave: there may be one that allows though they denied all that it is about, and one
-// that denies though they allowed all of that.
+// It does not subtract earlier rules from later ones. So it may return a check whose topics earlier rules have all decided otherwise.
 func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *check) {
 	note := func(c *check) {
 		if c.allow && allowed == nil {
@@ -201,8 +201,7 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 	return allowed, denied
 }
 
-// MayReceive reports whether the client may be sent a message on the topic: whether there is a subscription, at whatever QoS, that it
-// may make and that brings it.
+// MayReceive reports whether the client may be sent a message on the topic. It may if it could subscribe to the topic at any QoS.
 func (r *Rules) MayReceive(user, client, topic string) bool {
 	who, left := names{user, client}, unretained
 	for i := range r.subscribe {
@@ -215,4 +214,48 @@ func (r *Rules) MayReceive(user, client, topic string) bool {
 		}
 	}
 	return r.otherwise.allow
+}
+
+// AddressAll allows direct messages to all clients. It is the only rule of a superuser.
+var AddressAll = Rule{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"}
+
+// MayAddress reports whether the client may send a direct message. That needs a rule that allows it and names $to, since a wildcard does
+// not match that.
+func (r *Rules) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	c := r.publishing(names{user, client}, topic, caseOf(qos, retain))
+	return c.allow && c != &r.otherwise
+}
+
+// MayAskReceipt reports whether the client may request a receipt, by a topic below topic.ReceiptPrefix. Only a rule that begins with this
+// prefix can deny that; a rule for $SYS/# or the default cannot.
+func (r *Rules) MayAskReceipt(user, client, request string, qos byte) bool {
+	c := r.receiptRule(names{user, client}, request, caseOf(qos, false))
+	return c == nil || c.allow
+}
+
+// receiptRule returns the first check that names the receipt, or nil.
+func (r *Rules) receiptRule(who names, request string, in cases) *check {
+	request = normalizePosition(request)
+	for i := range r.subscribe {
+		c := r.subscribe[i]
+		if c.cases&in == 0 || !strings.HasPrefix(c.filter, topic.ReceiptPrefix) || c.exact && c.filter != request {
+			continue
+		}
+		if c.filter = normalizePosition(c.filter); c.covers(who, request) || !c.allow && c.overlaps(who, request) {
+			return &r.subscribe[i]
+		}
+	}
+	return nil
+}
+
+// position matches INDEX[.NUMBER], and captures both without leading zeros.
+var position = regexp.MustCompile(`^0*(\d+)(?:\.0*(\d*))?$`)
+
+// normalizePosition removes needless zeros from the position in a request, so that 07.0 does not evade a rule about 7.
+func normalizePosition(request string) string {
+	levels := strings.Split(request, "/")
+	if m := position.FindStringSubmatch(levels[2]); m != nil {
+		levels[2] = strings.TrimSuffix(m[1]+"."+m[2], ".")
+	}
+	return strings.Join(levels, "/")
 }

@@ -47,16 +47,16 @@ func TestASecretWaitsForNoFlood(t *testing.T) {
 		from := netip.MustParseAddr(here)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		s.login.queue.free = 0
+		s.auth.queue.free = 0
 		for range 100 {
-			s.login.failures.note(from)
-			s.login.failures.from[from].held = 0
+			s.auth.failures.record(from)
+			s.auth.failures.from[from].held = 0
 		}
-		for i := range 2 * mostSlowed {
+		for i := range 2 * maxWaitingSlowed {
 			go func() { _, _ = s.Authenticate(ctx, from, "device", []byte(strconv.Itoa(i))) }()
 		}
 		synctest.Wait()
-		if got := s.Stats(); got.Waiting != mostSlowed || got.Refused != mostSlowed {
+		if got := s.Stats(); got.Waiting != maxWaitingSlowed || got.Refused != maxWaitingSlowed {
 			t.Fatalf("the flood: %+v", got)
 		}
 		start := time.Now()

@@ -22,7 +22,7 @@ func TestSpareProcessorsAreForRightPasswordsOnAnIdleNode(t *testing.T) {
 	for i := range 100 {
 		fleet[strconv.Itoa(i)] = "right"
 	}
-	a, l, waiting, next := accountsOf(t, fleet), newLogin(), 0, 0
+	a, l, waiting, next := accountsOf(t, fleet), newAuthenticator(), 0, 0
 	l.queue, l.processors = newLoginQueue(4), newProcessors(8)
 	l.processors.waiting = func() int { return waiting }
 	after := func(what string, logins int, password string, want int) {
@@ -50,7 +50,7 @@ func TestAFleetBehindOneAddressWaitsAndIsNotRefused(t *testing.T) {
 		for i := range 3000 {
 			fleet[strconv.Itoa(i)] = "right"
 		}
-		a, l := accountsOf(t, fleet), newLogin()
+		a, l := accountsOf(t, fleet), newAuthenticator()
 		l.queue = newLoginQueue(0)
 		for name := range fleet {
 			go func() {
@@ -65,7 +65,7 @@ func TestAFleetBehindOneAddressWaitsAndIsNotRefused(t *testing.T) {
 		}
 		l.queue.mu.Lock()
 		l.queue.free = 1
-		l.queue.callNext()
+		l.queue.grantPermits()
 		l.queue.mu.Unlock()
 		synctest.Wait()
 	})
@@ -73,7 +73,7 @@ func TestAFleetBehindOneAddressWaitsAndIsNotRefused(t *testing.T) {
 
 func TestWhoSharesACheckMayGiveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, l := accountsOf(t, map[string]string{"alice": "a"}), newLogin()
+		a, l := accountsOf(t, map[string]string{"alice": "a"}), newAuthenticator()
 		l.queue = newLoginQueue(0)
 		login := func() (context.CancelFunc, chan error) {
 			ctx, cancel := context.WithCancel(t.Context())

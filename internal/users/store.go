@@ -1,7 +1,18 @@
+// Package users decides who may log in (users.toml) and what they may do (permissions.toml).
+//
+// Both files are reloaded when they change. If one is unreadable, invalid or missing, its last content stays in force,
+// since without permissions.toml everything is allowed.
+//
+// # Concurrency
+//
+// A Store's methods may be called from any goroutine. The content of a file is immutable and replaced as a whole, so each decision uses one
+// version of it.
 package users
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"sync/atomic"
@@ -10,6 +21,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 // Config has the files of a Store.
@@ -22,9 +34,11 @@ type Config struct {
 
 // Store has the users and their permissions. Run reloads them.
 type Store struct {
+	Live // by permissions.toml
+
 	log         *zap.Logger
 	certified   bool
-	login       *login
+	auth        *authenticator
 	accounts    atomic.Pointer[accounts]
 	permissions atomic.Pointer[permissions]
 	watcher     *files.Watcher
@@ -33,10 +47,8 @@ type Store struct {
 
 // Open reads the files. Errors about their content name the file and the line.
 func Open(c Config) (*Store, error) {
-	s := &Store{log: c.Log, certified: c.Certified, login: newLogin(), watcher: files.NewWatcher()}
-	if s.log == nil {
-		s.log = zap.NewNop()
-	}
+	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), certified: c.Certified, auth: newAuthenticator(), watcher: files.NewWatcher()}
+	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}}})
 	s.files = []*files.Content{
@@ -67,8 +79,7 @@ func Open(c Config) (*Store, error) {
 	return s, nil
 }
 
-// Run reloads the files when they change, and on Reload, until ctx ends, which is not an error. It calls changed when another content
-// is in force.
+// Run reloads the files when they change and on Reload, and calls changed when new content is in force. It returns nil when ctx ends.
 func (s *Store) Run(ctx context.Context, changed func()) error {
 	s.watcher.Run(ctx, func(force bool) {
 		reloaded := false
@@ -86,20 +97,22 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 // Reload makes Run reload the files now.
 func (s *Store) Reload() { s.watcher.Reload() }
 
-// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A right generated secret never waits.
-// Any other check takes some milliseconds; under load it waits for its turn until ctx ends, and for addresses with many failures the
-// answer is delayed. A client without an address has the zero one.
+// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct generated secret never waits. Any other
+// check takes some milliseconds, and under load waits in a queue until ctx ends. The answer is delayed for addresses with many failures. A
+// client without an address passes the zero one.
 func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (*Login, error) {
-	user = normal(user)
-	h, p, err := s.login.authenticate(ctx, s.accounts.Load(), from, user, password)
+	user = Normal(user)
+	a := s.accounts.Load()
+	h := a.hashes[user]
+	p, err := s.auth.verify(ctx, a, from, user, h, h != nil, password)
 	if err != nil {
 		return nil, err
 	}
-	return &Login{store: s, user: user, hash: h, proof: p}, nil
+	return &Login{store: s, user: user, hash: h, digest: p}, nil
 }
 
-// Verify checks a password against a hash that is not in users.toml, in the same turns and with the same errors as Authenticate. For
-// a user without a hash, known is false and h that of another one, or nil. Whoever has not heard of the user asks Authenticate.
+// Verify checks a password against a hash from outside users.toml, with the same queue and errors as Authenticate. If the user has no hash,
+// known is false, and h is another user's or nil. For a user whom no source knows, call Authenticate instead.
 func (s *Store) Verify(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) error {
@@ -107,58 +120,44 @@ func (s *Store) Verify(
 	return err
 }
 
-// Check is Verify for a login that lasts. Leave, which is to be called at its end, lets the user log in again soon without a check.
+// Check verifies a password as Verify does, and returns a function to call when the connection ends. That function lets the user log in
+// again soon without a new check.
 func (s *Store) Check(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (leave func(), err error) {
 	if known && !h.OfSecret() {
-		s.login.foreign.Store(h)
+		s.auth.foreign.Store(h)
 	}
-	p, err := s.login.verify(ctx, s.accounts.Load(), from, user, h, known, password)
-	return func() { s.login.successes.remember(p) }, err
+	p, err := s.auth.verify(ctx, s.accounts.Load(), from, user, h, known, password)
+	return func() { s.auth.successes.remember(p) }, err
 }
 
 // Stats has the counters of logins since Open.
 type Stats struct {
 	Checking int64  // passwords being checked now
 	Waiting  int64  // logins waiting now
-	Failed   uint64 // because of user or password
+	Failed   uint64 // logins with a wrong user or password
 	Slowed   uint64 // of those, delayed because of many failures from the address
 	Refused  uint64 // without a check, because too many were waiting or it took too long
 }
 
 // Stats returns the counters, which are not read atomically.
 func (s *Store) Stats() Stats {
-	c := &s.login.counters
+	c := &s.auth.counters
 	return Stats{
 		Checking: c.checking.Load(),
-		Waiting:  int64(s.login.queue.waiting()),
+		Waiting:  int64(s.auth.queue.waiting()),
 		Failed:   c.failed.Load(),
 		Slowed:   c.slowed.Load(),
 		Refused:  c.refused.Load(),
 	}
 }
 
-// MayPublish is Rules.MayPublish with the user's permissions.
-func (s *Store) MayPublish(user, client, topic string, qos byte, retain bool) bool {
-	return s.permissions.Load().of(user).MayPublish(user, client, topic, qos, retain)
-}
-
-// MayRead is Rules.MayRead with the user's permissions.
-func (s *Store) MayRead(user, client, filter string, qos byte) (some, all bool) {
-	return s.permissions.Load().of(user).MayRead(user, client, filter, qos)
-}
-
-// MayReceive is Rules.MayReceive with the user's permissions.
-func (s *Store) MayReceive(user, client, topic string) bool {
-	return s.permissions.Load().of(user).MayReceive(user, client, topic)
-}
-
 // Limits returns the user's limits in users.toml, zero for anonymous clients and users without limits.
-func (s *Store) Limits(user string) Limits { return s.accounts.Load().limits[normal(user)] }
+func (s *Store) Limits(user string) Limits { return s.accounts.Load().limits[Normal(user)] }
 
 // Knows reports whether users.toml has the user.
-func (s *Store) Knows(user string) bool { return s.accounts.Load().hashes[normal(user)] != nil }
+func (s *Store) Knows(user string) bool { return s.accounts.Load().hashes[Normal(user)] != nil }
 
 // Users returns the number of users.
 func (s *Store) Users() int { return len(s.accounts.Load().names) }
@@ -168,3 +167,21 @@ func (s *Store) AllowAnonymous() bool { return s.accounts.Load().allowAnonymous 
 
 // SilentConnectErrors reports whether refused connections are closed without an answer.
 func (s *Store) SilentConnectErrors() bool { return s.accounts.Load().silentErrors }
+
+// Files is what users.toml and permissions.toml have in force, without anything about passwords.
+type Files struct {
+	Users       []string        `json:"users" jsonschema:"the names in users.toml"`
+	Anonymous   bool            `json:"allow-anonymous-login" jsonschema:"as users.toml has it"`
+	Permissions json.RawMessage `json:"permissions,omitempty" jsonschema:"the content of permissions.toml; absent: everything is allowed"`
+}
+
+// Files returns what is in force.
+func (s *Store) Files() Files {
+	a := s.accounts.Load()
+	files := Files{Users: append([]string{}, a.names...), Anonymous: a.allowAnonymous}
+	var content map[string]any
+	if p := s.permissions.Load(); tomlfile.Decode(p.file, p.text, &content) == nil && len(content) > 0 {
+		files.Permissions, _ = json.Marshal(content) // texts, numbers and booleans
+	}
+	return files
+}

@@ -13,8 +13,8 @@ import (
 
 // How long and how many successful logins are remembered after their last use.
 const (
-	rememberFor = 10 * time.Minute
-	rememberMax = 1 << 17
+	rememberFor   = 10 * time.Minute
+	maxRemembered = 1 << 17
 )
 
 // forgetAmong is how many entries are examined to find an expired one, when room is needed.
@@ -25,19 +25,19 @@ type successes struct {
 	secret [32]byte // random, so that the digests are useless outside this process
 
 	mu    sync.Mutex
-	until map[proof]time.Time // guarded by mu
+	until map[loginDigest]time.Time // guarded by mu
 }
 
-// proof is a digest of a user, a password and the hash that it matched.
-type proof [sha256.Size]byte
+// loginDigest is a digest of a user, a password and the hash that it matched.
+type loginDigest [sha256.Size]byte
 
 func newSuccesses() *successes {
-	s := &successes{until: map[proof]time.Time{}}
+	s := &successes{until: map[loginDigest]time.Time{}}
 	_, _ = rand.Read(s.secret[:]) // never fails
 	return s
 }
 
-func (s *successes) proof(user string, h *passwords.Hash, password []byte) (p proof) {
+func (s *successes) digest(user string, h *passwords.Hash, password []byte) (p loginDigest) {
 	mac := hmac.New(sha256.New, s.secret[:])
 	var length [4]byte
 	for _, part := range [][]byte{[]byte(user), []byte(h.String()), password} {
@@ -49,8 +49,8 @@ func (s *successes) proof(user string, h *passwords.Hash, password []byte) (p pr
 	return p
 }
 
-// recall reports whether the login is remembered, and extends that.
-func (s *successes) recall(p proof) bool {
+// recall reports whether the login is remembered, and if so restarts its time.
+func (s *successes) recall(p loginDigest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -62,13 +62,13 @@ func (s *successes) recall(p proof) bool {
 	return true
 }
 
-// remember adds a login. If there are too many, it removes an expired one among a few, or else any.
-func (s *successes) remember(p proof) {
+// remember adds a login. If the map is full, it removes one, preferably an expired one.
+func (s *successes) remember(p loginDigest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, looked := time.Now(), 0
 	for other, until := range s.until {
-		if len(s.until) < rememberMax {
+		if len(s.until) < maxRemembered {
 			break
 		}
 		if looked++; now.After(until) || looked > forgetAmong {

@@ -12,30 +12,30 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// mostNamed limits the users or filters that a warning names, and the errors of a file.
-const mostNamed = 10
+// maxNamed limits the users or filters that a warning names, and the errors reported for a file.
+const maxNamed = 10
 
 // warn logs permissions without effect, which are probably mistakes.
 func (s *Store) warn() {
 	p, a := s.permissions.Load(), s.accounts.Load()
 	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.certified {
 		s.log.Warn("permissions of unknown users have no effect", zap.String("file", p.file), zap.Int("count", len(unknown)),
-			zap.Strings("users", unknown[:min(len(unknown), mostNamed)]))
+			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
 	}
 	if filters := p.unknownPlaceholders(); len(filters) > 0 {
 		s.log.Warn("unknown placeholders in permissions; use %u for the user name, %c for the client id",
-			zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), mostNamed)]))
+			zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
 	}
-	for _, line := range p.hidden() {
+	for _, line := range p.shadowed() {
 		s.log.Warn("permission has no effect: those before it decide about all of its topics", zap.String("file", fmt.Sprintf("%s:%d", p.file, line)))
 	}
 }
 
-// mostCompared is with how many earlier rules one is compared, so that a long list takes no longer than its length.
-const mostCompared = 100
+// maxCompared is how many earlier rules a rule is compared with, so that the time grows linearly with a long list.
+const maxCompared = 100
 
-// hidden returns the lines of entries about which earlier ones of the same user decide everything, the first mostNamed.
-func (p *permissions) hidden() (lines []int) {
+// shadowed returns the lines of the first maxNamed entries that have no effect, because earlier entries of the user cover them.
+func (p *permissions) shadowed() (lines []int) {
 	effect := map[int]bool{} // by line: whether the entry has one
 	for _, rules := range p.users {
 		for _, list := range [][]check{rules.publish, rules.subscribe} {
@@ -47,12 +47,12 @@ func (p *permissions) hidden() (lines []int) {
 					}
 					return !earlier.exact && earlier.plain == c.plain && earlier.cases&c.cases == c.cases && earlier.covers(verbatim, c.filter)
 				}
-				effect[c.origin] = effect[c.origin] || !slices.ContainsFunc(list[:min(i, mostCompared)], hides)
+				effect[c.origin] = effect[c.origin] || !slices.ContainsFunc(list[:min(i, maxCompared)], hides)
 			}
 		}
 	}
 	for _, line := range slices.Sorted(maps.Keys(effect)) {
-		if !effect[line] && len(lines) < mostNamed {
+		if !effect[line] && len(lines) < maxNamed {
 			lines = append(lines, line)
 		}
 	}
@@ -69,18 +69,18 @@ func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
 	return unknown
 }
 
-// strange matches a % before a letter that is not a placeholder.
-var strange = regexp.MustCompile(`%[abd-tv-zA-Z]`)
+// unknownEscape matches a % before a letter that makes no placeholder.
+var unknownEscape = regexp.MustCompile(`%[abd-tv-zA-Z]`)
 
-// seemsPlaceholder reports whether a filter has something that looks like a placeholder and is none.
+// seemsPlaceholder reports whether a filter has something that looks like a placeholder but is none.
 func seemsPlaceholder(filter string) bool {
-	return strings.Contains(filter, foreignPlaceholder) || strange.MatchString(filter)
+	return strings.Contains(filter, foreignPlaceholder) || unknownEscape.MatchString(filter)
 }
 
 // unknownPlaceholders returns the filters with such placeholders, sorted.
 func (p *permissions) unknownPlaceholders() (filters []string) {
 	for _, rules := range p.users {
-		filters = append(filters, rules.suspect...)
+		filters = append(filters, rules.oddFilters...)
 	}
 	slices.Sort(filters)
 	return slices.Compact(filters)

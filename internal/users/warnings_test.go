@@ -71,7 +71,7 @@ filter = "a/b"
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := p.hidden(), []int{6, 16}; !slices.Equal(got, want) {
+	if got, want := p.shadowed(), []int{6, 16}; !slices.Equal(got, want) {
 		t.Errorf("lines %v, want %v", got, want)
 	}
 }

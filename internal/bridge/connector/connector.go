@@ -1,14 +1,16 @@
-// Package connector is the interface between a bridge and its other side: Kafka, a webhook, another broker or Redis. The bridge
-// decides what is sent and when, and repeats what fails. A side speaks a protocol, and never reconnects or backs off.
+// Package connector is the interface between a bridge and its remote system: Kafka, a webhook, another broker or Redis. The bridge decides
+// what is sent and when, and repeats what fails. A connector speaks a protocol, and never reconnects or backs off.
 package connector
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"time"
 )
 
-// Settings are the keys that one kind of side has in bridges.toml. Errors begin with the key that is wrong.
+// Settings are a connector's keys in bridges.toml. Errors begin with the key that is wrong.
 type Settings interface {
 	// Check validates the settings without I/O, so that it gives the same answer on every node.
 	Check(b Bridge) (Traits, error)
@@ -16,33 +18,32 @@ type Settings interface {
 	Load(b Bridge) (Dial, error)
 }
 
-// Bridge is what a side knows about its bridge.
+// Bridge is what a connector knows about its bridge.
 type Bridge struct {
 	Name string
 	Out  bool   // the bridge sends
 	In   []From // what it receives
-	// Rules differs if the bridge would send a message to another target.
+	// Rules is a text that changes whenever the bridge would send some message to another target.
 	Rules string
 
 	// Check does not need these.
-	Cluster string // the same on all nodes and for ever; hexadecimal
+	Cluster string // in hexadecimal; the same on all nodes, and never changes
 	Dir     string // has this node's secrets and certificates
 	Note    Note
-	// Troubles may be nil. Sides call Tell.
+	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
 	Troubles func(subject string, cause error)
-	// Losses may be nil. Sides call Lost.
-	Losses func(subject string, count uint64)
+	Losses   func(subject string, count uint64)
 }
 
-// Tell reports a lasting trouble with one subject, such as "filter a/#" or "topic orders", while the rest goes on. A nil cause ends
-// it; a new connection does not. Meanwhile the bridge counts as failing. Any goroutine may call it, also with nothing new to say.
-func (b Bridge) Tell(subject string, cause error) {
+// ReportProblem reports an ongoing error of one subject, such as "filter a/#" or "topic orders", while the rest works. The bridge counts as
+// failing until a call with a nil cause; a new connection does not end the problem. Any goroutine may call it, also repeatedly.
+func (b Bridge) ReportProblem(subject string, cause error) {
 	if b.Troubles != nil {
 		b.Troubles(subject, cause)
 	}
 }
 
-// Note is a short text in the replicated state, which a side leaves for its next connection on any node.
+// Note is a short text in the replicated state, which a connector leaves for its next connection on any node.
 type Note interface {
 	Get() string
 	// Set returns nil once the text has been ordered.
@@ -58,44 +59,45 @@ type From struct {
 	QoS  byte
 }
 
-// Traits say how a bridge has to treat its side.
+// Traits say how a bridge has to treat its connector.
 type Traits struct {
 	// Servers are the addresses to connect to, as the settings have them.
 	Servers []string
-	// Commits says that a batch is written entirely or not at all, together with its place. See Conn.Send and Passer.
+	// Commits says that a batch and the bridge's position are written in one transaction. See Conn.Send and PartialCommitter.
 	Commits bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
 	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
 	Unmarked string
-	// Exclusive is a key with its value. Two bridges with the same one would shut each other out.
+	// Exclusive is a setting with its value that no other bridge may have, since the two would disconnect each other.
 	Exclusive string
-	// Events says that the side takes client events.
+	// Events says that the connector can send client events.
 	Events bool
-	// Replies says that Receive has to run without any From, and that its messages go to their own Topic.
+	// Replies says that Receive must run although Bridge.In is empty, and that its messages are published on their own Topic.
 	Replies bool
 }
 
 // Lease reports whether this node may still send. It is called before every write to the network, from any goroutine.
 type Lease func() bool
 
-// Dial connects, and shuts earlier owners out if the other side can do that. The context only bounds the call.
+// Dial connects, and fences earlier owners off if the remote system supports that. The context only bounds the call.
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
 
-// SendSlice is how long a Send that does not commit starts new exchanges. Then it returns, so that the bridge can store its progress
-// and a slow key does not hold up the others.
+// SendSlice is how long a Send that does not commit may start new requests. Then it returns, so that the bridge can store its progress and
+// a slow key does not hold up the others.
 const SendSlice = time.Second
 
-// Conn is a connection to the other side. One Send and one Receive may run at the same time. After either has returned an
+// Conn is a connection to the remote system. One Send and one Receive may run at the same time. After either has returned an
 // error or lost its context, the only use of a Conn is to close it.
 type Conn interface {
-	// Committed returns the place that the other side had stored when the connection was made, or zero.
+	// Committed returns the position that the remote system had stored when the connection was made, or zero.
 	Committed() Place
 	// Send writes records, those of one key in their order. It returns an outcome for each, even with an error: nil if the
-	// other side has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
+	// remote system has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
 	//
-	// A side that commits stores through with the records. If it refuses one, all others are ErrUnsent, so the bridge can put
-	// that one aside before the place moves past it. After an error, the next connection's Committed tells what was written.
+	// A connector that commits stores the position through with the records. If it refuses one record, all others are ErrUnsent, so that
+	// the bridge can store the dead letter before the position moves past it. After an error, the next connection's Committed tells what
+	// was written.
 	Send(ctx context.Context, records []Record, through Place) (outcomes []error, err error)
 	// Receive hands messages to the inbox until the context ends or the connection fails.
 	Receive(ctx context.Context, inbox Inbox) error
@@ -119,11 +121,11 @@ var (
 	ErrLease = errors.New("this node's lease on the bridge has expired")
 )
 
-// Wait is an outcome, or an error of Dial or Send, after which the bridge sends nothing for a time. Send returns as soon as it
-// can, with ErrUnsent for what it has not begun.
+// Wait is an outcome, or an error of Dial or Send, that makes the bridge send nothing for a time. Send then returns as soon as it can, with
+// ErrUnsent for the records that it has not begun.
 type Wait struct {
 	Cause error
-	For   time.Duration // the side bounds it
+	For   time.Duration // the connector bounds it
 }
 
 // Error implements error.
@@ -132,7 +134,7 @@ func (w *Wait) Error() string { return w.Cause.Error() }
 // Unwrap returns the cause.
 func (w *Wait) Unwrap() error { return w.Cause }
 
-// Refusal is the outcome of a record that the other side will never take.
+// Refusal is the outcome of a record that the remote system will never take.
 type Refusal struct{ Reason string }
 
 // Error implements error.
@@ -144,7 +146,7 @@ func Refused(outcome error) bool {
 	return ok
 }
 
-// Settled reports whether the next record of a key may follow one with this outcome.
+// Finished reports whether an outcome is a delivery or a refusal, so that the next record of the key may follow.
 func Settled(outcome error) bool { return outcome == nil || Refused(outcome) }
 
 // Unsent returns the outcomes of n records before any is sent.
@@ -154,4 +156,29 @@ func Unsent(n int) []error {
 		outcomes[i] = ErrUnsent
 	}
 	return outcomes
+}
+
+// PartialCommitter is a Conn that commits, and whose Send may commit the records of some targets while those of another wait. While an
+// earlier record waits, Send's argument through is zero, and the connector stores a position for each target that it writes to.
+type Passer interface {
+	// TargetPositions returns those positions as of when the connection was made, if they were stored under the same Bridge.Rules.
+	Ahead() map[string]Place
+}
+
+// RulesHash is stored with a target's position. That position is void under other rules, which may give the target an earlier record.
+func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
+
+// ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is unclear whether it denies only this record
+// or all. The key is retried with up to MaxDenied records, since the answers to the following ones can decide that.
+var ErrDenied = errors.New("denied")
+
+// MaxDenied is how many records of a key may be denied in a row before the rest is held back.
+const MaxDenied = 8
+
+// ReportLoss reports that the remote system has deleted up to count records of a subject, such as "topic orders", before the bridge read
+// them. A count of zero means that it may have deleted some.
+func (b Bridge) ReportLoss(subject string, count uint64) {
+	if b.Losses != nil {
+		b.Losses(subject, count)
+	}
 }

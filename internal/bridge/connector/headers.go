@@ -29,9 +29,9 @@ const (
 	responseHeader    = "mqtt-response-topic"
 	correlationHeader = "mqtt-correlation-data"
 
-	// escapePrefix is put before a user property that could be mistaken for one of the above.
+	// escapePrefix is put before the name of a user property that could be mistaken for one of these headers.
 	escapePrefix = "mqtt-user-"
-	// encodedMark is a user property with the name of a header that has been percent-encoded.
+	// encodedMark is a user property whose value names a header that has been percent-encoded.
 	encodedMark = "foxmq-encoded"
 )
 
@@ -85,7 +85,7 @@ func (r *Record) Headers(cluster string, add func(name, value string)) {
 	}
 }
 
-// SetHeaders is the inverse of Record.Headers, for a message that has its payload. It skips what is too long for MQTT.
+// SetHeaders is the inverse of Record.Headers. The payload must be set already. Headers that are too long for MQTT are skipped.
 func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 	var f mqtt.Forwarded
 	for name, value := range headers {
@@ -107,7 +107,7 @@ func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 
 func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	switch name {
-	case indexHeader, timeHeader, clientHeader: // they belong to another cluster
+	case indexHeader, timeHeader, clientHeader: // they describe the message in another cluster
 	case topicHeader:
 		m.Topic = value
 	case qosHeader:
@@ -133,12 +133,12 @@ func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	}
 }
 
-// Disallowed reports whether a receiver may take a string with the character for malformed (MQTT 5, section 1.5.4), as Mosquitto does.
+// Disallowed reports whether a receiver may treat a string with this character as malformed (MQTT 5, section 1.5.4), as Mosquitto does.
 func Disallowed(r rune) bool {
 	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Noncharacter_Code_Point, r)
 }
 
-// isText reports whether every receiver takes s for a valid string.
+// isText reports whether every MQTT receiver accepts s as a string.
 func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, Disallowed) }
 
 // Text returns a key or a name that may become part of a topic. It is percent-encoded if a receiver could refuse it.

@@ -9,29 +9,29 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The user properties or headers that a bridge adds to every message.
+// The marks are user properties or headers that a bridge adds to every message.
 const (
-	IDMark  = "foxmq-id"  // the Place
+	IDMark  = "foxmq-id"  // the RecordID
 	ViaMark = "foxmq-via" // the clusters that the message has passed, separated by commas
 )
 
-// OriginMark is the user property for the first IDMark that a message has had. It shows repetitions of earlier bridges.
+// OriginMark is the user property with the first IDMark that a message had. It lets receivers detect duplicates from earlier bridges.
 const OriginMark = "foxmq-origin"
 
-// FetchedMark is the user property for the clusters from and into which a message was fetched. It becomes part of the ViaMark when
-// the message is sent on. Unlike that one, it does not keep out a client that copies it into an answer.
+// FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It becomes part of the
+// ViaMark when the message is sent on. Unlike the ViaMark, it does not get a client's reply dropped if the client copies it there.
 const FetchedMark = "foxmq-fetched"
 
-// ClusterProperty is the user property of a CONNACK in which a cluster tells another one's bridge its ID.
+// ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge of another cluster.
 const ClusterProperty = "foxmq-cluster"
 
-// MaxRoute is the number of clusters in its marks at which a message enters no further one. Forgetting some could let it circle.
+// MaxRoute is the most clusters that a message may pass. Dropping older ones from its marks instead could let it loop.
 const MaxRoute = 240
 
-// maxClusterName bounds an entry of a mark, which a publisher may have written itself. Longer ones name no cluster.
+// maxClusterName bounds a name in a mark, which a publisher may have written itself. Longer names are ignored.
 const maxClusterName = 64
 
-// Route returns the first MaxRoute clusters that some marks list, each once.
+// Route returns the first MaxRoute distinct clusters that the given marks list.
 func Route(properties []byte, marks ...string) (route []string) {
 	if !bytes.Contains(properties, []byte("foxmq-")) { // every publish comes through here
 		return nil
@@ -75,7 +75,7 @@ func Fetched(properties []byte, clusters ...string) []byte {
 	return mqtt.UserProperties(slices.Clip(properties)).Add(FetchedMark, strings.Join(route, ","))
 }
 
-// ClusterOf returns the cluster whose bridge has this client ID by default, or "". See Bridge.ID.
+// ClusterOf returns the cluster in a bridge's default client ID (see Bridge.ID), or "" for any other client ID.
 func ClusterOf(clientID string) string {
 	rest, ours := strings.CutPrefix(clientID, "foxmq-")
 	if cluster, name, _ := strings.Cut(rest, "-"); ours && name != "" && len(cluster) == 16 && strings.Trim(cluster, "0123456789abcdef") == "" {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/netip"
@@ -14,10 +13,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Network has the keys that all sides have.
+// Network has the settings that all connectors share.
 type Network struct {
 	Timeout    Duration `toml:"timeout"`     // for an answer
 	CAFile     string   `toml:"ca-file"`     // authorities of the server's certificate; default: the system's
@@ -26,13 +26,13 @@ type Network struct {
 	ServerName string   `toml:"server-name"` // in the server's certificate; default: the host
 }
 
-// Patience returns the timeout.
-func (n *Network) Patience() time.Duration { return n.Timeout.Or(30 * time.Second) }
+// AnswerTimeout returns Timeout, or its default.
+func (n *Network) AnswerTimeout() time.Duration { return n.Timeout.Or(30 * time.Second) }
 
 func (n *Network) namesTLS() bool { return n.CAFile+n.CertFile+n.ServerName != "" }
 
-// Encrypts reports whether servers are reached with TLS. Without a choice they are, unless all are on this machine and no
-// key of TLS is set.
+// Encrypts reports whether the servers are reached with TLS. If choice is nil, they are, unless all are on this machine and no TLS setting
+// is given.
 func (n *Network) Encrypts(choice *bool, servers ...string) bool {
 	if choice != nil {
 		return *choice
@@ -44,7 +44,7 @@ func (n *Network) Encrypts(choice *bool, servers ...string) bool {
 	})
 }
 
-// CheckTLS validates the keys of TLS.
+// CheckTLS validates the TLS settings.
 func (n *Network) CheckTLS(encrypted bool) error {
 	return cmp.Or(
 		Want((n.CertFile == "") == (n.KeyFile == ""), "cert-file: set both cert-file and key-file, or neither"),
@@ -60,12 +60,9 @@ func (n *Network) LoadTLS(dir string, encrypted bool) (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: n.ServerName}
 	if n.CAFile != "" {
-		authorities, err := files.ReadPEM(filepath.Join(dir, n.CAFile))
-		if err != nil {
+		var err error
+		if c.RootCAs, err = tlsutil.ReadAuthorities(filepath.Join(dir, n.CAFile)); err != nil {
 			return nil, fmt.Errorf("ca-file: %w", err)
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("ca-file: %s has no certificate in PEM form", n.CAFile)
 		}
 	}
 	if n.CertFile == "" {
@@ -99,9 +96,9 @@ func Address(server, defaultPort string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// Dialer returns a function that opens guarded connections, with TLS unless encryption is nil.
+// Dialer returns a function that opens connections which check the lease (see Guard). They use TLS unless encryption is nil.
 func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: n.Patience()}
+	plain := &net.Dialer{Timeout: n.AnswerTimeout()}
 	dial, how := plain.DialContext, "connect"
 	if encryption != nil {
 		dial, how = (&tls.Dialer{NetDialer: plain, Config: encryption}).DialContext, "connect with TLS"
@@ -115,8 +112,8 @@ func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.C
 	}
 }
 
-// Guard returns a connection that checks the lease before each write. It lies below the buffers and retries of client
-// libraries, which would send old data when a frozen node wakes up.
+// Guard returns a connection that checks the lease before each write. The check must be this low: the buffers and retries of a client
+// library would otherwise send old data when a frozen node wakes up.
 func (l Lease) Guard(conn net.Conn) net.Conn { return &guarded{conn, l} }
 
 type guarded struct {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// BatchSize is the most messages that a side hands to its inbox at once.
+// BatchSize is the most messages that a connector hands to its inbox at once.
 const BatchSize = 1000
 
 // queueBytes bounds a Queue. A larger item is queued alone.
@@ -41,7 +41,7 @@ func (q *Queue[T]) Put(ctx context.Context, item T, bytes int) {
 	}
 }
 
-// Drain calls take with what has gathered, until that fails or the context ends.
+// Drain calls take with each batch of queued items, until that fails or the context ends.
 func (q *Queue[T]) Drain(ctx context.Context, take func([]T) error) error {
 	for {
 		select {

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Place identifies a record in the ordered stream.
+// RecordID identifies a record by its position in the ordered stream.
 type Place struct {
 	Index  uint64
 	Number uint32  // within the index: one transaction can send several messages
-	Event  [8]byte // from the event's ID: indexes are given anew after a power loss of all machines
+	Event  [8]byte // the start of the event's ID, since indexes are reused after all machines have lost power
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
@@ -22,8 +22,8 @@ func (p Place) String() string {
 	return string(hex.AppendEncode(append(b, '-'), p.Event[:]))
 }
 
-// ParsePlace is the inverse of Place.String.
-func ParsePlace(s string) (p Place, err error) {
+// ParseRecordID is the inverse of RecordID.String.
+func ParseRecordID(s string) (p Place, err error) {
 	var event []byte
 	_, err = fmt.Sscanf(s, "%d-%d-%x", &p.Index, &p.Number, &event)
 	if copy(p.Event[:], event); err != nil || p.String() != s {
@@ -49,7 +49,7 @@ const (
 	Disconnected = "client.disconnected"
 )
 
-// Record is a message or a client event on its way out. Sides do not change it.
+// Record is an outgoing message or client event. Connectors do not change it.
 type Record struct {
 	Message // with its topic in this cluster
 
@@ -68,38 +68,38 @@ type Record struct {
 // Offset is a position in a source, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
 type Offset [2]uint64
 
-// Incoming is a message on its way in.
+// Incoming is a message from the remote system.
 type Incoming struct {
 	Message // Topic is the MQTT topic that the message carries, or else Name
 
-	From int    // the position in Bridge.In of what it came from; -1 for a reply
+	From int    // Bridge.In[From] has brought it; -1 for a worker's reply
 	Name string // the Kafka topic, MQTT topic, stream or channel
 	Key  string // of a Kafka record
 
 	// With a Source, the message only takes effect if Offset is above the last one of that source.
 	Source string
 	Offset Offset
-	// Stored marks a message from another broker's retained store. It only takes effect if it is news here.
+	// Stored marks a message from another broker's retained store. It takes effect only if this cluster has no newer or equal value.
 	Stored bool
-	// Cluster is the ID of the other side, if that is a cluster and has told it.
+	// Cluster is the remote system's ID, if that is a FoxMQ cluster and has sent it.
 	Cluster string
 }
 
 // Mirror is an Inbox that can bring retained messages up to date after an outage.
 type Mirror interface {
-	// Begin comes before the first Take, and again after a backlog. If it returns false, Stored messages only fill topics on which
-	// nothing is retained, and the other methods must not be called.
+	// Begin is called before the first Take, and again once the session's queued messages have arrived. If it returns false, Stored
+	// messages only fill topics on which nothing is retained, and the other methods must not be called.
 	Begin() bool
-	// Retains reports whether the messages of a position in Bridge.In are retained here.
+	// Retains reports whether the messages of Bridge.In[from] are retained here.
 	Retains(from int) bool
-	// Unconfirmed returns the other side's names of the values that came from there, and that no Stored message has confirmed.
+	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and for which no Stored message has come.
 	Unconfirmed() []string
-	// Finish deletes the values that were asked for by these names and are still unconfirmed. It records that the sides are in step.
-	// The cluster is as in Incoming.
+	// Finish deletes the retained messages of the asked topics that are still unconfirmed, and records that both brokers agree again. The
+	// argument cluster is as in Incoming.
 	Finish(ctx context.Context, asked []string, cluster string) error
 }
 
-// ByKey returns the positions of the records, grouped by key, in the order in which the keys first appear.
+// ByKey returns the slice indexes of the records, grouped by key, in the order in which the keys first appear.
 func ByKey(records []Record) (groups [][]int) {
 	groupOf := map[string]int{}
 	for i := range records {

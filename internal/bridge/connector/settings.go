@@ -32,14 +32,14 @@ func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.Dur
 
 // Secret says where each node finds a secret.
 //
-// The settings come from the cluster, and name the server to which the secret is sent. So that they cannot make a node give
-// away its key or its tokens, files are names below Bridge.Dir, and variables begin with BRIDGE_.
+// The settings are replicated, and name the server that gets the secret. So that they cannot make a node give away its own key or tokens,
+// files must be below Bridge.Dir, and variables must begin with BRIDGE_.
 type Secret struct {
 	File     string `toml:"file"`
 	Variable string `toml:"variable"`
 }
 
-// Check validates the secret of a key. A nil secret is valid.
+// Check validates the secret, and begins its errors with the setting's key. A nil secret is valid.
 func (s *Secret) Check(key string) error {
 	if s == nil {
 		return nil
@@ -57,20 +57,20 @@ func checkFile(key, name string) error {
 	return Want(name == "" || filepath.IsLocal(name), key+`: want the name of a file in the node's directory "secrets"`)
 }
 
-// Read returns the secret of a key without its line end, or "" if s is nil.
+// Read returns the secret without its line end, or "" if s is nil. Errors begin with the setting's key.
 func (s *Secret) Read(dir, key string) (string, error) {
 	if s == nil {
 		return "", nil
 	}
-	text, origin := os.Getenv(s.Variable), "variable "+s.Variable
+	text, origin := strings.TrimRight(os.Getenv(s.Variable), "\r\n"), "variable "+s.Variable
+	var err error
 	if s.File != "" {
-		data, err := files.ReadText(filepath.Join(dir, s.File))
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", key, err)
-		}
-		text, origin = string(data), "file "+s.File
+		text, err = files.ReadSecret(filepath.Join(dir, s.File))
+		origin = "file " + s.File
 	}
-	switch text = strings.TrimRight(text, "\r\n"); {
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", key, err)
 	case text == "":
 		return "", fmt.Errorf("%s: %s has no value on this node", key, origin)
 	case strings.ContainsFunc(text, unicode.IsControl):
@@ -82,7 +82,7 @@ func (s *Secret) Read(dir, key string) (string, error) {
 // Fingerprint returns a hash of the secrets and certificates that settings name.
 func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 	var all []byte
-	for _, name := range slices.Sorted(slices.Values(written(reflect.ValueOf(s)))) {
+	for _, name := range slices.Sorted(slices.Values(fileNames(reflect.ValueOf(s)))) {
 		if name != "" {
 			data, _ := files.ReadPEM(filepath.Join(dir, name)) // Load says what is wrong
 			all = fmt.Appendf(all, "%q", data)
@@ -91,8 +91,8 @@ func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 	return sha256.Sum256(all)
 }
 
-// files searches settings for the names of files, so that no kind of side can forget one.
-func written(v reflect.Value) (names []string) {
+// fileNames finds the names of secret and certificate files in settings. It uses reflection so that no connector can forget one.
+func fileNames(v reflect.Value) (names []string) {
 	if v = reflect.Indirect(v); !v.IsValid() || !v.CanInterface() {
 		return nil
 	}
@@ -105,17 +105,17 @@ func written(v reflect.Value) (names []string) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			names = append(names, written(v.Field(i))...)
+			names = append(names, fileNames(v.Field(i))...)
 		}
 	case reflect.Map:
 		for _, value := range v.Seq2() {
-			names = append(names, written(value)...)
+			names = append(names, fileNames(value)...)
 		}
 	}
 	return names
 }
 
-// Login has the keys of sides that ask for a user.
+// Login has the settings of connectors that log in with a user name and a password.
 type Login struct {
 	Username string  `toml:"username"`
 	Password *Secret `toml:"password"`

@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package kafka
 
 import (
@@ -6,34 +8,81 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
 type conn struct {
-	settings  *Settings
-	bridge    connector.Bridge
-	options   []kgo.Opt       // common to the producer and the consumer
-	leased    context.Context // ends with the lease
-	client    *kgo.Client
-	id        string          // the transactional id; empty without transactions
-	found     map[string]bool // the topics that can be written to
-	committed connector.Place
-	ahead     map[string]connector.Place // by topic
-	failure   lastFailure
-	serial    int64 // of the last place that was stored
+	settings        *Settings
+	bridge          connector.Bridge
+	options         []kgo.Opt       // common to the producer and the consumer
+	leased          context.Context // ends with the lease
+	client          *kgo.Client
+	id              string          // the transactional id; empty without transactions
+	found           map[string]bool // the topics that can be written to
+	committed       connector.Place
+	targetPositions map[string]connector.Place // by topic
+	failure         lastFailure
+	serial          int64 // of the last stored position
 }
 
 // backoff is the pause before a request is repeated because Kafka is still ending the previous transaction.
 const backoff = 5 * time.Millisecond
 
-// watch returns a lease whose expiry ends all exchanges. The client would repeat a prevented write until the timeout.
+var codecs = map[string]func() kgo.CompressionCodec{
+	"": kgo.SnappyCompression, "snappy": kgo.SnappyCompression, "none": kgo.NoCompression,
+	"gzip": kgo.GzipCompression, "lz4": kgo.Lz4Compression, "zstd": kgo.ZstdCompression,
+}
+
+// Load implements connector.Settings.
+func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
+	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Brokers...))
+	if err != nil {
+		return nil, err
+	}
+	password, err := s.Password.Read(b.Dir, "password")
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
+		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.Place{}}
+		// Kafka 4 adds a second transaction protocol. storePositions uses the first, which all brokers support.
+		versions := kversion.V3_7_0()
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock answers later ones wrongly
+		c.options = []kgo.Opt{
+			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
+			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
+		}
+		if s.Username != "" {
+			c.options = append(c.options, kgo.SASL(s.mechanism(password)))
+		}
+		return c.open(ctx)
+	}, nil
+}
+
+func (s *Settings) mechanism(password string) sasl.Mechanism {
+	switch strings.ToLower(s.SASL) {
+	case "scram-sha-256":
+		return scram.Auth{User: s.Username, Pass: password}.AsSha256Mechanism()
+	case "scram-sha-512":
+		return scram.Auth{User: s.Username, Pass: password}.AsSha512Mechanism()
+	}
+	return plain.Auth{User: s.Username, Pass: password}.AsMechanism()
+}
+
+// watch returns a lease whose expiry cancels all requests. Otherwise the client would repeat a prevented write until the timeout.
 func (c *conn) watch(lease connector.Lease) connector.Lease {
 	leased, expire := context.WithCancel(context.Background())
 	c.leased = leased
@@ -55,19 +104,19 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	if b.Out && s.transactional() {
 		c.id = cmp.Or(s.TransactionalID, b.ID())
 		options = append(options, kgo.TransactionalID(c.id), kgo.ConcurrentTransactionsBackoff(backoff),
-			kgo.TransactionTimeout(min(time.Minute+2*s.Patience(), 15*time.Minute))) // the most that Kafka allows by default
+			kgo.TransactionTimeout(min(time.Minute+2*s.AnswerTimeout(), 15*time.Minute))) // the most that Kafka allows by default
 	}
 	if c.client, err = kgo.NewClient(options...); err != nil {
 		return nil, err
 	}
-	if err := c.within(ctx, c.takeOver); err != nil {
+	if err := c.withTimeout(ctx, c.takeOver); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// takeOver shuts out the previous owner, which ends its open transaction, and then reads the place that it has left.
+// takeOver fences off the previous owner, which ends its open transaction, and then reads the position that it has stored.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err
@@ -82,15 +131,15 @@ func (c *conn) takeOver(ctx context.Context) error {
 	if _, _, err := c.client.ProducerID(ctx); err != nil {
 		return fmt.Errorf("transactional id %s: %w", c.id, err)
 	}
-	if err := retry(ctx, func() error { return c.loadPlace(ctx) }); err != nil {
+	if err := retry(ctx, func() error { return c.loadPosition(ctx) }); err != nil {
 		return fmt.Errorf("read the place from group %s: %w", c.id, err)
 	}
 	return nil
 }
 
-// within runs one exchange with the brokers under the timeout.
-func (c *conn) within(ctx context.Context, exchange func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.settings.Patience())
+// withTimeout runs one exchange with the brokers, and ends it at the timeout or when the lease expires.
+func (c *conn) withTimeout(ctx context.Context, exchange func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.settings.AnswerTimeout())
 	defer cancel()
 	defer context.AfterFunc(c.leased, cancel)()
 	earlier := c.failure.Load()
@@ -100,15 +149,44 @@ func (c *conn) within(ctx context.Context, exchange func(context.Context) error)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if last := c.failure.Load(); last != earlier && !errors.Is(*last, context.DeadlineExceeded) {
-			return fmt.Errorf("no success with Kafka within %v: %w", c.settings.Patience(), *last)
+			return fmt.Errorf("no success with Kafka within %v: %w", c.settings.AnswerTimeout(), *last)
 		}
-		return fmt.Errorf("no answer from Kafka within %v: %w", c.settings.Patience(), err)
+		return fmt.Errorf("no answer from Kafka within %v: %w", c.settings.AnswerTimeout(), err)
 	}
 	return err
 }
 
 func (c *conn) Committed() connector.Place { return c.committed }
 
-func (c *conn) Ahead() map[string]connector.Place { return c.ahead }
+func (c *conn) Ahead() map[string]connector.Place { return c.targetPositions }
 
 func (c *conn) Close() { c.client.Close() }
+
+// retried extracts the error code for which the client retries records. The client only logs it, in a summary at debug level.
+var retried = regexp.MustCompile(`retrying@[^(]*\((.*?)\)}`)
+
+// lastFailure keeps the last error after which the client has retried. The client shows such errors only to loggers and hooks.
+type lastFailure struct{ atomic.Pointer[error] }
+
+// Level implements kgo.Logger.
+func (*lastFailure) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+
+// Log implements kgo.Logger.
+func (f *lastFailure) Log(level kgo.LogLevel, message string, fields ...any) {
+	for _, field := range fields {
+		if err, ok := field.(error); ok && level != kgo.LogLevelDebug {
+			f.Store(new(err))
+		} else if summary, _ := field.(string); message == "produced" && strings.Contains(summary, "retrying@") {
+			if found := retried.FindStringSubmatch(summary); found != nil {
+				f.Store(new(errors.New(found[1])))
+			}
+		}
+	}
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (f *lastFailure) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
+	if err != nil {
+		f.Store(new(fmt.Errorf("the connection was closed: %w", err)))
+	}
+}

@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package kafka
 
 import (
@@ -8,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,8 +20,8 @@ import (
 )
 
 const (
-	fetchBytes   = 4 << 20         // from one broker at a time
-	lookInterval = 5 * time.Second // between looks for new partitions, which also show that Kafka is there
+	fetchBytes      = 4 << 20         // from one broker at a time
+	refreshInterval = 5 * time.Second // between metadata requests, which find new partitions and show that Kafka is up
 )
 
 // consumer reads all partitions of the bridge's topics. It joins no group: the offsets are in the replicated state.
@@ -31,11 +34,11 @@ type consumer struct {
 }
 
 type topic struct {
-	from     int // position in Bridge.In
+	from     int // index in Bridge.In
 	identity identity
-	reported [16]byte // the ID at the last look
+	reported [16]byte // the topic's ID at the last refresh
 	sources  []string // by partition; nil while the topic is not being read
-	failed   bool     // since the last look
+	failed   bool     // since the last refresh
 }
 
 func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
@@ -53,12 +56,12 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	defer reader.Close()
 	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
 	var known map[string]identity
-	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // it may be empty, or from another kind of side
+	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // the note may be empty, or from another connector
 	for i, from := range slices.Backward(c.bridge.In) {
 		r.topics[from.Name] = &topic{from: i, identity: known[from.Name]}
 	}
 	for {
-		if err := c.within(ctx, r.look); err != nil {
+		if err := c.withTimeout(ctx, r.refreshTopics); err != nil {
 			return err
 		}
 		if err := r.read(ctx); err != nil {
@@ -67,8 +70,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	}
 }
 
-// look begins to read the topics and partitions that are new, or readable again.
-func (c *consumer) look(ctx context.Context) error {
+// refreshTopics begins to read the topics and partitions that are new, or readable again.
+func (c *consumer) refreshTopics(ctx context.Context) error {
 	topics, err := describe(ctx, c.reader, maps.Keys(c.topics))
 	if err != nil {
 		return err
@@ -83,7 +86,7 @@ func (c *consumer) look(ctx context.Context) error {
 			continue
 		}
 		if !t.failed {
-			c.bridge.Tell("topic "+name, nil)
+			c.bridge.ReportProblem("topic "+name, nil)
 		}
 		now := c.identify(name, hex.EncodeToString(found.TopicID[:]))
 		if now != t.identity || t.reported != found.TopicID {
@@ -99,17 +102,17 @@ func (c *consumer) look(ctx context.Context) error {
 			c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{name: added})
 		}
 	}
-	return c.remember(ctx)
+	return c.storeIdentities(ctx)
 }
 
-// drop stops reading a topic until the next look.
+// drop stops reading a topic until the next refresh.
 func (c *consumer) drop(name string, cause error) {
 	t := c.topics[name]
 	if t.sources != nil {
 		c.reader.PurgeTopicsFromConsuming(name)
 	}
 	if t.sources, t.failed = nil, cause != nil; t.failed {
-		c.bridge.Tell("topic "+name, cause)
+		c.bridge.ReportProblem("topic "+name, cause)
 	}
 }
 
@@ -123,9 +126,9 @@ func (c *consumer) start(source string) kgo.Offset {
 	return kgo.NewOffset().AtStart()
 }
 
-// read hands records to the inbox until the next look is due.
+// read hands records to the inbox until the next refresh is due.
 func (c *consumer) read(ctx context.Context) error {
-	interval, cancel := context.WithTimeout(ctx, lookInterval)
+	interval, cancel := context.WithTimeout(ctx, refreshInterval)
 	defer cancel()
 	defer context.AfterFunc(c.leased, cancel)()
 	for interval.Err() == nil {
@@ -150,7 +153,7 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	for _, fetch := range fetches {
 		for _, fetched := range fetch.Topics {
 			t := c.topics[fetched.Topic]
-			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.reported { // the next look tells which topic it is
+			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.reported { // the topic may have been recreated; the next refresh finds out
 				c.drop(fetched.Topic, nil)
 			}
 			for _, p := range fetched.Partitions {
@@ -168,7 +171,7 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	return messages
 }
 
-// advance notes that a record has been read from a partition that begins at start, and reports whether it is wanted.
+// advance records the offset of a record, and reports whether to import it. The partition's oldest offset is start.
 func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	if int(k.Partition) >= len(t.sources) {
 		return false
@@ -179,11 +182,11 @@ func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	case !begun && (k.Attrs.IsControl() || k.Timestamp.UnixMilli() < c.settings.Since.UnixMilli()):
 		return false // for a time in the future, Kafka answers with the partition's end
 	case begun && k.Offset <= int64(last[0]) && t.identity.Label != t.identity.ID:
-		t.identity.Label = t.identity.ID // the offsets from before the topic had an ID are those of an earlier topic
+		t.identity.Label = t.identity.ID // the stored offsets belong to an earlier topic of this name, which had no ID
 		c.drop(k.Topic, nil)
 		return false
 	case begun && lost > 0:
-		c.bridge.Lost("topic "+k.Topic, uint64(lost))
+		c.bridge.ReportLoss("topic "+k.Topic, uint64(lost))
 	}
 	c.offsets[source] = connector.Offset{uint64(k.Offset)}
 	return !k.Attrs.IsControl()
@@ -202,4 +205,50 @@ func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
 		}
 	})
 	return m
+}
+
+// noID is what brokers before Kafka 2.8 report as a topic's ID.
+const noID = "00000000000000000000000000000000"
+
+// identity distinguishes a topic from a deleted one of the same name. The offsets of its partitions are stored as NAME/LABEL/PARTITION. The
+// bridge's note has the identities, by name.
+type identity struct {
+	ID    string `json:"id"`    // the last one that the brokers have reported
+	Label string `json:"label"` // the ID when reading began
+}
+
+// identify returns the identity of a topic for which the brokers report id. The label stays if they merely start or stop reporting IDs.
+func (c *consumer) identify(name, id string) identity {
+	known := c.topics[name].identity
+	if known.ID == id || known.ID != "" && id == noID {
+		return known
+	}
+	labels, label := map[string]bool{}, ""
+	for source := range c.offsets {
+		if rest, ok := strings.CutPrefix(source, name+"/"); ok {
+			label, _, _ = strings.Cut(rest, "/")
+			labels[label] = true
+		}
+	}
+	switch {
+	case known.ID != "" && known.ID != noID, len(labels) != 1: // it was created again
+		return identity{id, id}
+	case id == noID:
+		return identity{label, label}
+	case label == noID:
+		return identity{id, label}
+	}
+	return identity{id, id}
+}
+
+// storeIdentities stores the identities if they have changed.
+func (c *consumer) storeIdentities(ctx context.Context) error {
+	known := map[string]identity{}
+	for name, t := range c.topics {
+		known[name] = t.identity
+	}
+	if note, _ := json.Marshal(known); string(note) != c.bridge.Note.Get() { // strings cannot fail
+		return c.bridge.Note.Set(ctx, string(note))
+	}
+	return nil
 }

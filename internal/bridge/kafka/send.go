@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package kafka
 
 import (
@@ -15,13 +17,13 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// siftTime is how long a transaction's search goes on once it has a refusal to report, which a broken connection would lose.
-const siftTime = 2 * time.Second
+// bisectTime bounds the search for further rejected records once one has been found. A broken connection would lose the findings.
+const bisectTime = 2 * time.Second
 
 // entry is a record on its way to Kafka.
 type entry struct {
 	kgo.Record
-	place   connector.Place
+	id      connector.Place
 	outcome *error
 }
 
@@ -36,14 +38,14 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, through con
 	if len(records) == 0 || slices.ContainsFunc(outcomes, connector.Refused) {
 		return outcomes, nil
 	}
-	if err := c.within(ctx, func(ctx context.Context) error { return c.holdMissing(ctx, batch) }); err != nil {
+	if err := c.withTimeout(ctx, func(ctx context.Context) error { return c.holdMissing(ctx, batch) }); err != nil {
 		return outcomes, err
 	}
 	if batch = slices.DeleteFunc(batch, c.waits); len(batch) < len(records) {
 		through = connector.Place{}
 	}
 	if c.id == "" || len(batch) == 0 {
-		return outcomes, c.sift(ctx, batch, func() bool { return false })
+		return outcomes, c.bisect(ctx, batch, func() bool { return false })
 	}
 	return outcomes, c.sendTransaction(ctx, batch, outcomes, through)
 }
@@ -66,9 +68,9 @@ func (c *conn) encode(r *connector.Record) kgo.Record {
 	return k
 }
 
-// check finds the refusals that need no broker, and so no aborted transaction.
+// check finds invalid records without asking a broker, which would abort the transaction.
 func (c *conn) check(k *kgo.Record) error {
-	const recordOverhead, headerOverhead = 96, 6 // upper bounds, with the frame of a batch
+	const recordOverhead, headerOverhead = 96, 6 // upper bounds that include the header of a batch
 	size := recordOverhead + len(k.Key) + len(k.Value)
 	for _, h := range k.Headers {
 		size += headerOverhead + len(h.Key) + len(h.Value)
@@ -93,14 +95,14 @@ func (c *conn) refusesCompression(err error) bool {
 	return c.settings.Compression != "none" && (errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
 }
 
-// sendTransaction commits the batch with its place, or finds records that prevent it. After an error, the next connection
-// aborts the transaction.
+// sendTransaction commits the batch with its position, or finds the records that Kafka rejects. After an error, the next connection aborts
+// the transaction.
 func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through connector.Place) error {
 	if err := c.client.BeginTransaction(); err != nil {
 		return err
 	}
 	began := time.Now()
-	enough := func() bool { return time.Since(began) > siftTime && slices.ContainsFunc(outcomes, connector.Refused) }
+	enough := func() bool { return time.Since(began) > bisectTime && slices.ContainsFunc(outcomes, connector.Refused) }
 	for rest, step := batch, len(batch); len(rest) > 0; {
 		part := rest[:min(step, len(rest))]
 		suspects, err := c.produce(ctx, part)
@@ -119,7 +121,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		if rest = rest[len(part):]; suspects == nil {
 			continue
 		}
-		if err := c.siftHalves(ctx, suspects, enough); err != nil {
+		if err := c.bisectHalves(ctx, suspects, enough); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(outcomes, connector.Refused) {
@@ -130,8 +132,8 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		}
 		rest, step = batch, max(step/4, 1) // they were only too large together
 	}
-	err := c.within(ctx, func(ctx context.Context) error {
-		if err := retry(ctx, func() error { return c.storePlace(ctx, c.places(batch, through)) }); err != nil {
+	err := c.withTimeout(ctx, func(ctx context.Context) error {
+		if err := retry(ctx, func() error { return c.storePositions(ctx, c.positions(batch, through)) }); err != nil {
 			return fmt.Errorf("store the place in group %s: %w", c.id, err)
 		}
 		return c.client.EndTransaction(ctx, kgo.TryCommit)
@@ -146,8 +148,8 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 	return nil
 }
 
-// sift writes entries, and those that are rejected again by halves, until each is written or refused.
-func (c *conn) sift(ctx context.Context, batch []entry, enough func() bool) error {
+// bisect writes entries, and retries the rejected ones in halves until each is written or refused.
+func (c *conn) bisect(ctx context.Context, batch []entry, enough func() bool) error {
 	if len(batch) == 0 || connector.Refused(*batch[0].outcome) || enough() {
 		return nil
 	}
@@ -155,15 +157,15 @@ func (c *conn) sift(ctx context.Context, batch []entry, enough func() bool) erro
 	if err != nil {
 		return err
 	}
-	return c.siftHalves(ctx, suspects, enough)
+	return c.bisectHalves(ctx, suspects, enough)
 }
 
-func (c *conn) siftHalves(ctx context.Context, suspects []entry, enough func() bool) error {
+func (c *conn) bisectHalves(ctx context.Context, suspects []entry, enough func() bool) error {
 	half := len(suspects) / 2
-	if err := c.sift(ctx, suspects[:half], enough); err != nil {
+	if err := c.bisect(ctx, suspects[:half], enough); err != nil {
 		return err
 	}
-	return c.sift(ctx, suspects[half:], enough)
+	return c.bisect(ctx, suspects[half:], enough)
 }
 
 // restart replaces the open transaction with an empty one.
@@ -175,7 +177,7 @@ func (c *conn) restart(ctx context.Context) error {
 }
 
 func (c *conn) abort(ctx context.Context) error {
-	return c.within(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
+	return c.withTimeout(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
 }
 
 // produce writes entries and returns those that were rejected; one that is rejected alone is refused. A transaction cannot go
@@ -218,7 +220,7 @@ func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
 			answered.Done()
 		})
 	}
-	if err := c.within(ctx, c.client.Flush); err != nil {
+	if err := c.withTimeout(ctx, c.client.Flush); err != nil {
 		return nil, err
 	}
 	answered.Wait()

@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package kafka
 
 import (
@@ -16,7 +18,7 @@ import (
 // maxTargets bounds the topics that a connection remembers. Publishers may choose their names.
 const maxTargets = 50_000
 
-// describe asks for topics, which creates them if the brokers do that.
+// describe requests the metadata of topics. That creates them if the brokers create topics automatically.
 func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) ([]kmsg.MetadataResponseTopic, error) {
 	request := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, IncludeTopicAuthorizedOperations: true}
 	for name := range names {
@@ -37,8 +39,8 @@ func forbids(t *kmsg.MetadataResponseTopic, right kmsg.ACLOperation) bool {
 	return t.AuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && t.AuthorizedOperations&(1<<right) == 0
 }
 
-// unwritable returns why a topic cannot be written to. The producer deals with other errors, but after these it would fail the
-// records of all topics.
+// unwritable returns why a topic cannot be written to. It only looks for errors after which the producer would fail the records of all
+// topics.
 func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	switch code := t.ErrorCode; {
 	case code == kerr.UnknownTopicOrPartition.Code || code == kerr.TopicAuthorizationFailed.Code:
@@ -51,8 +53,8 @@ func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	return nil
 }
 
-// holdMissing asks for the topics of a batch that have not been found yet. The entries of those that are missing or forbidden get
-// an outcome by which they wait.
+// holdMissing looks up the topics of a batch that are not known yet. Entries whose topic is missing or forbidden get an error as their
+// outcome, so that they are retried later.
 func (c *conn) holdMissing(ctx context.Context, batch []entry) error {
 	if c.found == nil || len(c.found) > maxTargets {
 		c.found = map[string]bool{}

@@ -44,7 +44,8 @@ func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn,
 		}
 		return nil, err
 	}
-	// Receive subscribes if a SUBACK may come behind more than the queue holds: a backlog, or an earlier filter's retained messages.
+	// Leave subscribing to Receive if more messages than the queue holds could precede a SUBACK: those queued in the session, or the
+	// retained messages of an earlier filter.
 	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()
@@ -67,9 +68,21 @@ func (c *conn) Close() {
 func (c *conn) ping(ctx context.Context) error {
 	c.pinging.Lock()
 	defer c.pinging.Unlock()
-	ctx, cancel := c.settings.limit(ctx)
+	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	return c.client.Ping(ctx)
+}
+
+// sleep waits for d. It returns an error early if the connection or ctx ends.
+func (c *conn) sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-c.client.Done():
+		return c.lost()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // lost returns why the connection has ended, or nil.

@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,7 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// quietTime is how long a broker gets to send what it has.
+// quietTime is how long catchUp waits for the broker to send more.
 const quietTime = 250 * time.Millisecond
 
 // delivery is a message that is not acknowledged yet.
@@ -24,7 +28,7 @@ type delivery struct {
 	dup      bool
 }
 
-// arrive runs on the client's reader.
+// arrive queues a received message. It runs on the client's reading goroutine.
 func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	if len(c.bridge.In) == 0 {
 		return // left over from earlier settings, and nobody drains the queue
@@ -38,7 +42,7 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	c.queue.Put(ctx, delivery{in, p.PacketID, p.Dup}, len(p.Topic)+len(p.Payload)+len(p.Forward))
 }
 
-// match returns the position of the first filter that matches, or -1.
+// match returns the slice index of the first filter that matches, or -1.
 func match(filters []connector.From, name string) int {
 	return slices.IndexFunc(filters, func(from connector.From) bool {
 		_, filter, ok := topic.Parse(from.Name)
@@ -51,7 +55,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	if err != nil {
 		return err
 	}
-	seen := recent{c.bridge.ID(), offsets}
+	seen := deduplicator{c.bridge.ID(), offsets}
 	mirror, mirrors := inbox.(connector.Mirror)
 	mirrors = mirrors && mirror.Begin()
 	group, ctx := errgroup.WithContext(ctx)
@@ -60,11 +64,11 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	})
 	group.Go(func() error {
 		if mirrors {
-			if err := c.refresh(ctx, mirror); err != nil {
+			if err := c.syncRetained(ctx, mirror); err != nil {
 				return cmp.Or(c.lost(), err)
 			}
 		}
-		if err := c.settle(ctx); err != nil {
+		if err := c.syncFilters(ctx); err != nil {
 			return cmp.Or(c.lost(), err)
 		}
 		select {
@@ -76,8 +80,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return group.Wait()
 }
 
-// take has a batch ordered, and then acknowledges it. A mirror also gets the stored messages that came from here.
-func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen recent, batch []delivery) error {
+// take passes a batch to the inbox, and then acknowledges it. A mirror also gets the stored messages that came from this cluster.
+func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
 	for _, d := range batch {
@@ -98,7 +102,7 @@ func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, se
 	return nil
 }
 
-// cluster returns the broker's ID if it is a cluster that has told it.
+// cluster returns the broker's cluster ID if its CONNACK had one, or "".
 func (c *conn) cluster() string {
 	for name, value := range c.client.Connack().UserProperties.All() {
 		if name == connector.ClusterProperty {
@@ -113,13 +117,53 @@ func (c *conn) cluster() string {
 func (c *conn) catchUp(ctx context.Context) error {
 	for arrived, done := c.arrived.Load(), false; !done; {
 		done = c.acknowledged.Load() >= arrived
-		select {
-		case <-time.After(quietTime):
-		case <-c.client.Done():
-			return c.lost()
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := c.sleep(ctx, quietTime); err != nil {
+			return err
 		}
 	}
 	return c.ping(ctx)
+}
+
+// buckets exceeds the bridge's Receive Maximum, so the messages in flight have different buckets.
+const buckets = 1024
+
+// deduplicator recognises messages that a broker sends again because their acknowledgements were lost. They have the DUP flag and their
+// original packet ID [MQTT-4.4.0-1].
+//
+// The packet ID selects a bucket. Each bucket is a source in the replicated state, so it is updated atomically with the message. Its offset
+// is the number of messages that it has had, and a hash of the last one. That pair is also the message's ID.
+type deduplicator struct {
+	bridge  string
+	offsets map[string]connector.Offset
+}
+
+// admit gives a message its ID, and returns false if it has certainly been ordered before.
+func (r deduplicator) admit(d *delivery) bool {
+	if d.QoS == 0 {
+		return true
+	}
+	bucket, hash := strconv.Itoa(int(d.packetID%buckets)), r.hash(d)
+	id := r.offsets[bucket]
+	if !d.dup || id[1] != hash {
+		id = connector.Offset{id[0] + 1, hash}
+		d.Source, d.Offset, r.offsets[bucket] = bucket, id, id
+	} else if r.countsUp(d.packetID) {
+		return false
+	}
+	d.Identify(fmt.Sprintf("in-%d-%016x", id[0], id[1]))
+	return true
+}
+
+// countsUp reports whether the broker counts its packet IDs upwards, and so overwrites a bucket before it reuses an ID. Other brokers take
+// the lowest free ID, and never exceed the buckets. They may reuse an ID for a new message with the same content, which must not be lost.
+func (r deduplicator) countsUp(packetID uint16) bool {
+	return packetID > buckets || uint16(r.offsets["1"][1]) > buckets
+}
+
+// hash returns a hash of the message whose low 16 bits are the packet ID. It leaves out the properties, which a broker may reorder.
+func (r deduplicator) hash(d *delivery) uint64 {
+	h := sha256.New()
+	fmt.Fprintf(h, "%s %s\x00", r.bridge, d.Topic)
+	h.Write(d.Payload)
+	return binary.BigEndian.Uint64(h.Sum(nil))<<16 | uint64(d.packetID)
 }

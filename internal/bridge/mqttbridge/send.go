@@ -3,27 +3,32 @@ package mqttbridge
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Send publishes in waves. A wave has up to a window of records of each key, and a key drops out when one has to be repeated.
+// Send publishes in rounds. A round has up to a window of records of each key. A key leaves the rounds once one of its records fails.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !connector.Settled(outcomes[i]) }
 	for groups, began := connector.ByKey(records), time.Now(); len(groups) > 0 && time.Since(began) < connector.SendSlice; {
-		var wave []int
+		var round []int
 		for _, group := range groups {
-			wave = append(wave, group[:min(window, len(group))]...)
+			round = append(round, group[:min(window, len(group))]...)
 		}
-		slices.Sort(wave)
-		if err := c.publish(ctx, records, wave, outcomes); err != nil {
-			if refusal := refusalOf(err, fatal); refusal != nil && len(wave) == 1 && failed(wave[0]) {
-				outcomes[wave[0]] = refusal // the bridge halves its batch until the culprit is alone
+		slices.Sort(round)
+		if err := c.publish(ctx, records, round, outcomes); err != nil {
+			if refusal := refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
+				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}
 			return outcomes, err
 		}
@@ -38,14 +43,14 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 	return outcomes, nil
 }
 
-// publish sends the records at the positions of a wave, and waits for their outcomes.
-func (c *conn) publish(ctx context.Context, records []connector.Record, wave []int, outcomes []error) error {
-	ctx, cancel := c.settings.limit(ctx)
+// publish sends records[i] for each i in round, and waits for their outcomes.
+func (c *conn) publish(ctx context.Context, records []connector.Record, round []int, outcomes []error) error {
+	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, c.client.Close)() // which fails everything that waits for an answer
 	var answered sync.WaitGroup
 	var unconfirmed []int // sent at QoS 0
-	for _, i := range wave {
+	for _, i := range round {
 		p := c.packet(&records[i])
 		if refusal := check(p); refusal != nil {
 			outcomes[i] = refusal
@@ -77,8 +82,8 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, wave []i
 	return nil
 }
 
-// packet never has QoS 2. The next owner does not know which packet IDs the session still holds, and the broker would drop
-// a new message under such an ID as a duplicate.
+// packet returns a record's PUBLISH, which never has QoS 2. The next owner does not know which packet IDs the session still holds, and the
+// broker would drop a new message with such an ID as a duplicate.
 func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	broker := c.client.Connack()
 	p := &mqtt.Publish{Topic: r.Target, Payload: r.Payload, QoS: min(r.QoS, 1), Retain: r.Retain && !broker.RetainUnavailable}
@@ -91,4 +96,37 @@ func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 		p.Forward, p.Expiry, p.HasExpiry = f.Append(nil), r.Expiry, r.HasExpiry
 	}
 	return p
+}
+
+var (
+	// final are the reason codes of a PUBACK that another try does not change.
+	final = []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
+	// fatal are the reason codes of a DISCONNECT that blame a message.
+	fatal = []mqtt.ReasonCode{mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
+)
+
+// refusalOf returns a *connector.Refusal if the broker has answered with one of the codes, and otherwise nil.
+func refusalOf(err error, codes []mqtt.ReasonCode) error {
+	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && slices.Contains(codes, refusal.Code) {
+		return &connector.Refusal{Reason: refusal.Code.String()}
+	}
+	return nil
+}
+
+// check refuses a message for which the broker would close the connection at every attempt.
+func check(p *mqtt.Publish) error {
+	if !topic.ValidName(p.Topic) {
+		return &connector.Refusal{Reason: fmt.Sprintf("%.60q is not a topic name", p.Topic)}
+	}
+	f, _ := mqtt.ParseForward(p.Forward) // the bridge has encoded them
+	texts := []string{p.Topic, f.ContentType, f.ResponseTopic}
+	for name, value := range f.UserProperties.All() {
+		texts = append(texts, name, value)
+	}
+	for _, text := range texts {
+		if strings.ContainsFunc(text, connector.Disallowed) {
+			return &connector.Refusal{Reason: fmt.Sprintf("%.60q has a control character or a noncharacter", text)}
+		}
+	}
+	return nil
 }

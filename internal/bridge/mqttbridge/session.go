@@ -16,27 +16,27 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Failed filters are tried again after half a second, and at last every 32 seconds.
+// Failed filters are retried after half a second at first, and at least every 32 seconds.
 const (
-	filterDelay   = 500 * time.Millisecond
-	mostDoublings = 6
+	filterDelay  = 500 * time.Millisecond
+	maxDoublings = 6
 )
 
 // session is what the cluster knows about the bridge's session on the broker; it is kept in the bridge's note. A CONNACK
 // only says that a session exists, not that it has the subscriptions which the settings ask for.
 type session struct {
 	Filters []connector.From `json:"filters,omitempty"` // what the broker has granted
-	// Unsure says that a CONNECT was sent and its answer not noted. It may have replaced a lost session with an empty one.
+	// Unsure says that a CONNECT was sent but its answer not stored. It may have replaced a lost session with an empty one.
 	Unsure bool `json:"unsure,omitempty"`
 	// Replaying has the filters whose retained messages may not all have arrived.
 	Replaying []connector.From `json:"replaying,omitempty"`
-	// Failed has the filters that the broker has refused, or closed the connection for, the latest last. They wait for the others.
+	// Failed has the filters for which the broker has refused or disconnected, the latest last. They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
 	// Doublings is how often the delay before they are tried again has doubled.
 	Doublings int `json:"doublings,omitempty"`
 }
 
-func (c *conn) note(ctx context.Context, s session) error {
+func (c *conn) storeSession(ctx context.Context, s session) error {
 	text, _ := json.Marshal(s) // none of these types can fail
 	if string(text) == cmp.Or(c.bridge.Note.Get(), "{}") {
 		return nil
@@ -51,13 +51,13 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	}
 	connecting := c.session
 	connecting.Unsure = len(connecting.Filters) > 0
-	if err := c.note(ctx, connecting); err != nil {
+	if err := c.storeSession(ctx, connecting); err != nil {
 		return err
 	}
 	c.replay.expect(c.session.Replaying)
 	c.client, err = client.Connect(ctx, socket, o)
 	if _, refused := errors.AsType[*client.RefusedError](err); refused {
-		return errors.Join(err, c.note(ctx, c.session))
+		return errors.Join(err, c.storeSession(ctx, c.session))
 	}
 	if err == nil && !c.client.Connack().SessionPresent {
 		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
@@ -65,8 +65,9 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	return err
 }
 
-// settle brings the session in line with the settings, and returns when it has all filters and their retained messages.
-func (c *conn) settle(ctx context.Context) error {
+// syncFilters updates the session's subscriptions to match the settings. It returns when all are granted and their retained messages have
+// arrived.
+func (c *conn) syncFilters(ctx context.Context) error {
 	if c.session.Unsure {
 		if err := c.catchUp(ctx); err != nil {
 			return err
@@ -75,14 +76,10 @@ func (c *conn) settle(ctx context.Context) error {
 	}
 	err := c.fetch(ctx, false)
 	for s := &c.session; err == nil && len(s.Failed) > 0; err = c.fetch(ctx, true) {
-		select {
-		case <-time.After(filterDelay << s.Doublings):
-			s.Doublings = min(s.Doublings+1, mostDoublings)
-		case <-c.client.Done():
-			return c.lost()
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := c.sleep(ctx, filterDelay<<s.Doublings); err != nil {
+			return err
 		}
+		s.Doublings = min(s.Doublings+1, maxDoublings)
 	}
 	return err
 }
@@ -98,13 +95,13 @@ func (c *conn) fetch(ctx context.Context, again bool) error {
 		}
 	}
 	c.session.Replaying = nil
-	return c.note(ctx, c.session)
+	return c.storeSession(ctx, c.session)
 }
 
 // subscribe sends the difference between the session and the settings, which is usually none. With again it includes the
 // filters that have failed.
 func (c *conn) subscribe(ctx context.Context, again bool) error {
-	limited, cancel := c.settings.limit(ctx)
+	limited, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	s := &c.session
 	for _, old := range s.Filters {
@@ -121,25 +118,25 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 		missing = append(missing, s.Failed...)
 	}
 	s.Unsure, s.Replaying = false, append(without(s.Replaying, missing), missing...)
-	if err := c.note(ctx, *s); err != nil {
+	if err := c.storeSession(ctx, *s); err != nil {
 		return err
 	}
 	c.replay.expect(s.Replaying)
-	for _, from := range missing { // one by one: clouds limit the filters of a packet, and a refusal names its filter
+	for _, from := range missing { // one by one: cloud brokers limit the filters per packet, and a refusal can name its filter
 		if err := c.add(ctx, from); err != nil {
-			_ = c.note(ctx, *s) // at worst the granted filters are sent again
+			_ = c.storeSession(ctx, *s) // at worst the granted filters are sent again
 			return fmt.Errorf("filter %s: %w", from.Name, err)
 		}
 	}
 	if len(s.Failed) == 0 {
 		s.Doublings = 0
 	}
-	return c.note(ctx, *s)
+	return c.storeSession(ctx, *s)
 }
 
-// add subscribes to one filter, and tells how that went. The error is that of the connection.
+// add subscribes to one filter, and reports a refusal as a problem of the bridge. It returns the connection's error.
 func (c *conn) add(ctx context.Context, from connector.From) error {
-	ctx, cancel := c.settings.limit(ctx)
+	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	group, _, _ := topic.Parse(from.Name)
 	s, v5, it := &c.session, c.settings.v5(), []connector.From{from}
@@ -148,7 +145,7 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)
 	}
-	c.bridge.Tell("filter "+from.Name, err)
+	c.bridge.ReportProblem("filter "+from.Name, err)
 	if s.Failed = without(s.Failed, it); err == nil {
 		s.Filters = append(s.Filters, from)
 		return nil

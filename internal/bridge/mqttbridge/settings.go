@@ -1,4 +1,4 @@
-// Package mqttbridge is the side of a bridge that is a client of another MQTT broker.
+// Package mqttbridge is the connector that is a client of another MQTT broker.
 package mqttbridge
 
 import (
@@ -24,14 +24,14 @@ type Settings struct {
 	Version   string             `toml:"version"`
 	ClientID  string             `toml:"client-id"`
 	KeepAlive connector.Duration `toml:"keep-alive"`
-	ALPN      string             `toml:"alpn"`       // which some clouds want on port 443
+	ALPN      string             `toml:"alpn"`       // some cloud brokers need it on port 443
 	BridgeBit *bool              `toml:"bridge-bit"` // in MQTT 3.1.1; default: true
 	Window    int                `toml:"window"`     // unacknowledged messages of one key
 }
 
 var versions = map[string]mqtt.Version{"": mqtt.V5, "5": mqtt.V5, "5.0": mqtt.V5, "3.1.1": mqtt.V311}
 
-// Check implements side.Settings.
+// Check implements connector.Settings.
 func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	server, err := endpoint.Parse(s.URL)
 	if err != nil {
@@ -62,7 +62,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	)
 }
 
-// Load implements side.Settings.
+// Load implements connector.Settings.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	server, err := endpoint.Parse(s.URL)
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		options.Inflight = inflight311
 	}
 	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
-		ctx, cancel := s.limit(ctx)
+		ctx, cancel := s.withTimeout(ctx)
 		defer cancel()
 		socket, err := server.Dial(ctx)
 		if err != nil {
@@ -115,7 +115,7 @@ func (s *Settings) window() int {
 	return cmp.Or(s.Window, inflight311)
 }
 
-// limit returns the context for one exchange with the broker.
-func (s *Settings) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, s.Patience(), errTimeout)
+// withTimeout returns the context for one exchange with the broker.
+func (s *Settings) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, s.AnswerTimeout(), errTimeout)
 }

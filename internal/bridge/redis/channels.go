@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package redis
 
 import (
@@ -9,19 +11,20 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // maxDenied bounds the forbidden channels that a connection remembers. Publishers may choose their names.
 const maxDenied = 50_000
 
-// channels carries bare payloads. Redis keeps none of them, so they only reach whoever is listening.
+// channels is the mode that sends and receives bare payloads by Pub/Sub. Redis does not store them, so only present subscribers get them.
 type channels struct {
 	*conn
 	patterns  []string // of Bridge.In
-	forbidden []string // those that are not subscribed to
+	forbidden []string // patterns that Redis has not allowed yet
 
 	accepted int            // messages that Redis has taken
-	denied   map[string]int // for a forbidden channel, what accepted was when Redis first said so
+	denied   map[string]int // by forbidden channel: the value of accepted at its first denial
 }
 
 func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
@@ -45,7 +48,7 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	var allowed, forbidden []string
 	for _, pattern := range c.forbidden {
 		trial := c.client.PSubscribe(ctx, pattern)
-		_, err := trial.ReceiveTimeout(ctx, c.settings.Patience())
+		_, err := trial.ReceiveTimeout(ctx, c.settings.AnswerTimeout())
 		_ = trial.Close()
 		switch {
 		case err == nil:
@@ -55,7 +58,7 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 		default:
 			return false, err
 		}
-		c.bridge.Tell("channel "+pattern, err)
+		c.bridge.ReportProblem("channel "+pattern, err)
 	}
 	if c.forbidden = forbidden; allowed == nil {
 		return false, nil
@@ -79,15 +82,16 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 			delete(c.denied, channel)
 		case !connector.Refused(outcomes[i]):
 			err = cmp.Or(err, outcomes[i])
-		case !c.othersPass(channel):
+		case !c.othersAccepted(channel):
 			outcomes[i] = fmt.Errorf("channel %s: %w", channel, command.Err())
 		}
 	}
 	return outcomes, err
 }
 
-// othersPass reports whether Redis has taken a message since it first forbade a channel. Until then the user may have lost all rights.
-func (c *channels) othersPass(channel string) bool {
+// othersAccepted reports whether Redis has accepted a message since it first denied this channel. If not, the user may have lost all
+// rights.
+func (c *channels) othersAccepted(channel string) bool {
 	if len(c.denied) > maxDenied {
 		clear(c.denied)
 	}
@@ -111,10 +115,8 @@ func (c *channels) Receive(ctx context.Context, inbox connector.Inbox) error {
 }
 
 func (c *channels) retryForbidden(ctx context.Context) (err error) {
-	for err == nil && c.forbidden != nil {
-		if err = pause(ctx); err == nil {
-			_, err = c.subscribeAllowed(ctx)
-		}
+	for err == nil && c.forbidden != nil && pace.Sleep(ctx, blockTime) {
+		_, err = c.subscribeAllowed(ctx)
 	}
-	return err
+	return cmp.Or(err, ctx.Err())
 }

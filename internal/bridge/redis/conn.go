@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package redis
 
 import (
@@ -9,18 +11,19 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+	"github.com/redis/go-redis/v9/maintnotifications"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// The library would also print the errors that it returns, past the node's log and its format.
+// The library would otherwise print the errors that it returns, bypassing the node's log. This also covers the user sources.
 func init() { logging.Disable() }
 
-// blockTime is how long a read waits for entries. An answer after it shows that Redis is there.
+// blockTime is how long a read waits for entries. The empty answer after that time shows that Redis is up.
 const blockTime = 2 * time.Second
 
-// conn is what all modes have.
+// conn is the part of a connection that all modes share.
 type conn struct {
 	settings     *Settings
 	bridge       connector.Bridge
@@ -29,10 +32,35 @@ type conn struct {
 	committed    connector.Place
 }
 
+// Load implements connector.Settings.
+func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
+	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Server))
+	if err != nil {
+		return nil, err
+	}
+	password, err := s.Password.Read(b.Dir, "password")
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
+		c := &conn{settings: s, bridge: b, client: redis.NewClient(&redis.Options{
+			Addr: s.address(), Username: s.Username, Password: password, DB: s.Database, Dialer: s.Dialer(lease, encryption),
+			DialTimeout: s.AnswerTimeout(), WriteTimeout: s.AnswerTimeout(), ReadTimeout: s.AnswerTimeout() + blockTime, PoolSize: 4,
+			DialerRetries: 1, MaxRetries: -1, // a write whose answer was lost must not be repeated blindly
+			Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		})}
+		return c.open(ctx)
+	}, nil
+}
+
+var openMode = map[string]func(context.Context, *conn) (connector.Conn, error){
+	"streams": openStreams, "channels": openChannels, "requests": openRequests,
+}
+
 func (c *conn) open(ctx context.Context) (opened connector.Conn, err error) {
 	defer c.closeOnCancel(ctx)()
 	if err = c.client.Ping(ctx).Err(); err == nil {
-		opened, err = modes[c.settings.mode()].open(ctx, c)
+		opened, err = openMode[c.settings.mode()](ctx, c)
 	}
 	if err != nil {
 		c.Close()
@@ -58,11 +86,11 @@ func (c *conn) closeOnCancel(ctx context.Context) (stop func() bool) {
 // subscribe waits until Redis has confirmed the subscription.
 func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 	c.subscription = s
-	_, err := s.ReceiveTimeout(ctx, c.settings.Patience())
+	_, err := s.ReceiveTimeout(ctx, c.settings.AnswerTimeout())
 	return err
 }
 
-// listen calls take with what the subscription brings, until something fails. It also runs beside, unless that is nil.
+// listen calls take with batches of the subscription's messages, until something fails. It runs beside concurrently, unless that is nil.
 func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
@@ -79,7 +107,7 @@ func (c *conn) listen(ctx context.Context, beside func(context.Context) error, t
 
 func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message]) error {
 	for pinged := false; ; {
-		got, err := c.subscription.ReceiveTimeout(ctx, c.settings.Patience())
+		got, err := c.subscription.ReceiveTimeout(ctx, c.settings.AnswerTimeout())
 		if pinged = !pinged && errors.Is(err, os.ErrDeadlineExceeded); pinged {
 			err = c.subscription.Ping(ctx)
 		}
@@ -90,15 +118,6 @@ func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message])
 			queue.Put(ctx, m, len(m.Channel)+len(m.Payload))
 		}
 	}
-}
-
-// pause waits until a key or a pattern that has failed is tried again.
-func pause(ctx context.Context) error {
-	select {
-	case <-time.After(blockTime):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 // whyAborted returns the error for which a transaction has failed. EXECABORT does not name it.

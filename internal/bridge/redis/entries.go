@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package redis
 
 import (
@@ -7,11 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // readCount bounds the entries that are read from one stream at once. Redis has no bound in bytes.
@@ -27,15 +31,15 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	if err != nil {
 		return err
 	}
-	all := make([]*reading, len(c.bridge.In))
+	all := make([]*streamCursor, len(c.bridge.In))
 	for i, from := range c.bridge.In {
-		s := &reading{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
+		s := &streamCursor{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
 		if s.last, s.begun = offsets[s.source]; !s.begun && c.settings.Since.UnixMilli() > 0 {
 			s.last = connector.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
 		all[i] = s
 	}
-	var readable []*reading
+	var readable []*streamCursor
 	for probed := (time.Time{}); err == nil; {
 		if len(readable) < len(all) && time.Since(probed) >= blockTime {
 			if readable, err = c.probe(ctx, all); err != nil {
@@ -44,7 +48,8 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 			probed = time.Now()
 		}
 		if readable == nil {
-			err = pause(ctx)
+			pace.Sleep(ctx, blockTime)
+			err = ctx.Err()
 		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) { // Redis does not say which key it is
 			readable, err = nil, nil
 		}
@@ -52,13 +57,13 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return err
 }
 
-// reading is the progress in one stream.
-type reading struct {
-	from         int // position in Bridge.In
+// streamCursor is the progress in one stream.
+type streamCursor struct {
+	from         int // index in Bridge.In
 	name, source string
 	last         connector.Offset
 	begun        bool  // last is the ID of an entry
-	count        int64 // of the entries that were ever added up to last; -1: unknown
+	count        int64 // how many entries the stream has had up to last, including deleted ones; -1: unknown
 }
 
 func entryID(o connector.Offset) string { return fmt.Sprintf("%d-%d", o[0], o[1]) }
@@ -68,8 +73,8 @@ func parseID(id string) (o connector.Offset, err error) {
 	return o, err
 }
 
-// probe returns the streams that can be read, and tells why the others cannot.
-func (c *streams) probe(ctx context.Context, all []*reading) (readable []*reading, _ error) {
+// probe returns the streams that can be read, and reports the others as problems.
+func (c *streams) probe(ctx context.Context, all []*streamCursor) (readable []*streamCursor, _ error) {
 	for _, s := range all {
 		err := c.client.Do(ctx, "XREAD", "STREAMS", s.name, "$").Err()
 		if err == nil || errors.Is(err, redis.Nil) {
@@ -78,13 +83,13 @@ func (c *streams) probe(ctx context.Context, all []*reading) (readable []*readin
 		} else if !connector.Refused(outcome(err)) {
 			return nil, err
 		}
-		c.bridge.Tell("stream "+s.name, err)
+		c.bridge.ReportProblem("stream "+s.name, err)
 	}
 	return readable, nil
 }
 
 // read hands the next entries of the streams to the inbox. The library's XRead would lose the order of the fields.
-func (c *streams) read(ctx context.Context, streams []*reading, inbox connector.Inbox) error {
+func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox connector.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
 	var ids []any
 	for _, s := range streams {
@@ -158,4 +163,35 @@ func named(reply any) (name string, items []any) {
 func text(reply any) string {
 	s, _ := reply.(string)
 	return s
+}
+
+// findLoss advances the cursor past the entries that were just read, and reports a loss if others were deleted before them. IDs do not show
+// gaps, but Redis 7 counts all entries ever added. Without that count, a loss is presumed if the previously read entry is gone.
+func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
+	begun, counted, n := s.begun, s.count >= 0, int64(len(read))
+	if n > 0 {
+		s.last, s.begun = read[n-1], true
+	}
+	if counted {
+		s.count += n
+	}
+	info, err := c.client.XInfoStream(ctx, s.name).Result()
+	if err != nil { // the user may lack the command; the next read shows other errors
+		return
+	}
+	count := s.count
+	first, _ := parseID(info.FirstEntry.ID) // zero if the stream is empty
+	switch {
+	case info.EntriesAdded == 0:
+	case info.LastGeneratedID == entryID(s.last):
+		count = info.EntriesAdded
+	case n > 0 && first == read[0]:
+		count = info.EntriesAdded - info.Length + n
+	}
+	if counted && count > s.count {
+		c.bridge.ReportLoss("stream "+s.name, uint64(count-s.count))
+	} else if !counted && begun && n > 0 && slices.Compare(first[:], read[0][:]) >= 0 {
+		c.bridge.ReportLoss("stream "+s.name, 0)
+	}
+	s.count = count
 }

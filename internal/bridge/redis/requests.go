@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package redis
 
 import (
@@ -27,14 +29,14 @@ type response struct {
 	Payload []byte `json:"payload_b64"`
 }
 
-// request is what workers get. Its ID is its place, since two clients may choose the same correlation data.
+// request is what workers get. Its ID is the record's, since two clients may choose the same correlation data.
 type request struct {
 	response
 	Topic         string `json:"topic"`
 	ResponseTopic string `json:"response_topic"`
 }
 
-// openRequest is kept in Redis until the response comes, so that any owner of the bridge can deliver that.
+// openRequest is kept in Redis until the response comes, so that any owner of the bridge can deliver the response.
 type openRequest struct {
 	request
 	Bridge          string `json:"bridge"`
@@ -51,7 +53,7 @@ func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
 
 func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
-	pipe := c.client.TxPipeline() // a worker hears all of them or none, so none overtakes another
+	pipe := c.client.TxPipeline() // a worker gets all requests or none, so none overtakes another
 	heard := map[int]*redis.IntCmd{}
 	for i, r := range records {
 		f, _ := r.Forwarded(c.bridge.Cluster)

@@ -1,13 +1,10 @@
-// Package redis is the side of a bridge that speaks to Redis: streams, channels, or requests for mqttd's workers.
+// Package redis is the connector to Redis: streams, channels, or requests for mqttd's workers. With the build tag foxmq_light it only
+// checks settings.
 package redis
 
 import (
 	"cmp"
-	"context"
 	"time"
-
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
@@ -25,27 +22,24 @@ type Settings struct {
 	RequestTTL connector.Duration `toml:"request-ttl"` // how long a request waits for its response
 }
 
-var modes = map[string]struct {
-	traits connector.Traits
-	open   func(context.Context, *conn) (connector.Conn, error)
-}{
-	"streams":  {connector.Traits{Commits: true, EndsLoops: true, Events: true}, openStreams},
-	"channels": {connector.Traits{Events: true}, openChannels},
-	"requests": {connector.Traits{EndsLoops: true, Replies: true}, openRequests},
+var modes = map[string]connector.Traits{
+	"streams":  {Commits: true, EndsLoops: true, Events: true},
+	"channels": {Events: true},
+	"requests": {EndsLoops: true, Replies: true},
 }
 
 func (s *Settings) mode() string { return cmp.Or(s.Mode, "streams") }
 
 func (s *Settings) address() string { return connector.Address(s.Server, "6379") }
 
-// Check implements side.Settings.
+// Check implements connector.Settings.
 func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
-	mode, known := modes[s.mode()]
-	mode.traits.Servers = []string{s.Server}
-	if !mode.traits.EndsLoops {
-		mode.traits.Unmarked = s.address()
+	traits, known := modes[s.mode()]
+	traits.Servers = []string{s.Server}
+	if !traits.EndsLoops {
+		traits.Unmarked = s.address()
 	}
-	return mode.traits, cmp.Or(
+	return traits, cmp.Or(
 		connector.Want(s.address() != "", "server: want HOST or HOST:PORT"),
 		connector.Want(known, "mode: want streams, channels or requests"),
 		connector.Want(s.Database >= 0, "database: want a number from 0"),
@@ -57,25 +51,4 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		s.Password.Check("password"),
 		s.CheckTLS(s.Encrypts(s.TLS, s.Server)),
 	)
-}
-
-// Load implements side.Settings.
-func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Server))
-	if err != nil {
-		return nil, err
-	}
-	password, err := s.Password.Read(b.Dir, "password")
-	if err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
-		c := &conn{settings: s, bridge: b, client: redis.NewClient(&redis.Options{
-			Addr: s.address(), Username: s.Username, Password: password, DB: s.Database, Dialer: s.Dialer(lease, encryption),
-			DialTimeout: s.Patience(), WriteTimeout: s.Patience(), ReadTimeout: s.Patience() + blockTime, PoolSize: 4,
-			DialerRetries: 1, MaxRetries: -1, // a write whose answer was lost must not be repeated blindly
-			Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		})}
-		return c.open(ctx)
-	}, nil
 }

@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package redis
 
 import (
@@ -15,18 +17,18 @@ import (
 
 // The fields of the bridge's hash, whose key is the bridge's ID.
 const (
-	ownerField = "owner" // the token of the newest connection, which alone may write
-	placeField = "place"
-	aheadField = "place:" // and a stream that has passed a waiting record: its own place, and Bridge.RulesHash
+	ownerField          = "owner" // the token of the newest connection, which alone may write
+	positionField       = "place"
+	targetPositionField = "place:" // followed by a stream's name: that stream's own position and Bridge.RulesHash; see connector.PartialCommitter
 )
 
 var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")
 
-// streams adds entries and the bridge's place in one transaction, and reads entries by their IDs.
+// streams adds entries and the bridge's position in one transaction, and reads entries by their IDs.
 type streams struct {
 	*conn
-	token string
-	ahead map[string]connector.Place
+	token           string
+	targetPositions map[string]connector.Place
 }
 
 func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
@@ -38,27 +40,27 @@ func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
 		return nil, fmt.Errorf("key %s: %w", c.bridge.ID(), err)
 	}
 	fields, err := c.client.HGetAll(ctx, c.bridge.ID()).Result()
-	if err != nil && !redis.HasErrorPrefix(err, "NOPERM") { // without the command, records may be repeated
+	if err != nil && !redis.HasErrorPrefix(err, "NOPERM") { // if the user may not run HGETALL, records may be repeated
 		return nil, err
 	}
 	rules := " " + c.bridge.RulesHash()
 	for field, value := range fields {
-		stream, own := strings.CutPrefix(field, aheadField)
+		stream, own := strings.CutPrefix(field, targetPositionField)
 		if last, same := strings.CutSuffix(value, rules); own && same {
-			c.ahead[stream], _ = connector.ParsePlace(last) // zero skips nothing
+			c.targetPositions[stream], _ = connector.ParseRecordID(last) // a zero ID skips nothing
 		}
 	}
-	place, err := c.client.HGet(ctx, c.bridge.ID(), placeField).Result()
+	position, err := c.client.HGet(ctx, c.bridge.ID(), positionField).Result()
 	if errors.Is(err, redis.Nil) {
 		return c, nil
 	}
 	if err == nil {
-		c.committed, err = connector.ParsePlace(place)
+		c.committed, err = connector.ParseRecordID(position)
 	}
 	return c, err
 }
 
-func (c *streams) Ahead() map[string]connector.Place { return c.ahead }
+func (c *streams) Ahead() map[string]connector.Place { return c.targetPositions }
 
 func (c *streams) Send(ctx context.Context, records []connector.Record, through connector.Place) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
@@ -111,22 +113,22 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 		r.Headers(c.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
 		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
 	}
-	places := map[string]string{placeField: through.String()}
+	positions := map[string]string{positionField: through.String()}
 	if through == (connector.Place{}) {
-		clear(places)
+		clear(positions)
 		rules := " " + c.bridge.RulesHash()
 		for i := range records {
-			places[aheadField+records[i].Target] = records[i].Place.String() + rules
+			positions[targetPositionField+records[i].Target] = records[i].Place.String() + rules
 		}
 	}
 	store := []any{"HSET", c.bridge.ID()}
-	for field, place := range places {
-		store = append(store, field, place)
+	for field, position := range positions {
+		store = append(store, field, position)
 	}
 	stored := pipe.Do(ctx, store...)
 	added, err := pipe.Exec(ctx)
 	if err != nil && stored.Val() == nil {
-		for i := range records { // check cannot see that the user may only read a key
+		for i := range records { // check cannot detect a key that the user may read but not write
 			if refusal := outcome(added[i].Err()); connector.Refused(refusal) && !connector.Refused(outcome(stored.Err())) {
 				outcomes[i] = refusal
 			}
@@ -137,7 +139,7 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 		return whyAborted(added, err)
 	}
 	for i := range records {
-		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the place has moved on
+		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the position has moved on
 			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}

@@ -10,35 +10,35 @@ import (
 // checkLoops refuses a bridge if messages would return to the cluster without a mark by which to recognise them.
 func (p *Plan) checkLoops(before []*Plan) (err error) {
 	if !p.Traits.EndsLoops {
-		err = p.returnsBy(p)
+		err = p.checkReturn(p)
 	}
 	for _, other := range before {
 		if p.Traits.Unmarked != "" && p.Traits.Unmarked == other.Traits.Unmarked {
-			err = cmp.Or(err, p.returnsBy(other), other.returnsBy(p))
+			err = cmp.Or(err, p.checkReturn(other), other.checkReturn(p))
 		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" && slices.Equal(p.Traits.Servers, other.Traits.Servers) {
-			err = cmp.Or(err, p.circlesBy(other), other.circlesBy(p))
+			err = cmp.Or(err, p.checkCircle(other), other.checkCircle(p))
 		}
 	}
 	return err
 }
 
-// circlesBy is like returnsBy, but only returns an error if this bridge would then send the message again.
-func (p *Plan) circlesBy(back *Plan) error {
+// checkCircle returns an error if the bridge back would import a message that this bridge has sent, and this bridge would send it again.
+func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
-		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.image(in.filter()), out.Filter) })
+		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
 	})
-	return p.returnsBy(&Plan{Table: Table{Name: back.Name, In: again}})
+	return p.checkReturn(&Plan{Table: Table{Name: back.Name, In: again}})
 }
 
-// returnsBy returns an error if a bridge to the same server receives something that this one sends.
-func (p *Plan) returnsBy(back *Plan) error {
+// checkReturn returns an error if the bridge back, which has the same server, would import a message that this bridge has sent.
+func (p *Plan) checkReturn(back *Plan) error {
 	overlap := channelsOverlap
 	if p.MQTT != nil {
 		overlap = topicsOverlap
 	}
 	for _, out := range p.Out {
 		for _, in := range back.In {
-			if overlap(out.template.image(out.Filter), in.filter()) {
+			if overlap(out.template.pattern(out.Filter), in.filter()) {
 				return fmt.Errorf("%q would come back as %q of %s, and nothing marks it; give the two ways different prefixes with `to`",
 					out.Filter, in.From, back.Name)
 			}
@@ -47,7 +47,7 @@ func (p *Plan) returnsBy(back *Plan) error {
 	return nil
 }
 
-// topicsOverlap reports whether a topic may match both a template's image and a filter.
+// topicsOverlap reports whether a topic may match both a template's pattern and a filter.
 func topicsOverlap(image, filter string) bool {
 	a, b := strings.Split(image, "/"), strings.Split(filter, "/")
 	for ; len(a) > 0 && len(b) > 0; a, b = a[1:], b[1:] {
@@ -65,8 +65,8 @@ func topicsOverlap(image, filter string) bool {
 	return len(rest) == 0 || rest[0] == "#"
 }
 
-// channelsOverlap reports whether a channel may match both a template's image and a pattern of Redis. It compares what precedes
-// their first wildcards.
+// channelsOverlap reports whether a channel may match both a template's pattern and a Redis pattern. It compares only the text before their
+// first wildcards.
 func channelsOverlap(image, pattern string) bool {
 	a, openA := literal(image, "+#")
 	b, openB := literal(pattern, `*?[\`)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,7 @@ const (
 // Defaults and bounds.
 const (
 	defaultEventsTo = "foxmq-events"
-	maxFrom         = replica.MaxBridgeSource - 64 // a source also names a partition or a database
+	maxFrom         = replica.MaxBridgeSource - 64 // leaves room for the partition or database in the name of a source
 	defaultBatch    = 1000
 	kafkaBatch      = 10_000 // a transaction takes several round trips
 	maxBatch        = 20_000
@@ -89,7 +90,7 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if slices.ContainsFunc(before, func(other *Plan) bool { return other.Name == p.Name }) {
 		return errors.New("name: another bridge has it")
 	}
-	for _, step := range []func() error{p.checkKeys, p.checkSide, p.checkEvents, p.checkOut, p.checkIn} {
+	for _, step := range []func() error{p.checkKeys, p.checkConnector, p.checkEvents, p.checkOut, p.checkIn} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -97,7 +98,7 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if id := p.Traits.Exclusive; id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
 		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
 	}
-	// Without comments and with sorted keys, so that only a real change restarts the bridge.
+	// The stored text has no comments and sorted keys, so that only a real change restarts the bridge.
 	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
 	if err != nil || len(text) > replica.MaxBridgeConfig {
 		return cmp.Or(err, fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
@@ -133,21 +134,21 @@ func (p *Plan) checkKeys() error {
 	return nil
 }
 
-func (p *Plan) checkSide() (err error) {
-	sides := 0
-	take := func(kind string, settings connector.Settings, given bool) {
-		if given {
-			p.Kind, p.Side, sides = kind, settings, sides+1
+func (p *Plan) checkConnector() (err error) {
+	given := 0
+	take := func(kind string, settings connector.Settings, present bool) {
+		if present {
+			p.Kind, p.Connector, given = kind, settings, given+1
 		}
 	}
 	take("kafka", p.Kafka, p.Kafka != nil)
 	take("webhook", p.Webhook, p.Webhook != nil)
 	take("mqtt", p.MQTT, p.MQTT != nil)
 	take("redis", p.Redis, p.Redis != nil)
-	if sides != 1 {
+	if given != 1 {
 		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
 	}
-	if p.Traits, err = p.Side.Check(p.bridge()); err != nil {
+	if p.Traits, err = p.Connector.Check(p.bridge()); err != nil {
 		return fmt.Errorf("%s.%w", p.Kind, err)
 	}
 	return nil
@@ -191,7 +192,7 @@ func (o *Out) checkFilter() error {
 	return nil
 }
 
-// checkTarget refuses a rule whose messages the other side would all refuse.
+// checkTarget refuses a rule whose messages the remote system would all refuse.
 func (p *Plan) checkTarget(o *Out) error {
 	switch sample := o.template.sample(o.Filter); {
 	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):
@@ -240,4 +241,24 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 		return fmt.Errorf("to: %w", err)
 	}
 	return nil
+}
+
+// remedies add advice to the TOML decoder's errors for common mistakes.
+var remedies = []struct{ mistake, remedy string }{
+	{`\.(password|secret|secret-headers.*)" cannot`, `secrets stay on the nodes: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`},
+	{`\.(brokers|events)" cannot`, `write a list: ["…"]`},
+	{`\.version" cannot`, `write "5" or "3.1.1", with the quotes`},
+	{`\.out" cannot`, `write rules such as [{ filter = "sensors/#" }]`},
+	{`\.in" cannot`, `write rules such as [{ from = "commands" }]`},
+	{`key "bridge\.\w+\.(key|events|events-to|batch-size|retry-m..|limit|at-limit|out|in)"$`, "move it up, directly below [[bridge]]"},
+}
+
+// withRemedy adds a remedy to an error of the decoder, if there is one.
+func withRemedy(err error) error {
+	for _, r := range remedies {
+		if regexp.MustCompile(r.mistake).MatchString(err.Error()) {
+			return fmt.Errorf("%w; %s", err, r.remedy)
+		}
+	}
+	return err
 }

@@ -3,7 +3,12 @@
 package spec
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,18 +20,19 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Plan is a bridge whose table has been checked and completed with defaults. It does not change, and may be shared.
 type Plan struct {
 	Table
-	Spec   replica.BridgeSpec // what the cluster stores of it
-	Kind   string             // the name of its side's table
-	Side   connector.Settings
-	Traits connector.Traits
+	Spec      replica.BridgeSpec // what the cluster stores of it
+	Kind      string             // the name of its connector's table
+	Connector connector.Settings
+	Traits    connector.Traits
 
 	mu      sync.Mutex
-	filters topic.Trie[int, struct{}] // positions in Out; guarded by mu
+	filters topic.Trie[int, struct{}] // indexes in Out; guarded by mu
 }
 
 // Table is a [[bridge]]. docs/bridges.md explains the keys.
@@ -73,14 +79,14 @@ type In struct {
 type Mapping struct {
 	To  string `toml:"to"`
 	QoS *int   `toml:"qos"` // nil: the message keeps its own
-	// MaxQoS and Retain are for sides that lack a QoS or retained messages, and cannot say so.
+	// MaxQoS and Retain are for remote systems that lack a QoS or retained messages, and cannot announce that.
 	MaxQoS *int  `toml:"max-qos"`
 	Retain *bool `toml:"retain"` // false clears the flag
 
 	template template
 }
 
-// bridge returns what the side has to know of the table.
+// bridge returns what the connector needs to know of the table.
 func (p *Plan) bridge() connector.Bridge {
 	b := connector.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
 	b.Rules = fmt.Sprintf("%q%q", p.Events, p.EventsTo)
@@ -141,6 +147,53 @@ func (s Size) Bytes() int64 { return s.bytes }
 func (s *Size) UnmarshalText(text []byte) (err error) {
 	if s.bytes, err = config.ParseSize(string(text)); err != nil || s.bytes < minLimit {
 		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
+	}
+	return nil
+}
+
+// serversFile is in a node's secrets directory. If it exists, the node's bridges connect only to the servers that it lists.
+const serversFile = "allowed-servers"
+
+// Owner is the node that runs a bridge, as its connector sees it.
+type Owner interface {
+	connector.Note
+	ReportProblem(subject string, cause error)
+	ReportLoss(subject string, count uint64)
+}
+
+// Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge. Only dialling needs cluster and owner.
+func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
+	if err := p.checkServers(filepath.Join(dir, serversFile)); err != nil {
+		return nil, err
+	}
+	b := p.bridge()
+	if b.Cluster, b.Dir = cluster, dir; owner != nil {
+		b.Note, b.Troubles, b.Losses = owner, owner.ReportProblem, owner.ReportLoss
+	}
+	dial, err := p.Connector.Load(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s.%w", p.Kind, err)
+	}
+	return dial, nil
+}
+
+func (p *Plan) checkServers(file string) error {
+	text, err := files.ReadText(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var allowed []string
+	for line := range strings.Lines(string(text)) {
+		line, _, _ = strings.Cut(line, "#")
+		allowed = append(allowed, strings.TrimSpace(line))
+	}
+	for _, server := range p.Traits.Servers {
+		if !slices.Contains(allowed, server) { // the error does not name it: a URL may have a token in it
+			return fmt.Errorf("%s lacks a server of the bridge; add it as it is written in %s", file, File)
+		}
 	}
 	return nil
 }

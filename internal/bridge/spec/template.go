@@ -88,7 +88,7 @@ func below(name string, levels int) (rest string, found bool) {
 	return name, found
 }
 
-// sample returns a name that the template could make of a filter's topics, with harmless values.
+// sample returns an example of the names that the template makes of a filter's topics, with x for every variable part.
 func (t template) sample(filter string) (name string) {
 	for _, p := range t {
 		if name += p.text; p.field == "topic" {
@@ -100,8 +100,8 @@ func (t template) sample(filter string) (name string) {
 	return name
 }
 
-// image returns a pattern for all names that the template makes of a filter's topics. Its wildcards may share a level with text.
-func (t template) image(filter string) (pattern string) {
+// pattern returns a filter that matches all names that the template makes of a filter's topics. Its wildcards may share a level with text.
+func (t template) pattern(filter string) (pattern string) {
 	for _, p := range t {
 		switch pattern += p.text; p.field {
 		case "":

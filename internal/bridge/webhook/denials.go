@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	mostDenials = 32              // in a Send of which nothing is taken; then the bridge pauses
-	deniedPause = 2 * time.Second // for so long
-	memory      = time.Minute     // how long a finding about a key holds
-	mostKnown   = 1 << 16         // records and keys that are remembered
+	maxDenials    = 32              // in one Send without a success; then the bridge pauses
+	deniedPause   = 2 * time.Second // the length of that pause
+	rememberFor   = time.Minute     // how long a denial of a record or a key is remembered
+	maxRemembered = 1 << 16         // records and keys that are remembered
 )
 
-// denials tells a 403, 404 or 405 for one record from one for all. A record is to blame if it is denied before and after the server
-// takes another, or if the server takes the next one of its key. It is safe for concurrent use.
+// denials decides whether a 403, 404 or 405 is about one record or about all. A record is refused if it is denied both before and after the
+// server accepts another, or if the server accepts the next record of its key. It is safe for concurrent use.
 type denials struct {
-	mu      sync.Mutex
-	proof   time.Time // when the latest request began that the server has taken
-	records map[connector.Place]denial
-	barred  map[string]time.Time // keys of which the server denies all, and when that was found
-	count   int                  // denials in this Send; -1 once a request is taken
+	mu           sync.Mutex
+	lastAccepted time.Time // when the last accepted request began
+	records      map[connector.Place]denial
+	barred       map[string]time.Time // keys whose records the server all denies, and when that was found
+	count        int                  // denials in this Send; -1 once a request is accepted
 }
 
 type denial struct{ first, last time.Time }
@@ -30,7 +30,7 @@ type denial struct{ first, last time.Time }
 func (d *denials) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.count = 0; d.records == nil || len(d.records)+len(d.barred) > mostKnown {
+	if d.count = 0; d.records == nil || len(d.records)+len(d.barred) > maxRemembered {
 		d.records, d.barred = map[connector.Place]denial{}, map[string]time.Time{}
 	}
 }
@@ -42,20 +42,20 @@ func (d *denials) tooMany() bool {
 	if d.count >= 0 {
 		d.count++
 	}
-	return d.count >= mostDenials
+	return d.count >= maxDenials
 }
 
-func (d *denials) latest() (proof time.Time) {
+func (d *denials) latest() (lastAccepted time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.proof
+	return d.lastAccepted
 }
 
-func (d *denials) taken(began time.Time, records []connector.Record) {
+func (d *denials) accepted(began time.Time, records []connector.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.count = -1; began.After(d.proof) {
-		d.proof = began
+	if d.count = -1; began.After(d.lastAccepted) {
+		d.lastAccepted = began
 	}
 	for i := range records {
 		delete(d.records, records[i].Place)
@@ -63,27 +63,29 @@ func (d *denials) taken(began time.Time, records []connector.Record) {
 	}
 }
 
-// judge returns the outcome of a denied record, which is the first at the positions in key, and whether to try the next one. So many
-// of its key were denied before it, and proof is from before its request. If the server is mended between two requests, the first is
-// set aside for nothing, so the same records are tried ahead only once a minute.
-func (d *denials) judge(records []connector.Record, key []int, before int, proof time.Time, doubt error) (outcome error, tryNext bool) {
+// classify returns the outcome of the denied records[key[0]], and whether to try the next record of its key. The argument before counts the
+// key's denied records that precede it, and lastAccepted was read before its request.
+//
+// If the server is repaired between two such requests, the first record becomes a dead letter needlessly. To make that rare, the same
+// records are tried ahead only once a minute.
+func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r, now := &records[key[0]], time.Now()
 	first := d.records[r.Place].first
-	ahead := key[1:min(len(key), connector.Doubted-before)]
-	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].Place].last) > memory })
-	proven := !first.IsZero() && proof.After(first)
-	if before == 0 && (proven || now.Sub(d.barred[r.Key]) < memory) {
-		if proven && !untried && len(ahead) == connector.Doubted-1 {
+	ahead := key[1:min(len(key), connector.MaxDenied-before)]
+	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].Place].last) > rememberFor })
+	proven := !first.IsZero() && lastAccepted.After(first)
+	if before == 0 && (proven || now.Sub(d.barred[r.Key]) < rememberFor) {
+		if proven && !untried && len(ahead) == connector.MaxDenied-1 {
 			d.barred[r.Key] = now
 		}
 		delete(d.records, r.Place)
-		return &connector.Refusal{Reason: doubt.Error()}, false
+		return &connector.Refusal{Reason: cause.Error()}, false
 	}
 	if first.IsZero() {
 		first = now
 	}
 	d.records[r.Place] = denial{first, now}
-	return doubt, untried
+	return cause, untried
 }

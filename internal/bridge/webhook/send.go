@@ -36,7 +36,7 @@ type conn struct {
 	header   http.Header
 	client   *http.Client
 	denials  denials
-	waits    atomic.Bool // the present Send has a side.Wait among its outcomes
+	waits    atomic.Bool // the present Send has a connector.Wait among its outcomes
 }
 
 func (c *conn) Committed() connector.Place { return connector.Place{} }
@@ -61,26 +61,26 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 // sendEach posts the records of a key one after the other, and several keys at a time.
 func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
-	requests, failed := errgroup.WithContext(ctx) // requests under way finish, or they would have to be repeated
+	requests, failed := errgroup.WithContext(ctx) // requests in flight use ctx and finish, or they would have to be repeated
 	requests.SetLimit(atATime)
 	for _, group := range connector.ByKey(records) {
 		requests.Go(func() (err error) {
-			var doubted []int // denied, with none of the key taken since
+			var denied []int // records denied since the key's last accepted one
 			for n, i := range group {
-				if failed.Err() != nil || c.waits.Load() || i > 0 && len(doubted) == 0 && time.Since(began) > connector.SendSlice {
+				if failed.Err() != nil || c.waits.Load() || i > 0 && len(denied) == 0 && time.Since(began) > connector.SendSlice {
 					return ctx.Err()
 				}
-				proof := c.denials.latest()
+				lastAccepted := c.denials.latest()
 				outcomes[i], err = c.post(ctx, records[i:i+1])
-				if errors.Is(outcomes[i], connector.ErrDoubt) {
+				if errors.Is(outcomes[i], connector.ErrDenied) {
 					var goOn bool
-					if outcomes[i], goOn = c.denials.judge(records, group[n:], len(doubted), proof, outcomes[i]); goOn {
-						doubted = append(doubted, i)
+					if outcomes[i], goOn = c.denials.classify(records, group[n:], len(denied), lastAccepted, outcomes[i]); goOn {
+						denied = append(denied, i)
 						continue
 					}
 				}
-				for ; outcomes[i] == nil && len(doubted) > 0; doubted = doubted[1:] { // to try them again now would break the order
-					outcomes[doubted[0]] = &connector.Refusal{Reason: outcomes[doubted[0]].Error()}
+				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // a later record was accepted, so retrying these would break the order
+					outcomes[denied[0]] = &connector.Refusal{Reason: outcomes[denied[0]].Error()}
 				}
 				if !connector.Settled(outcomes[i]) {
 					break
@@ -92,14 +92,14 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 	return requests.Wait()
 }
 
-// sendBatch posts the records as one array. If that is refused it posts the halves, until it has the record to blame. If it is denied,
-// it posts them one by one.
+// sendBatch posts the records as one array. If that is refused, it posts the halves until it has found the offending record. If it is
+// denied (see denials), it posts the records one by one.
 func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcomes []error) error {
 	if len(records) <= 1 {
 		return c.sendEach(ctx, records, outcomes, 1)
 	}
 	outcome, err := c.post(ctx, records)
-	if errors.Is(outcome, connector.ErrDoubt) {
+	if errors.Is(outcome, connector.ErrDenied) {
 		return c.sendEach(ctx, records, outcomes, 1)
 	}
 	if !connector.Refused(outcome) {
@@ -156,12 +156,12 @@ func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, e
 	}
 	defer response.Body.Close()
 	if outcome = c.outcome(response); outcome == nil {
-		c.denials.taken(began, records)
+		c.denials.accepted(began, records)
 	}
 	return outcome, nil
 }
 
-// The client errors that do not say that the message is at fault.
+// The 4xx statuses that do not prove that the message is at fault.
 var (
 	temporary   = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
 	unknownUser = []int{http.StatusUnauthorized, http.StatusProxyAuthRequired}
@@ -190,12 +190,12 @@ func (c *conn) outcome(response *http.Response) error {
 		c.waits.Store(true)
 		return &connector.Wait{Cause: errors.New(reason), For: wait}
 	case slices.Contains(ambiguous, status):
-		return fmt.Errorf("%w: %s", connector.ErrDoubt, reason)
+		return fmt.Errorf("%w: %s", connector.ErrDenied, reason)
 	}
 	return errors.New(reason)
 }
 
-// retryAfter returns how long the server asks to be left alone. A date counts by the server's own clock, if the answer has that.
+// retryAfter returns the pause that the server asks for. A date is compared with the answer's Date header, if there is one.
 func retryAfter(h http.Header) time.Duration {
 	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)

@@ -1,4 +1,4 @@
-// Package webhook is the side of a bridge that posts messages and client events to an HTTP server.
+// Package webhook is the connector that posts messages and client events to an HTTP server.
 package webhook
 
 import (
@@ -31,7 +31,7 @@ type Settings struct {
 // credentials are headers whose values must not be in the settings, which all nodes store.
 var credentials = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
 
-// Check implements side.Settings.
+// Check implements connector.Settings.
 func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	u, err := url.Parse(s.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
@@ -67,7 +67,7 @@ func (s *Settings) checkHeaders() error {
 	return nil
 }
 
-// Load implements side.Settings.
+// Load implements connector.Settings.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	encryption, err := s.LoadTLS(b.Dir, true)
 	if err != nil {
@@ -90,11 +90,11 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}
 	return func(_ context.Context, lease connector.Lease) (connector.Conn, error) {
 		return &conn{settings: s, bridge: b, secret: []byte(secret), header: header, client: &http.Client{
-			Timeout: s.Patience(),
+			Timeout: s.AnswerTimeout(),
 			// Following a redirect could turn the POST into a GET, whose success would lose the message.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 			Transport: &http.Transport{
-				DialContext: s.Dialer(lease, nil), TLSClientConfig: encryption, TLSHandshakeTimeout: s.Patience(),
+				DialContext: s.Dialer(lease, nil), TLSClientConfig: encryption, TLSHandshakeTimeout: s.AnswerTimeout(),
 				MaxIdleConnsPerHost: s.maxRequests(), IdleConnTimeout: 30 * time.Second,
 				MaxResponseHeaderBytes: maxAnswerBytes, DisableCompression: true,
 			},

@@ -16,7 +16,7 @@ type acl struct {
 	patterns  rights // of all clients, with %c and %u
 }
 
-// rights are the topic or pattern lines that belong together. What is denied comes first, wherever it stands in the file.
+// rights are a group of topic or pattern lines. Denials are applied first, wherever they are in the file.
 type rights struct{ denied, allowed []users.Rule }
 
 func (r *rights) add(rule users.Rule) {
@@ -106,7 +106,7 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 			filled := r
 			filled.Filter = fill(r.Filter)
 			if r.Allow && strings.HasPrefix(filled.Filter, "$") && !strings.HasPrefix(r.Filter, "$") {
-				continue // a name must not lead into the system's topics
+				continue // a name must not give access to the system's topics
 			}
 			if literal(&filled) {
 				list = append(list, filled)
@@ -135,7 +135,7 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 	return list
 }
 
-// denyAll ends a list of rules that cannot be applied further, whatever the source's default is.
+// denyAll ends a list whose remaining rules cannot be applied safely, whatever the source's default is.
 var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
 
 // fillsWholeLevels reports whether each placeholder of a pattern is a whole level, and its name is one level.
@@ -161,8 +161,8 @@ func (a *acl) partial() string {
 	return ""
 }
 
-// literal prepares a rule whose filter has no placeholders, and reports whether it can have an effect. %u and %c, which a filter or a
-// name may have, would be placeholders in users.Rule: then a rule that allows is left out, and one that denies is widened.
+// literal prepares a rule whose placeholders have been filled in, and reports whether it can have an effect. If the filter still contains
+// %u or %c, users.Rule would take them for placeholders. Then a rule that allows is left out, and one that denies is widened.
 func literal(r *users.Rule) bool {
 	if hasPlaceholder(r.Filter) {
 		if r.Allow {

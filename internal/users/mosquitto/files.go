@@ -1,15 +1,17 @@
 // Package mosquitto takes users and their rights from Mosquitto's password file and ACL file.
 //
-// A client has the rights that Mosquitto gives it, with two exceptions for safety: a pattern does not lead into the topics that begin
-// with $ by way of a client's name, and names with %u or %c in them open nothing.
+// A client has the rights that Mosquitto gives it, with two exceptions for safety: a client's name cannot make a pattern match topics that
+// begin with $, and names that contain %u or %c are allowed nothing by patterns.
 //
 // # Concurrency
 //
-// The methods of Files may be called from any goroutine, but Refresh by one at a time.
+// The methods of Files may be called from any goroutine, but only one may call Refresh at a time.
 package mosquitto
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -19,7 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Version is a release of Mosquitto whose patterns differ from those of others. "" is Version20, with a warning where that matters.
+// Version selects the Mosquitto release whose pattern rules apply. "" means Version20, with a warning where the releases differ.
 type Version string
 
 // The versions.
@@ -63,7 +65,7 @@ func Open(passwordFile, aclFile string, v Version, log *zap.Logger) (*Files, err
 		}))
 	}
 	for _, one := range f.files {
-		one.AllowEmpty = true // mosquitto_passwd leaves nothing of a file when it deletes the last user
+		one.AllowEmpty = true // mosquitto_passwd leaves an empty file when it deletes the last user
 		exists, err := one.Read()
 		if err == nil && !exists {
 			err = fmt.Errorf("%s: no such file", one.Path())
@@ -83,7 +85,8 @@ func (f *Files) Refresh(force bool) (changed bool) {
 	return changed
 }
 
-// User returns a user's password hash. If known is false, it is that of another user, or nil if there is none.
+// User returns a user's password hash. Listed says that the file has the user, and known that the line is valid. If known is false, h is
+// another user's hash, or nil.
 func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	l := f.logins.Load()
 	if h, listed = l.hashes[name]; h != nil {
@@ -99,4 +102,39 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 		return nil, true
 	}
 	return a.rules(f.version, user, client), false
+}
+
+// logins is the content of a password file. It is immutable.
+type logins struct {
+	hashes map[string]*passwords.Hash // nil: the user's line is invalid, and no password is right
+	decoy  *passwords.Hash            // some user's hash, for checks of users without one; nil if there is none
+}
+
+var errPlain = errors.New("the password is not hashed; run mosquitto_passwd -U")
+
+// parsePasswords parses a password file. As in Mosquitto, an invalid line only keeps its user out; the problems name the lines.
+func parsePasswords(path string, data []byte) (l *logins, problems []error) {
+	l = &logins{hashes: map[string]*passwords.Hash{}}
+	for i, line := range strings.Split(string(data), "\n") {
+		if strings.HasPrefix(line, "#") || !strings.Contains(line, ":") {
+			continue
+		}
+		parts := strings.SplitN(line, ":", 3)
+		user, text := strings.TrimSpace(parts[0]), strings.TrimSpace(parts[1])
+		if user == "" {
+			continue
+		}
+		var h *passwords.Hash
+		err := errPlain
+		if strings.HasPrefix(text, "$") {
+			h, err = passwords.Parse(text)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s:%d: user %q cannot log in: %w", path, i+1, user, err))
+		} else {
+			l.decoy = h
+		}
+		l.hashes[user] = h // the last line of a user counts
+	}
+	return l, problems
 }

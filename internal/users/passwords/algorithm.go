@@ -10,11 +10,10 @@ import (
 	"strings"
 )
 
-// Algorithm says how hashes were made that do not say so themselves, because they are a bare digest and its salt, in two columns
-// of a table.
+// Algorithm describes how a hash was made that is stored as a bare digest and a salt, in two columns of a table.
 type Algorithm struct {
-	// Name is a digest (md5, sha1, sha224, sha256, sha384 or sha512), pbkdf2- or hmac- with a digest behind it, or plain. With "" and
-	// bcrypt, it is what Parse knows.
+	// Name is plain, a digest (md5, sha1, sha224, sha256, sha384 or sha512), or a digest after pbkdf2- or hmac-. With "" or bcrypt, only
+	// the hashes that Parse knows are accepted.
 	Name       string
 	SaltFirst  bool   // the salt comes before the password, not behind it; not for PBKDF2
 	Unsalted   bool   // the salt is not used
@@ -44,8 +43,8 @@ func (a Algorithm) parts() (kind, digest string) {
 	return "", a.Name
 }
 
-// Hash returns the hash that has the given digest, in hex or base64, and the given salt, which may be empty. Errors do not contain
-// them. A hash that says how it was made is taken at its word, since a table may have several kinds.
+// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither. A digest
+// that names its own algorithm overrides a, since a table may mix several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
@@ -84,12 +83,12 @@ func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	return newDigest(text, name, nil, []byte(salt), key), nil
 }
 
-// otherForms matches hashes that show a kind which Parse does not know. They must not be taken for plain passwords.
+// otherForms matches hashes of kinds that Parse does not know. They must not be taken for plain passwords.
 var otherForms = regexp.MustCompile(`^\$(1|2x?|5|apr1|argon2[id]|scrypt|y)\$.*\$`)
 
 var errDigest = errors.New("the password hash is not a digest of that algorithm in hex or base64")
 
-// decodeKey decodes hex or base64. Size tells which it is; 0 means that it may be any, and then hex is what can be hex.
+// decodeKey decodes hex or base64, whichever gives the size. With the size 0, it prefers hex.
 func decodeKey(s string, size int) ([]byte, error) {
 	if key, err := hex.DecodeString(s); err == nil && (size == 0 || len(key) == size) {
 		return key, nil

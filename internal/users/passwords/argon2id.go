@@ -125,3 +125,21 @@ func parameter(s, name string, most uint64) (uint64, error) {
 
 // Argon2id reports whether it is an Argon2id hash, as New makes them.
 func (h *Hash) Argon2id() bool { return strings.HasPrefix(h.text, "$argon2id$") }
+
+// A generated secret has 130 random bits and cannot be guessed, so its hash need not be slow. It is Argon2id at the lowest cost, which
+// every release accepts. Its salt begins with secretMark.
+const secretMark = "foxmq-secret" // a multiple of three bytes, so that its base64 does not depend on what follows
+
+var secretPrefix = "$argon2id$v=19$m=8,t=1,p=1$" + base64.RawStdEncoding.EncodeToString([]byte(secretMark))
+
+// NewSecret returns a random secret of 26 letters and digits, and its hash, whose check takes microseconds. There is no way to get
+// such a hash of a password that the caller chooses.
+func NewSecret() (string, *Hash) {
+	a := argon2id{memory: 8, passes: 1, lanes: 1, salt: append([]byte(secretMark), make([]byte, saltLength)...)}
+	_, _ = rand.Read(a.salt[len(secretMark):]) // never fails
+	secret := rand.Text()
+	return secret, a.hash(a.derive([]byte(secret), keyLength))
+}
+
+// OfSecret reports whether NewSecret has made the hash. It is false for nil.
+func (h *Hash) OfSecret() bool { return h != nil && strings.HasPrefix(h.text, secretPrefix) }

@@ -42,7 +42,7 @@ func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	return h
 }
 
-// newHMAC returns the hash that is the password's HMAC. Who has the key too can guess as fast as if there were none.
+// newHMAC returns the hash that is the password's HMAC. It counts as unsalted, since anybody who also has the key can guess as fast.
 func newHMAC(text, digest string, secret, key []byte) *Hash {
 	h := derived(text, key, func(password []byte) []byte {
 		sum := hmac.New(digests[digest].new, secret)
@@ -53,7 +53,7 @@ func newHMAC(text, digest string, secret, key []byte) *Hash {
 	return h
 }
 
-// parseMosquitto6 parses what Mosquitto before 2.0 wrote. Files of crypt(3) have $6$ too, with a hash that is made otherwise.
+// parseMosquitto6 parses the hashes of Mosquitto before 2.0. Those of crypt(3) also begin with $6$, but are made differently.
 func parseMosquitto6(text, rest string) (*Hash, error) {
 	first, second, _ := strings.Cut(rest, "$")
 	salt, err1 := base64.StdEncoding.DecodeString(first)
@@ -67,7 +67,7 @@ func parseMosquitto6(text, rest string) (*Hash, error) {
 	return newDigest(text, "sha512", nil, salt, key), nil
 }
 
-// ldapForm returns a parser of the base64 of a digest with its salt behind it.
+// ldapForm returns a parser for the base64 of a digest followed by its salt.
 func ldapForm(digest string, salted bool) func(text, rest string) (*Hash, error) {
 	return func(text, rest string) (*Hash, error) {
 		data, err := base64.StdEncoding.DecodeString(rest)

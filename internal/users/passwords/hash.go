@@ -1,8 +1,7 @@
 // Package passwords checks passwords against hashes that other programs have made.
 //
-// Parse takes hashes that say how they were made, as files have them; Algorithm makes one of a bare digest and its salt, as
-// tables have them. What one check may cost is bounded: a hash beyond that is an error. How many checks run at a time is for
-// the caller to bound, see users.Store.
+// Parse reads hashes that name their algorithm, as files have them. Algorithm builds one from a bare digest and its salt, as tables have
+// them. A hash that would be too expensive to check is an error. The caller bounds how many checks run at a time; see users.Store.
 //
 // # Concurrency
 //
@@ -16,6 +15,7 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -36,7 +36,7 @@ func (h *Hash) Matches(password []byte) bool {
 	return right
 }
 
-// Weakness says why whoever reads the hash soon has the password, such as "MD5"; "" means that it is not so.
+// Weakness returns why the password is easy to recover from the hash, such as "MD5", or "" if it is not.
 func (h *Hash) Weakness() string { return h.weak }
 
 // String identifies the hash, salt included. It is as secret as the hash.
@@ -45,7 +45,7 @@ func (h *Hash) String() string { return h.text }
 // Equal reports whether both hashes are identical, salt included.
 func (h *Hash) Equal(other *Hash) bool { return h == other || h.text == other.text }
 
-// derived returns a hash that is the key that derive makes of the password.
+// derived returns a Hash that matches a password if derive turns it into key.
 func derived(text string, key []byte, derive func(password []byte) []byte) *Hash {
 	return &Hash{text: text, check: func(password []byte) bool {
 		return subtle.ConstantTimeCompare(derive(password), key) == 1
@@ -54,7 +54,7 @@ func derived(text string, key []byte, derive func(password []byte) []byte) *Hash
 
 var errForm = errors.New("not a password hash of a known form")
 
-// forms are the hashes that say how they were made, by how they begin. A parser gets the whole text and what follows the prefix.
+// forms are the hashes that name their algorithm, by prefix. A parser gets the whole text and what follows the prefix.
 var forms = []struct {
 	prefix string
 	parse  func(text, rest string) (*Hash, error)
@@ -83,7 +83,7 @@ var forms = []struct {
 	{"{SSHA512}", ldapForm("sha512", true)},
 }
 
-// Parse parses a hash that says how it was made. Errors do not contain it.
+// Parse parses a hash that names its algorithm. Errors do not contain the hash.
 func Parse(text string) (*Hash, error) {
 	for _, f := range forms {
 		if rest, ok := strings.CutPrefix(text, f.prefix); ok {
@@ -102,4 +102,20 @@ func checkSizes(salt, key []byte, minSalt int) error {
 		return fmt.Errorf("the hash's key has %d bytes, want %d to %d", len(key), minKey, maxKey)
 	}
 	return nil
+}
+
+// maxBcryptCost bounds a check to a few seconds.
+const maxBcryptCost = 15
+
+func parseBcrypt(text, rest string) (*Hash, error) {
+	cost, err := bcrypt.Cost([]byte(text))
+	switch {
+	case err != nil || len(text) != 60 || rest[2] != '$':
+		return nil, errors.New("not a bcrypt hash of the form $2b$cost$…")
+	case cost > maxBcryptCost:
+		return nil, fmt.Errorf("the bcrypt hash's cost %d is over the limit of %d", cost, maxBcryptCost)
+	}
+	return &Hash{text: text, check: func(password []byte) bool {
+		return bcrypt.CompareHashAndPassword([]byte(text), password) == nil
+	}}, nil
 }

@@ -14,7 +14,7 @@ const maxIterations = 4 << 20
 
 var errPBKDF2Form = errors.New("not a PBKDF2 hash of the form iterations$salt$key")
 
-// pbkdf2Form returns a parser of iterations$salt$key, where the programs differ in how the salt is written.
+// pbkdf2Form returns a parser for iterations$salt$key. Programs differ in how they encode the salt.
 func pbkdf2Form(digest string, decodeSalt func(string) ([]byte, error)) func(text, rest string) (*Hash, error) {
 	return func(text, rest string) (*Hash, error) {
 		parts := strings.Split(rest, "$")
@@ -34,8 +34,8 @@ func pbkdf2Form(digest string, decodeSalt func(string) ([]byte, error)) func(tex
 	}
 }
 
-// pluginForm returns a parser of the hashes of Mosquitto's plugins. They do not say whether their salt counts as it is written or
-// decoded, so both are tried.
+// pluginForm returns a parser for the hashes of Mosquitto's plugins. They do not say whether the salt is used as written or decoded, so
+// both are tried.
 func pluginForm(digest string) func(text, rest string) (*Hash, error) {
 	parseDecoded, parseWritten := pbkdf2Form(digest, base64.StdEncoding.DecodeString), pbkdf2Form(digest, decodeText)
 	return func(text, rest string) (*Hash, error) {

@@ -27,11 +27,11 @@ func (s *Store) Add(ctx context.Context, name string, u *User) error {
 	return err
 }
 
-// changeTries is how often Change begins again because somebody else was faster.
+// changeTries is how often Change starts over because of a concurrent change.
 const changeTries = 10
 
-// Change changes a user, or the rules of users.Everyone, who need not exist. It may call change several times, and gives up if
-// that fails. Change must replace slices and not write into them.
+// Change changes a user, or the rules of users.Everyone, which need not exist yet. It may call change several times, and stops if that
+// returns an error. The function change must replace slices, not write into them.
 func (s *Store) Change(ctx context.Context, name string, change func(*User) error) error {
 	for range changeTries {
 		var u User
@@ -60,7 +60,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), If: replica.Always})
 }
 
-// put stores a user if the last change of the name has the index.
+// put stores a user if the user's last change has the given index. The index 0 means that the user must not exist.
 func (s *Store) put(ctx context.Context, name string, u *User, index uint64) error {
 	if err := users.CheckName(name); err != nil && name != users.Everyone {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

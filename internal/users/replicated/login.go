@@ -1,10 +1,14 @@
 package replicated
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
@@ -15,13 +19,15 @@ var ErrUnknown = errors.New("the cluster has no such user")
 
 // Login is a successful login for one connection. It follows the changes of its user.
 type Login struct {
+	users.Live
+
 	store    *Store
 	user     *user
 	password uint64 // User.Password that was checked
-	leave    func() // of Passwords; nil if a certificate has replaced the password
+	leave    func() // from Passwords.Check; nil for a login by certificate
 }
 
-// Certified logs a user in whom a certificate has proven. The error is ErrUnknown if there is none.
+// Certified logs in a user who has shown a certificate. The error is ErrUnknown if there is no such user.
 func (s *Store) Certified(name string) (*Login, error) {
 	u := s.find(name)
 	if u == nil || name == users.Everyone {
@@ -51,13 +57,13 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, name string, 
 
 // open counts a login.
 func (s *Store) open(l Login) *Login {
-	l.store = s
+	l.store, l.Live = s, l.rules
 	s.logins.Add(1)
 	l.user.logins.Add(1)
 	return &l
 }
 
-// Leave ends the login's connection. If the user soon logs in again, that is quick.
+// Leave is called when the connection ends. If the user soon logs in again, no check is needed.
 func (l *Login) Leave() {
 	l.user.logins.Add(-1)
 	l.store.logins.Add(-1)
@@ -73,7 +79,7 @@ func (l *Login) Stands() bool {
 }
 
 // rules returns the rules that hold now.
-func (l *Login) rules() *users.Rules {
+func (l *Login) rules(string) *users.Rules {
 	s := l.store
 	a := s.account(l.user)
 	if a != nil && !a.Superuser && a.rules == nil {
@@ -92,26 +98,59 @@ func (l *Login) rules() *users.Rules {
 	return cmp.Or(a.rules, s.none).closed
 }
 
-// MayPublish reports whether the client may publish to the topic.
-func (l *Login) MayPublish(user, client, topic string, qos byte, retain bool) bool {
-	return l.rules().MayPublish(user, client, topic, qos, retain)
-}
-
-// MayAddress is that of users.Rules.
+// MayAddress implements users.Rights.
 func (l *Login) MayAddress(user, client, topic string, qos byte, retain bool) bool {
 	if a := l.store.account(l.user); a != nil && a.Superuser {
 		return true
 	}
-	return l.rules().MayAddress(user, client, topic, qos, retain)
+	return l.Live.MayAddress(user, client, topic, qos, retain)
 }
 
-// MayRead reports whether the client may read some, or all, of the topics that a filter matches, which is without
-// $share/group/.
-func (l *Login) MayRead(user, client, filter string, qos byte) (some, all bool) {
-	return l.rules().MayRead(user, client, filter, qos)
+const (
+	maxRenewals  = 64               // that may wait; further ones are left to the user's next login
+	renewTimeout = 10 * time.Second // for a change to be ordered
+)
+
+// renewal is a verified password whose hash is to be replaced by an Argon2id hash.
+type renewal struct {
+	user     *user
+	account  *account // the version that the password was checked against
+	password []byte
 }
 
-// MayReceive reports whether the client may be sent a message on the topic.
-func (l *Login) MayReceive(user, client, topic string) bool {
-	return l.rules().MayReceive(user, client, topic)
+// renew queues a renewal unless the hash is an Argon2id hash already.
+func (s *Store) renew(u *user, a *account, password []byte) {
+	if a.hash.Argon2id() || len(s.renewals) == cap(s.renewals) {
+		return
+	}
+	select {
+	case s.renewals <- renewal{u, a, bytes.Clone(password)}:
+	default:
+	}
+}
+
+// Run performs the queued renewals. It returns nil when ctx ends.
+func (s *Store) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case r := <-s.renewals:
+			s.replace(ctx, r)
+		}
+	}
+}
+
+// replace replaces a hash if it is still the one that was checked. Another node may be faster.
+func (s *Store) replace(ctx context.Context, r renewal) {
+	if s.account(r.user) != r.account {
+		return
+	}
+	renewed := r.account.User
+	renewed.Hash = users.Hash(r.password)
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	defer cancel()
+	if err := s.put(ctx, r.user.name, &renewed, r.account.index); err != nil {
+		s.config.Log.Debug("password hash not replaced", zap.String("user", r.user.name), zap.Error(err))
+	}
 }

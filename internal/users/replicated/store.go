@@ -1,3 +1,11 @@
+// Package replicated has the users that operators add to the whole cluster.
+//
+// Each user is a key and a value in the replicated state, so all nodes have the same users at the same index. A password is hashed before
+// anything leaves the node.
+//
+// # Concurrency
+//
+// A Store's methods may be called from any goroutine. Changed is called from only one, and never waits for a command to be ordered.
 package replicated
 
 import (
@@ -27,7 +35,7 @@ type Config struct {
 	Log  *zap.Logger
 }
 
-// Passwords checks passwords; see users.Store, which is one.
+// Passwords checks passwords. users.Store implements it.
 type Passwords interface {
 	Check(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) (leave func(), err error)
 }
@@ -35,25 +43,25 @@ type Passwords interface {
 // Store has the users of the cluster as of the last transaction that this node has applied.
 type Store struct {
 	config   Config
-	none     *rules               // of users for whom there are no rules
-	everyone atomic.Pointer[user] // has the rules of those without their own; nil: there are none
+	none     *rules               // the empty list of rules
+	everyone atomic.Pointer[user] // has the rules for users without their own; nil if there is no such entry
 	logins   atomic.Int64         // that are open
 	renewals chan renewal
 
 	mu     sync.RWMutex
 	byName map[string]*user // by normalized name; guarded by mu
-	all    []*user          // the same; guarded by mu
+	all    []*user          // the same users, in no order; guarded by mu
 }
 
 // user is a user who exists, or has existed.
 type user struct {
 	name   string
-	place  int                    // in Store.all; guarded by Store.mu
+	at     int                    // index in Store.all; guarded by Store.mu
 	logins atomic.Int64           // that are open
 	record atomic.Pointer[record] // nil: the user was removed
 }
 
-// record is a version of a user. Most are never read, since a cluster may have very many users.
+// record is one version of a user. It is decoded on first use, since a cluster may have very many users who never connect here.
 type record struct {
 	entry   *replica.Entry
 	once    sync.Once
@@ -70,8 +78,8 @@ func New(config Config) *Store {
 	return s
 }
 
-// Changed takes an entry whose key begins with Space, at the start and whenever it changes. It reports whether that changes
-// anything for an open login.
+// Changed is called for each entry whose key begins with Space, at the start and whenever it changes. It reports whether an open login is
+// affected.
 func (s *Store) Changed(e *replica.Entry) bool {
 	name := strings.TrimPrefix(e.Key, Space)
 	u, before := s.set(name, e)
@@ -81,7 +89,7 @@ func (s *Store) Changed(e *replica.Entry) bool {
 	return u.logins.Load() > 0 && !onlyRenewed(s.read(u, before), s.account(u))
 }
 
-// onlyRenewed reports whether a user has nothing but another hash of the same password.
+// onlyRenewed reports whether two versions of a user differ only in the hash of the same password.
 func onlyRenewed(before, now *account) bool {
 	if before == nil || now == nil {
 		return false
@@ -91,7 +99,7 @@ func onlyRenewed(before, now *account) bool {
 	return reflect.DeepEqual(old, now.User)
 }
 
-// set puts an entry in force, and returns the user and what there was before.
+// set puts an entry in force, and returns the user and the previous record.
 func (s *Store) set(name string, e *replica.Entry) (u *user, before *record) {
 	var r *record
 	if len(e.Value) > 0 {
@@ -100,7 +108,7 @@ func (s *Store) set(name string, e *replica.Entry) (u *user, before *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if u = s.byName[name]; u == nil {
-		u = &user{name: name, place: len(s.all)}
+		u = &user{name: name, at: len(s.all)}
 		s.byName[name] = u
 		s.all = append(s.all, u)
 	}
@@ -117,7 +125,7 @@ func (s *Store) set(name string, e *replica.Entry) (u *user, before *record) {
 // remove removes a user. The caller holds mu.
 func (s *Store) remove(u *user) {
 	last := s.all[len(s.all)-1]
-	s.all[u.place], last.place = last, u.place
+	s.all[u.at], last.at = last, u.at
 	s.all[len(s.all)-1] = nil
 	s.all = s.all[:len(s.all)-1]
 	delete(s.byName, u.name)
@@ -153,11 +161,10 @@ func (s *Store) Limits(name string) users.Limits {
 	return users.Limits{}
 }
 
-// account returns what there is about a user; nil if the user was removed or the entry is not understood, which is logged
-// once.
+// account returns the present version of a user, or nil if the user was removed or the entry is not understood.
 func (s *Store) account(u *user) *account { return s.read(u, u.record.Load()) }
 
-// read is account for a version of the user.
+// read decodes a version of a user. It returns nil for an entry that is not understood, and logs that once.
 func (s *Store) read(u *user, r *record) *account {
 	if r == nil {
 		return nil

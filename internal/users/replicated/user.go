@@ -2,19 +2,21 @@ package replicated
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// User is what the cluster keeps about a user, as JSON. A program that does not know a field refuses the user, so a later
-// program can change anything by adding a field.
+// User is what the cluster keeps about a user, as JSON. A release that does not know a field refuses the user, so a later release can
+// safely add any field.
 type User struct {
 	Hash      string       `json:"hash,omitzero"`      // of the password, see passwords.Parse; "": there is none
-	Password  uint64       `json:"password,omitzero"`  // counts the passwords; another hash of the same one does not count
+	Password  uint64       `json:"password,omitzero"`  // incremented for each new password, but not when a hash is renewed
 	Superuser bool         `json:"superuser,omitzero"` // may do everything
 	Rules     []users.Rule `json:"rules,omitempty"`    // none: those of users.Everyone
 	users.Limits
@@ -28,7 +30,7 @@ type account struct {
 	rules *rules          // nil: those of users.Everyone
 }
 
-// rules are a user's, with both defaults for what none of them matches.
+// rules has one list of rules twice: with the default to deny, and with the default to allow.
 type rules struct{ closed, open *users.Rules }
 
 func newRules(list []users.Rule) (*rules, error) {
@@ -70,4 +72,69 @@ func readAccount(e *replica.Entry) (*account, error) {
 	}
 	a.index = e.Index
 	return a, nil
+}
+
+// Bounds of a page of List.
+const (
+	pageUsers = 50_000
+	pageBytes = 16 << 20 // of entries
+)
+
+// Listed is a user in a list.
+type Listed struct {
+	Name string
+	User // zero if this program does not understand the user
+}
+
+// List returns a page of the users whose names sort after the given one, and whether more follow.
+func (s *Store) List(after string) (page []Listed, more bool) {
+	s.mu.RLock()
+	all := slices.Clone(s.all)
+	s.mu.RUnlock()
+	all = slices.DeleteFunc(all, func(u *user) bool { return u.name <= after })
+	slices.SortFunc(all, func(a, b *user) int { return cmp.Compare(a.name, b.name) })
+	bytes := 0
+	for _, u := range all {
+		r := u.record.Load()
+		if r == nil {
+			continue // removed meanwhile
+		}
+		if bytes += len(r.entry.Value); len(page) == pageUsers || bytes > pageBytes {
+			return page, true
+		}
+		listed := Listed{Name: u.name}
+		if a := s.account(u); a != nil {
+			listed.User = a.User
+		}
+		page = append(page, listed)
+	}
+	return page, false
+}
+
+// Rights returns what a user may do. A user without rules has those of users.Everyone.
+func (s *Store) Rights(name string) (superuser bool, rules []users.Rule, known bool) {
+	u := s.find(name)
+	if u == nil || name == users.Everyone {
+		return false, nil, false
+	}
+	if a := s.account(u); a != nil {
+		return a.Superuser, s.rulesOf(&a.User), true
+	}
+	return false, nil, true
+}
+
+// rulesOf returns the user's own rules, or those of users.Everyone.
+func (s *Store) rulesOf(u *User) []users.Rule {
+	if everyone := s.everyone.Load(); len(u.Rules) == 0 && everyone != nil {
+		if a := s.account(everyone); a != nil {
+			return a.Rules
+		}
+	}
+	return u.Rules
+}
+
+// MayNothing reports whether neither a rule nor the default allows the user anything.
+func (s *Store) MayNothing(u *User) bool {
+	allows := func(r users.Rule) bool { return r.Allow }
+	return !u.Superuser && !s.config.Open() && !slices.ContainsFunc(s.rulesOf(u), allows)
 }

@@ -1,13 +1,17 @@
 package sources
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// ReadACL returns the rules of an access list, which has the form that it has in answers of sources.
+// ReadACL returns the rules of an access list in EMQX's JSON form.
 func ReadACL(acl json.RawMessage) ([]users.Rule, error) {
 	var g Grant
 	if err := g.readRights(acl, nil); err != nil {
@@ -19,7 +23,7 @@ func ReadACL(acl json.RawMessage) ([]users.Rule, error) {
 	return g.Rules, nil
 }
 
-// WriteACL returns the access list of which ReadACL makes these rules.
+// WriteACL is the inverse of ReadACL.
 func WriteACL(rules []users.Rule) json.RawMessage {
 	if len(rules) == 0 {
 		return nil
@@ -56,4 +60,182 @@ func entryOf(r *users.Rule) entry {
 		e.Retain = r.Retained
 	}
 	return e
+}
+
+// entry is one element of an access list as EMQX has it.
+type entry struct {
+	Permission string   `json:"permission"`
+	Action     string   `json:"action"` // "" is all
+	Topic      string   `json:"topic"`
+	Topics     []string `json:"topics,omitempty"` // instead of Topic
+	QoS        any      `json:"qos,omitempty"`    // a number, a list, or a text such as "0,1"; nil: all
+	Retain     any      `json:"retain,omitempty"` // true or false in any spelling; nil or "all" means both
+	conditions
+	remarks
+}
+
+// remarks are keys that services copy from their tables into an entry, and that EMQX ignores. Any other unknown key is an error, since it
+// may be a condition.
+type remarks struct {
+	ID          any `json:"id,omitempty"`
+	Username    any `json:"username,omitempty"`
+	ClientID    any `json:"clientid,omitempty"`
+	Comment     any `json:"comment,omitempty"`
+	Description any `json:"description,omitempty"`
+}
+
+// lists is the older form of an access list, which allows its topics and denies all others.
+type lists struct {
+	Publish   []string `json:"pub"`
+	Subscribe []string `json:"sub"`
+	All       []string `json:"all"`
+}
+
+// readRights adds an access list to a grant. A list that is not understood is an error, since part of it could allow too much.
+func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
+	acl = bytes.TrimSpace(acl)
+	if len(acl) == 0 || string(acl) == "null" {
+		return nil
+	}
+	var list []entry
+	if acl[0] == '{' {
+		var l lists
+		if err := decodeStrictly(acl, &l); err != nil {
+			return err
+		}
+		g.Closed = true
+		for _, e := range []entry{{Action: "pub", Topics: l.Publish}, {Action: "sub", Topics: l.Subscribe}, {Action: "all", Topics: l.All}} {
+			if e.Permission = "allow"; e.Topics != nil {
+				list = append(list, e)
+			}
+		}
+	} else if err := decodeStrictly(acl, &list); err != nil {
+		return err
+	}
+	for i := range list {
+		if err := g.addEntry(&list[i], who); err != nil {
+			return fmt.Errorf("acl: entry %d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func decodeStrictly(acl []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(acl))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return fmt.Errorf("acl: %w", err)
+	}
+	return nil
+}
+
+// addEntry appends a rule for each topic of an entry, if the client meets its conditions.
+func (g *Grant) addEntry(e *entry, who *subject) error {
+	r, err := ruleOf(fields{"permission": e.Permission, "action": e.Action, "qos": asField(e.QoS), "retain": asField(e.Retain)})
+	if err != nil {
+		return err
+	}
+	topics := e.Topics
+	switch {
+	case e.Topic != "" && len(topics) > 0:
+		return errors.New("it has both topic and topics")
+	case e.Topic != "" || topics == nil:
+		topics = []string{e.Topic}
+	}
+	if who == nil && (e.conditions != conditions{} || e.Username != nil || e.ClientID != nil) {
+		return errors.New("a rule of a user of the cluster cannot be for some clients only")
+	}
+	if met, err := e.metBy(who); err != nil || !met {
+		return err
+	}
+	for _, topic := range topics {
+		r.Filter, r.Exact = strings.CutPrefix(topic, "eq ")
+		if err := g.add(r, who); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// asField formats a JSON value as a database would: null becomes "", and a list is joined by commas. No other value becomes "", since that
+// means that there is no condition.
+func asField(value any) string {
+	if list, _ := value.([]any); len(list) > 0 {
+		all := make([]string, len(list))
+		for i, one := range list {
+			all[i] = fmt.Sprint(one)
+		}
+		value = strings.Join(all, ",")
+	}
+	switch value {
+	case nil:
+		return ""
+	case "":
+		return `""`
+	}
+	return fmt.Sprint(value)
+}
+
+// ruleOf reads permission, action, qos and retain. The rule has no filter yet.
+func ruleOf(f fields) (r users.Rule, err error) {
+	if r.Allow = f["permission"] == "allow"; !r.Allow && f["permission"] != "deny" {
+		return r, errors.New("permission is neither allow nor deny")
+	}
+	switch f["action"] {
+	case "publish", "pub":
+		r.Publish = true
+	case "subscribe", "sub":
+		r.Subscribe = true
+	case "all", "":
+		r.Publish, r.Subscribe = true, true
+	default:
+		return r, errors.New("action is neither publish, subscribe nor all")
+	}
+	if f["qos"] != "" {
+		if r.QoS, err = readQoS(f["qos"]); err != nil {
+			return r, err
+		}
+	}
+	if f["retain"] != "" && f["retain"] != "all" {
+		r.Retained, err = f.boolean("retain")
+		r.Unretained = !r.Retained
+	}
+	return r, err
+}
+
+func readQoS(text string) ([3]bool, error) {
+	var list []int
+	for one := range strings.SplitSeq(text, ",") {
+		qos, err := strconv.Atoi(strings.TrimSpace(one))
+		if err != nil {
+			return [3]bool{}, errors.New("qos is not a list such as 0,1")
+		}
+		list = append(list, qos)
+	}
+	return users.QoSList(list)
+}
+
+// add appends a rule whose filter is still in the source's notation. If the filter cannot be applied as intended, a rule that allows is
+// left out, and one that denies is widened or is an error.
+func (g *Grant) add(r users.Rule, who *subject) (err error) {
+	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
+		// A shared subscription is checked by its filter alone, as in EMQX, so only that can be denied.
+		if r.Allow || !r.Subscribe {
+			return nil
+		}
+		if _, r.Filter, ok = strings.Cut(shared, "/"); !ok {
+			r.Filter = shared
+		}
+		r.Publish = false
+	}
+	if !r.Exact {
+		r.Filter, err = who.fill(r.Filter)
+	}
+	if r.Allow && errors.Is(err, errNoValue) {
+		return nil
+	}
+	if err == nil {
+		g.Rules = append(g.Rules, r)
+	}
+	return err
 }

@@ -4,8 +4,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/users"
 	"pgregory.net/rapid"
+
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 func TestAnAccessListIsReadAsWritten(t *testing.T) {

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// cacheMax is how many answers of a source are remembered.
-const cacheMax = 1 << 16
+// maxCached is how many answers of a source are remembered.
+const maxCached = 1 << 16
 
 // cacheProbes is how many entries are examined to find an expired one, when room is needed.
 const cacheProbes = 16
 
-// cache remembers a source's answers to the very same question. It keeps no passwords.
+// cache remembers a source's answers to identical logins. It keeps no passwords.
 type cache struct {
 	keep   time.Duration // 0: nothing is remembered
 	secret [32]byte      // random, so that the digests are useless outside this process
@@ -24,15 +24,15 @@ type cache struct {
 	all map[digest]answer // guarded by mu
 }
 
-// digest identifies all that a source was asked with.
+// digest is a keyed hash of all fields of a login.
 type digest [sha256.Size]byte
 
 // answer is what a source has said about a login.
 type answer struct {
 	grant   *Grant // nil: it does not know the user
-	unknown error  // then: why not; nil if the answer comes from the cache
+	unknown error  // the reason if grant is nil; nil if the answer comes from the cache
 	until   time.Time
-	cache   *cache // nil: it comes from there
+	cache   *cache // where to remember it; nil if the answer comes from the cache
 	key     digest
 }
 
@@ -66,7 +66,7 @@ func (c *cache) recall(key digest) (answer, bool) {
 	return answer{grant: a.grant}, true
 }
 
-// answer makes an answer that came just now, which may be remembered.
+// answer wraps a grant that the source has just given, so that it can be remembered.
 func (c *cache) answer(key digest, g *Grant) answer {
 	a := answer{grant: g, until: time.Now().Add(c.keep), cache: c, key: key}
 	if g != nil && !g.Expires.IsZero() && g.Expires.Before(a.until) {
@@ -86,7 +86,7 @@ func (a answer) remember() {
 	defer c.mu.Unlock()
 	now, probed := time.Now(), 0
 	for key, other := range c.all {
-		if len(c.all) < cacheMax {
+		if len(c.all) < maxCached {
 			break
 		}
 		if probed++; !now.Before(other.until) || probed > cacheProbes {

@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// clockSkew is how far the clock of who issues tokens may be ahead.
+// clockSkew is how far the clock of the tokens' issuer may be ahead.
 const clockSkew = 10 * time.Second
 
-// demand is what the configuration requires of one claim.
-type demand struct {
+// requirement is what the configuration requires of one claim.
+type requirement struct {
 	path []string // of names, for a claim within others
 	want template
 }
 
-// readDemands reads the table claims, or one within it.
-func (t *table) readDemands(path []string, claims map[string]any) (all []demand, err error) {
+// readRequirements reads the table claims, or a table within it.
+func (t *table) readRequirements(path []string, claims map[string]any) (all []requirement, err error) {
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
-		d := demand{path: append(slices.Clone(path), name)}
+		d := requirement{path: append(slices.Clone(path), name)}
 		switch want := claims[name].(type) {
 		case string, bool, int64, float64:
 			d.want = template(fmt.Sprint(want))
 			all, err = append(all, d), d.want.check()
 		case map[string]any:
-			inner, err := t.readDemands(d.path, want)
+			inner, err := t.readRequirements(d.path, want)
 			if err != nil {
 				return nil, err
 			}
@@ -44,11 +44,11 @@ func (t *table) readDemands(path []string, claims map[string]any) (all []demand,
 	return all, nil
 }
 
-func (d *demand) name() string { return strings.Join(d.path, ".") }
+func (d *requirement) name() string { return strings.Join(d.path, ".") }
 
-// check returns ErrWrong unless the claim is what is wanted, or has that in its list. The reason has the configuration's text, since a
-// filled one may have a credential.
-func (d *demand) check(claims map[string]any, l *Login) error {
+// check returns ErrWrong unless the claim has the wanted value, or is a list that contains it. The error quotes the unfilled template,
+// since the filled one may contain a credential.
+func (d *requirement) check(claims map[string]any, l *Login) error {
 	var claim any = claims
 	for _, name := range d.path {
 		claim = claimIn(claim, name)
@@ -70,14 +70,14 @@ func (d *demand) check(claims map[string]any, l *Login) error {
 	return because(ErrWrong, "claim %s does not match %q", d.name(), d.want)
 }
 
-// claimIn returns a member of an object, or nil. A name with dots, such as a URL, is a path only if no member has it.
+// claimIn returns a field of an object, or nil. A name with dots, such as a URL, is read as a path only if no field has that name.
 func claimIn(object any, name string) any {
-	members, _ := object.(map[string]any)
-	if claim, ok := members[name]; ok {
+	byName, _ := object.(map[string]any)
+	if claim, ok := byName[name]; ok {
 		return claim
 	}
-	if outer, inner, ok := strings.Cut(name, "."); ok && members[outer] != nil {
-		return claimIn(members[outer], inner)
+	if outer, inner, ok := strings.Cut(name, "."); ok && byName[outer] != nil {
+		return claimIn(byName[outer], inner)
 	}
 	return nil
 }

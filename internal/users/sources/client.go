@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// mostAnswer in bytes is the longest answer that is read.
-const mostAnswer = 1 << 20
+// maxAnswer is the size in bytes of the longest answer that is read.
+const maxAnswer = 1 << 20
 
-var errTooLong = fmt.Errorf("the answer has more than %d bytes", mostAnswer)
+var errTooLong = fmt.Errorf("the answer has more than %d bytes", maxAnswer)
 
 // Remote are the keys of sources that are asked over HTTP.
 type Remote struct {
@@ -84,8 +84,8 @@ func (c *client) do(r *http.Request) (*http.Response, []byte, error) {
 	if response.StatusCode != http.StatusOK {
 		return response, nil, nil
 	}
-	body, err := io.ReadAll(io.LimitReader(response.Body, mostAnswer+1))
-	if err == nil && len(body) > mostAnswer {
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	if err == nil && len(body) > maxAnswer {
 		err = errTooLong
 	}
 	return response, body, err

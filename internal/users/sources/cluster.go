@@ -61,10 +61,10 @@ func (clusterSource) Rights(_ context.Context, l *Login) (*Grant, error) {
 
 // asksCluster reports whether the cluster is one of the sources.
 func (s *Sources) asksCluster() bool {
-	return slices.ContainsFunc(s.all(), func(m *member) bool { return m.kind == ofCluster })
+	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster })
 }
 
 // ClusterOpen reports whether users that the cluster keeps may do what no rule matches.
 func (s *Sources) ClusterOpen() bool {
-	return slices.ContainsFunc(s.all(), func(m *member) bool { return m.kind == ofCluster && m.allow })
+	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster && m.allow })
 }

@@ -34,12 +34,12 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster.Changed(&replica.Entry{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + string(hash) + `"}`), Index: 1})
-	source := func(kind string, s Source) *member {
-		return &member{kind: kind, source: s, timeout: time.Minute, requests: fair.NewSemaphore(2, 1), cache: newCache(0), log: zap.NewNop()}
+	source := func(kind string, s Source) *managed {
+		return &managed{kind: kind, source: s, timeout: time.Minute, requests: fair.NewSemaphore(2, 1), cache: newCache(0), log: zap.NewNop()}
 	}
 	first, last := &Sources{}, &Sources{}
-	first.members.Store(&[]*member{source("jwt", issuer{})})
-	last.members.Store(&[]*member{source("jwt", issuer{}), source(ofCluster, clusterSource{})})
+	first.list.Store(&[]*managed{source("jwt", issuer{})})
+	last.list.Store(&[]*managed{source("jwt", issuer{}), source(ofCluster, clusterSource{})})
 	for what, test := range map[string]struct {
 		sources        *Sources
 		user, password string
@@ -75,16 +75,16 @@ func TestATableOfTheClusterAddsNoLimitToLogins(t *testing.T) {
 		cluster := replicated.New(replicated.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
 		_, hash := users.NewSecret()
 		cluster.Changed(&replica.Entry{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
-		m, err := (&table{data: []byte("[[source]]\ntype = 'cluster'"), log: zap.NewNop()}).member()
+		m, err := (&table{data: []byte("[[source]]\ntype = 'cluster'"), log: zap.NewNop()}).build()
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range mostRequests {
+		for range maxRequests {
 			go func() { _, _ = m.ask(t.Context(), &Login{User: "alice", Cluster: cluster}) }()
 		}
 		time.Sleep(time.Minute)
 		_, err = m.ask(t.Context(), &Login{User: "alice", Password: []byte("quick"), Cluster: cluster})
-		if waiting := m.status().Asking; err != nil || waiting != mostRequests {
+		if waiting := m.status().Asking; err != nil || waiting != maxRequests {
 			t.Errorf("%d logins wait, and one that need not gets: %v", waiting, err)
 		}
 	})

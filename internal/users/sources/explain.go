@@ -18,16 +18,16 @@ type Directory interface {
 	Rights(ctx context.Context, l *Login) (*Grant, error)
 }
 
-// Explain answers a question about a user by the first source that knows the user, and names its rule. The error is ErrUnknown if none
-// does. The cluster is asked when Authenticate would ask it.
+// Explain answers a question by the first source that knows the user, and names the deciding rule. The error is ErrUnknown if no source
+// does. The order of the sources is that of Authenticate.
 func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *users.Question) (may bool, why string, err error) {
 	l := &Login{User: q.User, ClientID: q.Client, Cluster: cluster}
-	members := s.all()
+	list := s.all()
 	if !s.asksCluster() {
-		first := &member{name: ofCluster, source: clusterSource{}, timeout: defaultTimeout, requests: fair.NewSemaphore(1, 1)}
-		members = slices.Concat([]*member{first}, members)
+		first := &managed{name: ofCluster, source: clusterSource{}, timeout: defaultTimeout, requests: fair.NewSemaphore(1, 1)}
+		list = slices.Concat([]*managed{first}, list)
 	}
-	for _, m := range members {
+	for _, m := range list {
 		if m.ignores(l) {
 			continue
 		}
@@ -53,7 +53,7 @@ func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *use
 }
 
 // explain answers a question by a grant.
-func (m *member) explain(g *Grant, q *users.Question) (may bool, why string, err error) {
+func (m *managed) explain(g *Grant, q *users.Question) (may bool, why string, err error) {
 	if g, err = m.complete(g); err != nil {
 		return false, "", err
 	}
@@ -61,15 +61,15 @@ func (m *member) explain(g *Grant, q *users.Question) (may bool, why string, err
 	if err != nil {
 		return false, "", err
 	}
-	may, why = rules.Explain(q, func(place int) string {
+	may, why = rules.Explain(q, func(number int) string {
 		switch {
 		case g.Superuser:
 			return fmt.Sprintf("superuser of source %q", m.name)
-		case place == 0:
+		case number == 0:
 			return fmt.Sprintf("no rule matches in source %q", m.name)
 		}
-		rule, _ := json.Marshal(g.Rules[place-1]) // never fails
-		return fmt.Sprintf("rule %d in source %q: %s", place, m.name, rule)
+		rule, _ := json.Marshal(g.Rules[number-1]) // never fails
+		return fmt.Sprintf("rule %d in source %q: %s", number, m.name, rule)
 	})
 	return may, why, nil
 }

@@ -36,7 +36,7 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 		"no JSON":           {200, `allow`, "no answer"},
 		"half":              {200, `{"result": "allow"`, "no answer"},
 		"expired":           {200, `{"result": "allow", "expire_at": 1}`, "wrong"},
-		"huge":              {200, `{"result": "allow", "x": "` + strings.Repeat("x", mostAnswer) + `"}`, "no answer"},
+		"huge":              {200, `{"result": "allow", "x": "` + strings.Repeat("x", maxAnswer) + `"}`, "no answer"},
 		"bad list":          {200, `{"result": "allow", "acl": [{"permission": "maybe", "topic": "a"}]}`, "no answer"},
 		"bad filter":        {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a/#/b"}]}`, "no answer"},
 		"unknown condition": {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "country": "fr"}]}`, "no answer"},

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -25,17 +26,17 @@ type jwtTable struct {
 	SecretBase64    bool           `toml:"secret-base64"` // the secret is written in Base64
 	PublicKeyFile   string         `toml:"public-key-file"`
 	UserClaim       string         `toml:"user-claim"` // default: sub
-	Claims          map[string]any `toml:"claims"`     // what claims have to be
+	Claims          map[string]any `toml:"claims"`     // the required values of claims
 }
 
-// jwtSource lets clients in whose password is a signed JSON Web Token [RFC 7519].
+// jwtSource admits clients whose password is a signed JSON Web Token [RFC 7519].
 type jwtSource struct {
-	keys    keyring
-	parser  *jwt.Parser
-	user    string
-	demands []demand
-	log     *zap.Logger
-	warn    sync.Once // about an audience that is not checked
+	keys         keyring
+	parser       *jwt.Parser
+	user         string
+	requirements []requirement
+	log          *zap.Logger
+	warn         sync.Once // about an audience that is not checked
 }
 
 // keyring finds the keys that may have signed a token. An error means that it cannot tell.
@@ -43,7 +44,7 @@ type keyring interface {
 	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
 }
 
-// shortSecret in bytes can be guessed by who has a token [RFC 7518, section 3.2].
+// Anybody with a token can guess a secret of fewer than shortSecret bytes [RFC 7518, section 3.2].
 const shortSecret = 32
 
 func newJWT(t *table) (Source, error) {
@@ -51,14 +52,11 @@ func newJWT(t *table) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &jwtSource{user: "sub", log: t.log, parser: jwt.NewParser(
+	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
 		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // see validity; the library overflows on large times
 	)}
-	if c.UserClaim != "" {
-		j.user = c.UserClaim
-	}
-	if j.demands, err = t.readDemands(nil, c.Claims); err != nil {
+	if j.requirements, err = t.readRequirements(nil, c.Claims); err != nil {
 		return nil, err
 	}
 	j.keys, err = t.keyring(c)
@@ -72,7 +70,7 @@ func (t *table) keyring(c *jwtTable) (keyring, error) {
 		key := []byte(secret)
 		if err == nil && c.SecretBase64 {
 			if key, err = base64.StdEncoding.DecodeString(secret); err != nil {
-				err = errors.New("the secret is not Base64") // the error could tell a part of it
+				err = errors.New("the secret is not Base64") // the decoder's error could reveal a part of the secret
 			}
 		}
 		if err != nil {
@@ -101,8 +99,8 @@ func (j *jwtSource) Close() {
 	}
 }
 
-// Behind returns why the last request for the keys failed, if it did.
-func (j *jwtSource) Behind() error {
+// refreshError returns why the last request for the keys failed, or nil.
+func (j *jwtSource) refreshError() error {
 	set, ok := j.keys.(*keySet)
 	if !ok {
 		return nil
@@ -112,7 +110,7 @@ func (j *jwtSource) Behind() error {
 	return set.problem
 }
 
-// Ask implements Source. What no key has signed may be a password, or the token of another source.
+// Ask implements Source. A text that none of the keys has signed gives ErrUnknown, since it may be a password or another source's token.
 func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Certified {
 		return nil, ErrUnknown
@@ -125,7 +123,7 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if g.Expires, err = validity(claims, time.Now()); err != nil {
 		return nil, err
 	}
-	for _, d := range j.demands {
+	for _, d := range j.requirements {
 		if err := d.check(claims, l); err != nil {
 			return nil, err
 		}
@@ -174,7 +172,7 @@ func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, er
 
 // warnOfAudience logs once that tokens are accepted whichever service they were issued for [RFC 7519, section 4.1.3].
 func (j *jwtSource) warnOfAudience(audience any) {
-	if audience != nil && !slices.ContainsFunc(j.demands, func(d demand) bool { return d.name() == "aud" }) {
+	if audience != nil && !slices.ContainsFunc(j.requirements, func(d requirement) bool { return d.name() == "aud" }) {
 		j.warn.Do(func() {
 			j.log.Warn("tokens for any audience are accepted; require yours with claims.aud", zap.String("aud", asField(audience)))
 		})

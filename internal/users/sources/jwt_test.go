@@ -215,12 +215,12 @@ func TestKeySetsAreRefreshed(t *testing.T) {
 		p := &provider{id: "1", key: public}
 		s := &Sources{}
 		table := &table{file: "f", data: []byte("[[source]]\ntype = 'jwt'\nurl = 'http://127.0.0.1:1/'\n"), log: zap.NewNop()}
-		m, err := table.member()
+		m, err := table.build()
 		if err != nil {
 			t.Fatal(err)
 		}
 		m.source.(*jwtSource).keys.(*keySet).http.Transport = p
-		s.members.Store(&[]*member{m})
+		s.list.Store(&[]*managed{m})
 		expect := func(what, id, want string, asked int) {
 			t.Helper()
 			token := sign(t, jwt.SigningMethodEdDSA, private, jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": id})

@@ -18,9 +18,11 @@ import (
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// key verifies tokens. What it is says which algorithms it may be used with, whatever a token says.
+// key verifies tokens. Its type determines the algorithms that it may be used with, whatever a token claims.
 type key struct {
 	id         string // "" if it has none
 	key        jwt.VerificationKey
@@ -32,15 +34,15 @@ var (
 	rsaMethods  = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}
 )
 
-// leastRSA in bits is the shortest RSA key that is taken [RFC 7518, section 3.3].
-const leastRSA = 2048
+// minRSABits is the size of the shortest accepted RSA key [RFC 7518, section 3.3].
+const minRSABits = 2048
 
 // newKey returns a public key with its algorithms.
 func newKey(public any) (key, error) {
 	switch k := public.(type) {
 	case *rsa.PublicKey:
-		if k.N.BitLen() < leastRSA {
-			return key{}, fmt.Errorf("the RSA key has less than %d bits", leastRSA)
+		if k.N.BitLen() < minRSABits {
+			return key{}, fmt.Errorf("the RSA key has less than %d bits", minRSABits)
 		}
 		return key{key: k, algorithms: rsaMethods}, nil
 	case *ecdsa.PublicKey:
@@ -57,10 +59,11 @@ func newKey(public any) (key, error) {
 
 // readPublicKey reads a public key or a certificate in PEM form.
 func (t *table) readPublicKey(file string) (key, error) {
-	data, err := t.readPEM(file)
+	data, err := files.ReadPEM(file)
 	if err != nil {
 		return key{}, err
 	}
+	t.origin.Write(data)
 	block, _ := pem.Decode(data)
 	if block == nil {
 		return key{}, fmt.Errorf("%s is not in PEM form", file)
@@ -82,7 +85,7 @@ func (t *table) readPublicKey(file string) (key, error) {
 	return key{}, fmt.Errorf("%s has a %s; want a PUBLIC KEY, as of openssl pkey -pubout", file, block.Type)
 }
 
-// fixedKeys are those of the configuration.
+// fixedKeys is a keyring that does not change.
 type fixedKeys []key
 
 func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.VerificationKey, _ error) {
@@ -94,8 +97,8 @@ func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.Veri
 	return all, nil
 }
 
-// parseKeySet reads a JSON Web Key Set [RFC 7517]. Keys that cannot verify signatures are left out, and so are secrets; the second result
-// names each with the reason.
+// parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and those that cannot verify signatures, and returns the
+// reason for each.
 func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -119,7 +122,7 @@ func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	return all, leftOut, nil
 }
 
-// number is an integer or a string of bytes in a key.
+// number is an integer or a string of bytes in a key, encoded in Base64.
 type number []byte
 
 // toURLAlphabet rewrites ordinary Base64, which some providers publish in spite of RFC 7518.

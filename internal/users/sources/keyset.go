@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,24 +18,23 @@ import (
 
 const (
 	defaultRefresh = 5 * time.Minute
-	leastRefresh   = time.Second
-	// retryAfter is the least time between two requests for a key set that were not due: after a failure, or for a key that is
-	// not in it.
+	minRefresh     = time.Second
+	// retryAfter is the least time before the key set is fetched again after a failure, or because a token names an unknown key.
 	retryAfter = 10 * time.Second
-	// keepKeys is how long keys are used while their server is away.
+	// keepKeys is how long keys are used while their server is unreachable.
 	keepKeys = 24 * time.Hour
-	// mostLeftOut is how many unusable keys the log names.
-	mostLeftOut = 100
+	// maxLeftOut is how many unusable keys the log names.
+	maxLeftOut = 100
 )
 
-// keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified, and the last one is too old.
+// keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified and the last copy is too old.
 type keySet struct {
 	*client
 	at      *url.URL
 	refresh time.Duration
 	log     *zap.Logger
 	fetches singleflight.Group
-	leftOut []string // as the log has them; only fetch uses it
+	leftOut []string // as last logged; only fetch uses it
 
 	mu      sync.Mutex
 	keys    fixedKeys // guarded by mu, as are all below
@@ -44,21 +44,18 @@ type keySet struct {
 }
 
 func (t *table) newKeySet(c *jwtTable) (keyring, error) {
-	s := &keySet{refresh: time.Duration(c.RefreshInterval), log: t.log}
-	if s.refresh == 0 {
-		s.refresh = defaultRefresh
-	}
-	if s.refresh < leastRefresh {
-		return nil, t.fail("refresh-interval", "want a time from %v to 1d", leastRefresh)
+	s := &keySet{refresh: cmp.Or(time.Duration(c.RefreshInterval), defaultRefresh), log: t.log}
+	if s.refresh < minRefresh {
+		return nil, t.fail("refresh-interval", "want a time from %v to 1d", minRefresh)
 	}
 	var err error
 	s.client, s.at, err = t.newClient(&c.Remote)
 	return s, err
 }
 
-// find implements keyring. It fetches the set if that is due, and else for a key that it has not.
+// find implements keyring. It fetches the set first if that is too old or lacks the key.
 func (s *keySet) find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error) {
-	found, due, err := s.look(ctx, algorithm, id)
+	found, due, err := s.cached(ctx, algorithm, id)
 	if !due {
 		return found, err
 	}
@@ -66,12 +63,12 @@ func (s *keySet) find(ctx context.Context, algorithm, id string) ([]jwt.Verifica
 	case <-s.fetches.DoChan("", func() (any, error) { s.fetch(context.WithoutCancel(ctx)); return nil, nil }):
 	case <-ctx.Done():
 	}
-	found, _, err = s.look(ctx, algorithm, id)
+	found, _, err = s.cached(ctx, algorithm, id)
 	return found, err
 }
 
-// look returns the keys that are known, and whether they should be fetched first.
-func (s *keySet) look(ctx context.Context, algorithm, id string) (found []jwt.VerificationKey, due bool, err error) {
+// cached returns the matching keys that are known, and whether the set should be fetched first.
+func (s *keySet) cached(ctx context.Context, algorithm, id string) (found []jwt.VerificationKey, due bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found, _ = s.keys.find(ctx, algorithm, id) // never fails
@@ -115,7 +112,7 @@ func (s *keySet) request(ctx context.Context) (fixedKeys, error) {
 	}
 	keys, leftOut, err := parseKeySet(body)
 	if err == nil {
-		s.logLeftOut(leftOut[:min(len(leftOut), mostLeftOut)])
+		s.logLeftOut(leftOut[:min(len(leftOut), maxLeftOut)])
 	}
 	return keys, err
 }

@@ -53,16 +53,16 @@ func (m *mosquittoSource) Rights(ctx context.Context, l *Login) (*Grant, error) 
 func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	h, listed, known := m.files.User(l.User)
 	if !listed || l.Certified {
-		return m.today(l, nil)
+		return m.recheck(l, nil)
 	}
 	if err := l.verify(ctx, h, known); err != nil {
 		return nil, err
 	}
-	return m.today(l, h)
+	return m.recheck(l, h)
 }
 
-// today implements fileBased. A certificate replaces the password of a user in the file.
-func (m *mosquittoSource) today(l *Login, proven *passwords.Hash) (*Grant, error) {
+// recheck implements fileBased. A certificate replaces the password of a user in the file.
+func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
 	h, listed, known := m.files.User(l.User)
 	switch {
 	case l.User == "" && !m.anonymous, l.User != "" && !listed:

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// query is an operator's. What a client has typed is bound to its parameters, and never a part of its text.
+// query is an SQL query from the settings. A client's input is bound to its parameters, and never becomes part of its text.
 type query struct {
-	key        string // of the table
+	key        string // the setting that it comes from
 	text       string
 	parameters []template
-	columns    []string // that it may have; it must have the first
+	columns    []string // the allowed columns; the first is required
 }
 
 var (
@@ -77,14 +77,14 @@ func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields
 			row[name] = cells[i].String
 			size += len(cells[i].String)
 		}
-		if all = append(all, row); size > mostAnswer {
+		if all = append(all, row); size > maxAnswer {
 			return nil, errTooLong
 		}
 	}
 	return all, rows.Err()
 }
 
-// check says what is wrong with the columns of the result, and writes their names as this program has them.
+// check validates the column names of the result, and converts them to lower case.
 func (q *query) check(columns []string) error {
 	for i := range columns {
 		if columns[i] = strings.ToLower(columns[i]); !slices.Contains(q.columns, columns[i]) {

@@ -1,3 +1,5 @@
+//go:build !foxmq_light
+
 package sources
 
 import (
@@ -22,9 +24,9 @@ type redisTable struct {
 	Common
 	Server
 	Database      int           `toml:"database"`   // its number
-	Preset        string        `toml:"preset"`     // who keeps the users: emqx or comqtt
-	UserKey       template      `toml:"user-key"`   // instead of the preset's
-	RightsKey     template      `toml:"rights-key"` // likewise
+	Preset        string        `toml:"preset"`     // the broker whose layout the database has: emqx or comqtt
+	UserKey       template      `toml:"user-key"`   // overrides the preset's
+	RightsKey     template      `toml:"rights-key"` // overrides the preset's
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 
@@ -40,7 +42,7 @@ type layout struct {
 	right              func(value string) (fields, error)
 }
 
-// redisDatabase is a database whose commands have what a client has typed as arguments.
+// redisDatabase is a database in Redis. A client's input is only ever an argument of a command.
 type redisDatabase struct {
 	layout
 	client *redis.Client
@@ -80,7 +82,7 @@ func newRedis(t *table) (Source, error) {
 		Addr: at.address(), Username: c.Username, Password: at.password, DB: c.Database, TLSConfig: at.tls,
 		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second, // firewalls forget connections
 		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1, // at once: all idle connections may be dead
-		DialTimeout: mostTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
+		DialTimeout: maxTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
 	dial := redis.NewDialer(options)
@@ -89,25 +91,25 @@ func newRedis(t *table) (Source, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &brief{Conn: conn}, nil
+		return &limitedConn{Conn: conn}, nil
 	}
 	r.client = redis.NewClient(options)
 	return &stored{database: r, algorithm: algorithm, log: t.log}, nil
 }
 
-// brief is a connection on which no answer may be longer than mostAnswer.
-type brief struct {
+// limitedConn is a connection on which no answer may be longer than maxAnswer.
+type limitedConn struct {
 	net.Conn
 	read int // since the last request
 }
 
-func (b *brief) Write(p []byte) (int, error) {
+func (b *limitedConn) Write(p []byte) (int, error) {
 	b.read = 0
 	return b.Conn.Write(p)
 }
 
-func (b *brief) Read(p []byte) (int, error) {
-	if b.read > mostAnswer {
+func (b *limitedConn) Read(p []byte) (int, error) {
+	if b.read > maxAnswer {
 		return 0, errTooLong
 	}
 	n, err := b.Conn.Read(p)

@@ -15,7 +15,7 @@ import (
 // Load reads the sources in a file, which need not exist. It asks none of them. An error names the file and the line.
 func Load(file string, log *zap.Logger) (*Sources, error) {
 	s := &Sources{log: logging.Limit(log), watcher: files.NewWatcher()}
-	s.members.Store(&[]*member{})
+	s.list.Store(&[]*managed{})
 	s.file = files.NewContent(file, log, s.read)
 	if _, err := s.file.Read(); err != nil {
 		return nil, err
@@ -26,8 +26,8 @@ func Load(file string, log *zap.Logger) (*Sources, error) {
 	return s, nil
 }
 
-// Run reads the file again when it changes, and the files by which sources decide, and all of them on Reload, until ctx ends, which is not
-// an error. It calls changed when something else is in force.
+// Run reloads the settings file and the sources' own files when they change, and on Reload. It calls changed when new content is in force,
+// and returns nil when ctx ends.
 func (s *Sources) Run(ctx context.Context, changed func()) error {
 	if s == nil {
 		return nil
@@ -43,7 +43,7 @@ func (s *Sources) Run(ctx context.Context, changed func()) error {
 			s.changes.Add(1)
 			changed()
 		}
-		s.replaced = slices.DeleteFunc(s.replaced, (*member).closeIdle)
+		s.replaced = slices.DeleteFunc(s.replaced, (*managed).closeIdle)
 	})
 	return nil
 }
@@ -55,7 +55,7 @@ func (s *Sources) Reload() {
 	}
 }
 
-// read puts the sources of a file in force. Those that have not changed go on with their caches, counters and connections.
+// read puts the sources of a file in force. Unchanged sources keep their caches, counters and connections.
 func (s *Sources) read(data []byte) error {
 	tables, settings, err := split(s.file.Path(), data)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *Sources) read(data []byte) error {
 	}
 	before := s.all()
 	for i, m := range next {
-		if at := slices.IndexFunc(before, func(old *member) bool { return old.origin == m.origin }); at >= 0 {
+		if at := slices.IndexFunc(before, func(old *managed) bool { return old.origin == m.origin }); at >= 0 {
 			m.close()
 			next[i] = before[at]
 		}
@@ -77,13 +77,13 @@ func (s *Sources) read(data []byte) error {
 			s.replaced = append(s.replaced, old)
 		}
 	}
-	s.members.Store(&next)
-	s.compare(settings)
+	s.list.Store(&next)
+	s.warnOfChangedSettings(settings)
 	return nil
 }
 
 // open makes the sources that tables describe.
-func (s *Sources) open(tables []*table) (all []*member, err error) {
+func (s *Sources) open(tables []*table) (all []*managed, err error) {
 	defer func() {
 		if err != nil {
 			closeAll(all)
@@ -91,11 +91,11 @@ func (s *Sources) open(tables []*table) (all []*member, err error) {
 	}()
 	for _, t := range tables {
 		t.log = s.log
-		m, err := t.member()
+		m, err := t.build()
 		if err != nil {
 			return all, err
 		}
-		taken := slices.ContainsFunc(all, func(other *member) bool { return other.name == m.name })
+		taken := slices.ContainsFunc(all, func(other *managed) bool { return other.name == m.name })
 		if all = append(all, m); taken {
 			return all, t.fail("name", "another source is called %q; give each a name of its own", m.name)
 		}
@@ -103,8 +103,8 @@ func (s *Sources) open(tables []*table) (all []*member, err error) {
 	return all, nil
 }
 
-// compare logs, once, which other settings in the file are no longer those that the node was started with.
-func (s *Sources) compare(settings map[string]any) {
+// warnOfChangedSettings logs, once, which of the file's other settings differ from those that the node was started with.
+func (s *Sources) warnOfChangedSettings(settings map[string]any) {
 	if s.settings == nil {
 		s.settings = settings
 		return
@@ -114,14 +114,14 @@ func (s *Sources) compare(settings map[string]any) {
 	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(key string) bool {
 		return reflect.DeepEqual(s.settings[key], settings[key])
 	})
-	if len(changed) > 0 && !slices.Equal(changed, s.told) {
+	if len(changed) > 0 && !slices.Equal(changed, s.loggedChanges) {
 		s.log.Warn("settings have changed; restart the node to put them in force", zap.String("file", s.file.Path()), zap.Strings("settings", changed))
 	}
-	s.told = changed
+	s.loggedChanges = changed
 }
 
-func closeAll(members []*member) {
-	for _, m := range members {
+func closeAll(list []*managed) {
+	for _, m := range list {
 		m.close()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"mime"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -19,7 +20,7 @@ const (
 const (
 	// lastSecond is the end of the year 9999 as a Unix time.
 	lastSecond = 253_402_300_799
-	// inMilliseconds is the number from which on expire_at is taken for milliseconds, as some services send it. That is the year 2001.
+	// From inMilliseconds on, expire_at is read as milliseconds, which some services send. As such it is in the year 2001.
 	inMilliseconds = 1_000_000_000_000
 )
 
@@ -61,7 +62,7 @@ func mediaType(contentType string) string {
 	return kind
 }
 
-// grant returns what the reply means, as Source.Ask does.
+// grant converts the reply to the results of Source.Ask.
 func (r *reply) grant(l *Login) (*Grant, error) {
 	switch r.Result {
 	case "allow":
@@ -84,4 +85,46 @@ func (r *reply) grant(l *Login) (*Grant, error) {
 		g.Expires = time.Unix(min(max(at, 0), lastSecond), 0)
 	}
 	return g, r.addTo(g, l)
+}
+
+// profile is what an HTTP answer or a token says about a client, with EMQX's field names. Numbers are json.Number.
+type profile struct {
+	Superuser  any             `json:"is_superuser"`
+	ACL        json.RawMessage `json:"acl"`
+	Attributes any             `json:"client_attrs"`
+	ClientID   any             `json:"clientid_override"` // used only in rules
+	Zone       any             `json:"zone_override"`     // used only in rules
+}
+
+// addTo gives a grant the rights of the profile.
+func (p *profile) addTo(g *Grant, l *Login) error {
+	who := &subject{Login: l, user: g.User}
+	who.attributes, _ = p.Attributes.(map[string]any)
+	who.client, _ = p.ClientID.(string)
+	who.zone, _ = p.Zone.(string)
+	text, _ := textOf(p.Superuser)
+	g.Superuser = text == "true" || isPositive(text) // anything else is no, as in EMQX
+	if err := g.readRights(p.ACL, who); err != nil {
+		return badRule{err}
+	}
+	return nil
+}
+
+// isPositive reports whether a text is an integer above 0.
+func isPositive(text string) bool {
+	n, err := strconv.Atoi(text)
+	return err == nil && n > 0
+}
+
+// textOf returns a JSON text, number or boolean as a text.
+func textOf(value any) (text string, ok bool) {
+	switch v := value.(type) {
+	case string:
+		return v, true
+	case json.Number:
+		return v.String(), true
+	case bool:
+		return strconv.FormatBool(v), true
+	}
+	return "", false
 }

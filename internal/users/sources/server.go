@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Server are the keys of sources that are databases.
@@ -57,25 +60,21 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 	return e, err
 }
 
-// encryption returns the TLS of a client that trusts the authorities in a file, or with "" those of the system.
+// encryption returns the TLS settings of a client that trusts the authorities in a file, or with "" those of the system.
 func (t *table) encryption(caFile string) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	if caFile == "" {
-		return c, nil
+	if caFile != "" {
+		pem, _ := files.ReadPEM(caFile) // read first, so that a change in between causes another reload; the error is reported below
+		t.origin.Write(pem)
 	}
-	pem, err := t.readPEM(caFile)
+	authorities, err := tlsutil.ReadAuthorities(caFile)
 	if err != nil {
 		return nil, t.fail("ca-file", "%w", err)
 	}
-	c.RootCAs = x509.NewCertPool()
-	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, t.fail("ca-file", "%s has no certificate in PEM form", caFile)
-	}
-	return c, nil
+	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
 }
 
-// mendable adds the key that mends it to an error of a connection.
-func mendable(err error) error {
+// withHint adds the name of the relevant setting to a TLS error.
+func withHint(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("%w; see ca-file", err)
 	}

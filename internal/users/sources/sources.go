@@ -1,8 +1,8 @@
 // Package sources asks systems that already have users, such as an HTTP service, who may log in and what they may do.
 //
-// Sources are tables in foxmq.toml (file.go), and are asked in the order of the file. What all types share is in member.go: bounds, the
-// cache and counters. To add a type, implement Source in a file of its own and add it to types. Databases implement the smaller
-// interface of stored.go instead, and rights come in the forms of acl.go and rights.go, with the placeholders of subject.go.
+// Sources are tables in foxmq.toml (table.go), and are asked in the order of the file. What all types share is in managed.go: limits, the
+// cache and counters. To add a type, implement Source in a file of its own and add it to types. Databases implement the smaller interface
+// of stored.go instead. Rules arrive in the forms of acl.go, with the placeholders of subject.go.
 //
 // # Concurrency
 //
@@ -57,21 +57,21 @@ type badRule struct{ error }
 
 func (e badRule) Unwrap() error { return e.error }
 
-// Login is what a client has said. It is read-only.
+// Login is what a client has sent to log in. It is read-only.
 type Login struct {
 	ClientID  string
 	User      string // "" if the client names none
 	Certified bool   // User comes from a client certificate
 	Address   netip.Addr
 	Password  []byte
-	// Verify checks the password against a hash when it is the address's turn, see users.Store.
+	// Verify checks the password against a hash; see users.Store.Verify.
 	Verify func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error
 	// Cluster has the users that the cluster keeps; nil: there are none.
 	Cluster *replicated.Store
 }
 
-// verify checks the password against a user's hash, or for a user without one, against that of another, or nil. The error is ErrWrong,
-// or that there was no turn.
+// verify checks the password against a user's hash. If the user has none, known is false, and h is another user's or nil. The error is
+// ErrWrong or users.ErrBusy.
 func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error {
 	err := l.Verify(ctx, l.Address, l.User, h, known, l.Password)
 	if errors.Is(err, users.ErrWrong) {
@@ -80,48 +80,48 @@ func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error
 	return err
 }
 
-// Grant is a source's yes. It is read-only.
+// Grant is a source's permission to log in, with the client's rights. It is read-only.
 type Grant struct {
 	User      string       // who the client is; "" is Login.User
 	Superuser bool         // may do everything, whatever the rules say
 	Rules     []users.Rule // the first that matches decides
 	Closed    bool         // what no rule matches is denied, whatever the source's default is
 	Expires   time.Time    // the connection ends then; zero: never
-	Account   *Account     // what the client may do from now on, instead of Rules; nil: it does not change. Authenticate sets it
+	Account   *Account     // set by Authenticate if the rights may change; it then replaces Rules
 	// NameIsToken says that the source was given Login.User as a token or password.
 	NameIsToken bool
-	// Login is the same for a user whom the cluster keeps.
+	// Login replaces Rules for a user of the cluster.
 	Login *replicated.Login
 
-	hash *passwords.Hash // that the password had, for a fileBased source; nil: none was needed
+	hash *passwords.Hash // what a fileBased source has verified the password against; nil if none was needed
 }
 
 // Sources are all sources of a node. A nil *Sources has none. The methods are safe for concurrent use.
 type Sources struct {
-	members atomic.Pointer[[]*member]
-	changes atomic.Uint64 // how often members, or the files of one, have changed
+	list    atomic.Pointer[[]*managed]
+	changes atomic.Uint64 // how often the sources, or the files of one, have changed
 
-	log      *zap.Logger // limited
-	watcher  *files.Watcher
-	file     *files.Content // Run's after Load, as are all below
-	replaced []*member      // that may still be asked by logins from before
-	settings map[string]any // the others in the file, with which the node was started
-	told     []string       // which of them have changed, as the log has it
+	log           *zap.Logger // rate-limited
+	watcher       *files.Watcher
+	file          *files.Content // after Load, only Run uses this field and the following
+	replaced      []*managed     // removed by a reload, but perhaps still in use by earlier logins
+	settings      map[string]any // the file's other settings when the node was started
+	loggedChanges []string       // those of them that were last logged as changed
 }
 
-func (s *Sources) all() []*member {
+func (s *Sources) all() []*managed {
 	if s == nil {
 		return nil
 	}
-	return *s.members.Load()
+	return *s.list.Load()
 }
 
 // Len returns the number of sources.
 func (s *Sources) Len() int { return len(s.all()) }
 
-// Authenticate asks the cluster, unless it is one of the sources, and then these in turn until one knows the user. Those that local
-// reports are not the sources' to decide about: the error is ErrUnknown then, as it is for a user whom no source knows. If a source does
-// not answer, none after it is asked, since the user may be that one's.
+// Authenticate asks the sources in their order until one knows the user. The cluster's users come first, unless the file lists them as a
+// source. The error is ErrUnknown if no source knows the user, or if local reports that users.toml has the name. If a source does not
+// answer, the later ones are not asked, since the user may belong to it.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown
@@ -133,18 +133,18 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 	}
 	var answers []answer
-	var passes []func() // log why sources passed, which is of interest only if all do
-	members := s.all()
-	for i, m := range members {
+	var passes []func() // each logs why a source does not know the user; called only if none does
+	list := s.all()
+	for i, m := range list {
 		if m.ignores(l) {
 			continue
 		}
-		among := len(members) - i
-		if m.kind == ofCluster { // it takes time only for its own users, about whom no other is asked
+		among := len(list) - i
+		if m.kind == ofCluster { // it takes time only for its own users, and then no other source is asked
 			among = 1
 		}
-		turn, cancel := share(ctx, among)
-		a, err := m.ask(turn, l)
+		limited, cancel := shareDeadline(ctx, among)
+		a, err := m.ask(limited, l)
 		cancel()
 		if err != nil {
 			return nil, err
@@ -161,7 +161,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		for _, a := range answers {
 			a.remember()
 		}
-		return s.follow(m, l, a.grant), nil
+		return s.withAccount(m, l, a.grant), nil
 	}
 	for _, logPass := range passes {
 		logPass()
@@ -169,8 +169,8 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 	return nil, ErrUnknown
 }
 
-// share limits how long one of n sources may take that are still to be asked, so that a slow one leaves time for the others.
-func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+// shareDeadline gives one of the n remaining sources its share of the time, so that a slow one leaves time for the others.
+func shareDeadline(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	if end, ok := ctx.Deadline(); ok {
 		return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))
 	}
@@ -179,9 +179,9 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 
 // Status returns what each source has done.
 func (s *Sources) Status() []Status {
-	members := s.all()
-	all := make([]Status, len(members))
-	for i, m := range members {
+	list := s.all()
+	all := make([]Status, len(list))
+	for i, m := range list {
 		all[i] = m.status()
 	}
 	return all

@@ -57,14 +57,14 @@ func (s *town) Ask(ctx context.Context, l *Login) (*Grant, error) {
 }
 
 func sourcesOf(towns ...*town) *Sources {
-	var all []*member
+	var all []*managed
 	for _, one := range towns {
-		all = append(all, &member{
+		all = append(all, &managed{
 			source: one, timeout: 3 * time.Second, requests: fair.NewSemaphore(2, 1), cache: newCache(time.Minute), log: zap.NewNop(),
 		})
 	}
 	s := &Sources{}
-	s.members.Store(&all)
+	s.list.Store(&all)
 	return s
 }
 
@@ -250,7 +250,7 @@ func FuzzLoad(f *testing.F) {
 		if tables, _, err := split("f", []byte(text)); err == nil {
 			for _, table := range tables {
 				table.log = zap.NewNop()
-				_, _ = table.member()
+				_, _ = table.build()
 			}
 		}
 	})

@@ -15,9 +15,9 @@ type sqlTable struct {
 	Common
 	Server
 	Database      string        `toml:"database"`
-	Preset        string        `toml:"preset"`       // whose tables it has
-	UserQuery     string        `toml:"user-query"`   // instead of the preset's
-	RightsQuery   string        `toml:"rights-query"` // likewise; without any, users have what the source's default allows
+	Preset        string        `toml:"preset"`       // the broker whose schema the database has
+	UserQuery     string        `toml:"user-query"`   // overrides the preset's
+	RightsQuery   string        `toml:"rights-query"` // overrides the preset's; without either, the source's default decides
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 
@@ -34,12 +34,12 @@ var presets = map[string]struct{ user, rights string }{
 	},
 }
 
-// dialect is what SQL databases differ in.
+// dialect has the differences between SQL databases.
 type dialect struct {
-	port      string
-	parameter func(n int) string // how a query refers to its nth parameter
-	connector func(c *sqlTable, at *endpoint) (driver.Connector, error)
-	unfit     func(err error) bool // a parameter cannot be a value of the column that it is compared with, so that no row has it
+	port             string
+	parameter        func(n int) string // how a query refers to its nth parameter
+	connector        func(c *sqlTable, at *endpoint) (driver.Connector, error)
+	invalidParameter func(err error) bool // whether a parameter is invalid for its column, which means that no row matches
 }
 
 // sqlDatabase is asked with the operator's queries.
@@ -105,7 +105,7 @@ func (s *sqlDatabase) user(ctx context.Context, l *Login) (fields, error) {
 		return nil, nil
 	}
 	rows, err := s.run(ctx, s.users, l)
-	if err != nil && s.unfit(err) {
+	if err != nil && s.invalidParameter(err) {
 		return nil, nil
 	}
 	if err != nil || len(rows) == 0 {
@@ -121,11 +121,11 @@ func (s *sqlDatabase) rights(ctx context.Context, l *Login) ([]fields, error) {
 	return s.run(ctx, s.rightsOf, l)
 }
 
-// run returns the rows of a query's result. An error names the line of what it is about.
+// run returns the rows of a query's result. An error names the line of the setting that it concerns.
 func (s *sqlDatabase) run(ctx context.Context, q *query, l *Login) ([]fields, error) {
 	conn, err := s.db().Conn(ctx)
 	if err != nil {
-		return nil, s.table.fail("server", "%w", mendable(err))
+		return nil, s.table.fail("server", "%w", withHint(err))
 	}
 	defer conn.Close()
 	rows, err := q.run(ctx, conn, l)

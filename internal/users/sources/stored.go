@@ -18,11 +18,11 @@ import (
 
 // database has users, with the hashes of their passwords, and their rights.
 type database interface {
-	// user returns nil for an unknown one. The names of its fields are password_hash, salt and is_superuser, as EMQX has them, allow,
-	// which is Comqtt's, and username, if the database may have spelled the name otherwise.
+	// user returns a user's fields, or nil for an unknown user. The fields are EMQX's password_hash, salt and is_superuser, Comqtt's allow,
+	// and username if the database may spell the name differently.
 	user(ctx context.Context, l *Login) (fields, error)
-	// rights returns fields with the names permission, action, topic, qos and retain, as EMQX has them, in the order in which they
-	// apply, or topic and access, as Comqtt has them.
+	// rights returns a user's rules. Either they have EMQX's fields permission, action, topic, qos and retain, and are in the order in
+	// which they apply, or they have Comqtt's fields topic and access.
 	rights(ctx context.Context, l *Login) ([]fields, error)
 	Close()
 }
@@ -60,7 +60,7 @@ func (s *stored) ask(ctx context.Context, l *Login, proven bool) (*Grant, error)
 		}
 	}
 	if _, set := u["allow"]; set {
-		if allow, err := u.truth("allow"); err != nil || !allow {
+		if allow, err := u.boolean("allow"); err != nil || !allow {
 			return nil, cmp.Or(err, ErrWrong)
 		}
 	}
@@ -70,7 +70,7 @@ func (s *stored) ask(ctx context.Context, l *Login, proven bool) (*Grant, error)
 func (s *stored) grant(ctx context.Context, l *Login, u fields) (g *Grant, err error) {
 	g = &Grant{User: u["username"]}
 	if g.Superuser = isPositive(u["is_superuser"]); !g.Superuser {
-		g.Superuser, err = u.truth("is_superuser")
+		g.Superuser, err = u.boolean("is_superuser")
 	}
 	if err != nil || g.Superuser {
 		return g, err
@@ -98,8 +98,8 @@ func (s *stored) check(ctx context.Context, l *Login, u fields) (err error) {
 	return l.verify(ctx, h, h != nil)
 }
 
-// truth reads a field that is yes or no. Databases have that as numbers, words and bits.
-func (f fields) truth(name string) (bool, error) {
+// boolean reads a field that is true or false. Databases store that as numbers, words or bits.
+func (f fields) boolean(name string) (bool, error) {
 	switch f[name] {
 	case "", "\x00":
 		return false, nil
@@ -113,13 +113,12 @@ func (f fields) truth(name string) (bool, error) {
 	return yes, nil
 }
 
-// addStored adds the rights that a database has. One that is not understood is an error, since without it the others could allow too
-// much.
+// addStored adds the rules from a database. A rule that is not understood is an error, since without it the others could allow too much.
 func (g *Grant) addStored(rights []fields, who *subject) error {
 	add := g.addRow
 	if len(rights) > 0 && rights[0]["access"] != "" {
 		add = g.addAccess
-		slices.SortFunc(rights, func(a, b fields) int { // the longest that matches decides, and of equal ones a wildcard last
+		slices.SortFunc(rights, func(a, b fields) int { // the longest match decides; at equal length, wildcards come last
 			return cmp.Or(len(b["topic"])-len(a["topic"]), strings.Compare(b["topic"], a["topic"]))
 		})
 	}
@@ -156,4 +155,35 @@ func (g *Grant) addRow(row fields, who *subject) error {
 	}
 	r.Filter, r.Exact = strings.CutPrefix(row["topic"], "eq ")
 	return g.add(r, who)
+}
+
+// HashAlgorithm has the settings, named as in EMQX, for password hashes that do not name their own algorithm.
+type HashAlgorithm struct {
+	Name         string  `toml:"name"`          // plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1, hmac-sha256, hmac-sha512
+	SaltPosition string  `toml:"salt-position"` // prefix, the default, suffix or disable
+	MacFun       string  `toml:"mac-fun"`       // of pbkdf2: md5, sha, sha224, sha256, sha384 or sha512
+	Iterations   int     `toml:"iterations"`    // of pbkdf2
+	Key          *Secret `toml:"key"`           // of hmac-sha1 and so on
+}
+
+func (h *HashAlgorithm) read(t *table) (a passwords.Algorithm, err error) {
+	a = passwords.Algorithm{Name: h.Name, SaltFirst: h.SaltPosition != "suffix", Unsalted: h.SaltPosition == "disable", Iterations: h.Iterations}
+	switch h.SaltPosition {
+	case "", "prefix", "suffix", "disable":
+	default:
+		return a, errors.New("salt-position is neither prefix, suffix nor disable")
+	}
+	if h.Name == "pbkdf2" {
+		a.Name += "-" + h.MacFun
+	}
+	switch a.Name {
+	case "sha", "pbkdf2-sha":
+		a.Name += "1"
+	}
+	if h.Key != nil {
+		if a.Key, err = t.secret(*h.Key); err != nil {
+			return a, err
+		}
+	}
+	return a, a.Check()
 }

@@ -4,30 +4,32 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// subject is the client that a source's rules are read for. It is nil for the rules of a user of the cluster, which are stored for all
-// of that user's clients.
+// subject is the client for which a source's rules are read. It is nil for a user of the cluster, whose rules are stored once for all
+// clients.
 type subject struct {
 	*Login
 	user       string         // as the source names it; "" is Login.User
 	client     string         // the id that the source gives the client; "" is Login.ClientID
-	zone       string         // likewise; "" is defaultZone
+	zone       string         // the zone that the source gives the client; "" is defaultZone
 	attributes map[string]any // client_attrs
 }
 
-// defaultZone is the zone of all clients of an EMQX that has no others.
+// defaultZone is the zone that EMQX gives a client unless it is configured otherwise.
 const defaultZone = "default"
 
 var errNoValue = errors.New("has no value that is one topic level")
 
-// fill replaces the placeholders that EMQX has in topics. The user name and the client id become those of users.Rule. The error is
-// errNoValue if the placeholders are known, but one cannot be filled in for this client.
+// fill replaces EMQX's placeholders in a filter. Those for the user name and the client id become %u and %c. The error is errNoValue if a
+// placeholder is known but has no usable value for this client.
 func (s *subject) fill(filter string) (string, error) {
 	var unknown, unfit error
 	if strings.Contains(placeholder.ReplaceAllString(filter, "_"), "${") {
@@ -76,8 +78,8 @@ func (s *subject) value(name string) (value string, known bool) {
 	return "", false
 }
 
-// conditions narrow an entry of an access list to some clients. EMQX also has listener and listener_re, but the listeners here do not
-// have its names.
+// conditions limit an entry of an access list to some clients. EMQX's listener and listener_re are not supported, since listeners have
+// other names here.
 type conditions struct {
 	UserPattern   *string `json:"username_re,omitempty"`
 	ClientPattern *string `json:"clientid_re,omitempty"`
@@ -117,4 +119,44 @@ func (c *conditions) metBy(s *subject) (bool, error) {
 		return false, errors.New("ipaddr is neither an address nor a network such as 10.0.0.0/8")
 	}
 	return met && network.Contains(s.Address.Unmap().WithZone("")), nil
+}
+
+// template is a text with placeholders such as ${username}.
+type template string
+
+var placeholder = regexp.MustCompile(`\$\{[^}]*\}`)
+
+// values has what each placeholder stands for.
+var values = map[string]func(l *Login) string{
+	"${clientid}": func(l *Login) string { return l.ClientID },
+	"${username}": func(l *Login) string { return l.User },
+	"${password}": func(l *Login) string { return string(l.Password) },
+	"${peerhost}": func(l *Login) string {
+		if !l.Address.IsValid() {
+			return ""
+		}
+		return l.Address.String()
+	},
+	certificateName: func(l *Login) string {
+		if !l.Certified {
+			return ""
+		}
+		return l.User
+	},
+}
+
+const certificateName = "${cert_common_name}"
+
+func (t template) check() error {
+	for _, name := range placeholder.FindAllString(string(t), -1) {
+		if values[name] == nil {
+			return fmt.Errorf("unknown placeholder %s; there are %s", name, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
+		}
+	}
+	return nil
+}
+
+// fill returns the text for a login. What a client has typed is not searched for placeholders.
+func (t template) fill(l *Login) string {
+	return placeholder.ReplaceAllStringFunc(string(t), func(name string) string { return values[name](l) })
 }

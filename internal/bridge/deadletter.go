@@ -1,0 +1,266 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Bounds on a bridge's dead letters, so that a remote system that refuses everything cannot fill the store of retained messages.
+const (
+	maxDeadLetters     = 10_000
+	maxDeadLetterBytes = 64 << 20
+	deadLetterSeconds  = 7 * 24 * 3600
+)
+
+var errDeadLettersFull = errors.New("no room for more refused messages; `foxmq bridge refused` sends or deletes them")
+
+// deadLetterUsage is the number and size of a bridge's dead letters.
+type deadLetterUsage struct {
+	mu           sync.Mutex
+	count, bytes int
+	latest       string // the topic and the reason of the newest
+}
+
+func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
+
+// reserve reports whether there is room for one more message, and takes it.
+func (a *deadLetterUsage) reserve(m *replica.Message) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.count >= maxDeadLetters || a.bytes >= maxDeadLetterBytes {
+		return false
+	}
+	a.count, a.bytes = a.count+1, a.bytes+messageSize(m)
+	return true
+}
+
+func (a *deadLetterUsage) get() (count int, latest string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.count, a.latest
+}
+
+// watchDeadLetters recounts the dead letters every second, since they expire and operators delete them.
+func (o *owner) watchDeadLetters(ctx context.Context) {
+	for more := true; more; more = pace.Sleep(ctx, time.Second) {
+		count, bytes, newest, latest := 0, 0, replica.Retained{}, ""
+		_ = o.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
+			m.Retained(replica.RefusedTopics(o.spec.Name)+"+", "", func(r replica.Retained) bool {
+				if count, bytes = count+1, bytes+messageSize(r.Message); r.Index > newest.Index {
+					newest = r
+				}
+				return count < maxDeadLetters
+			})
+		})
+		if count > 0 {
+			l := decodeDeadLetter(newest.Message)
+			latest = printable(fmt.Sprintf("%.100s: %s", strings.ReplaceAll(l.Message.Topic, `"`, "'"), l.Reason))
+		}
+		o.deadLetters.mu.Lock()
+		o.deadLetters.count, o.deadLetters.bytes, o.deadLetters.latest = count, bytes, latest
+		o.deadLetters.mu.Unlock()
+	}
+}
+
+// storeDeadLetters makes dead letters of batch[i] for each i in refused, and sets their outcomes to nil if that succeeds.
+func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record, outcomes []error, refused []int) (err error) {
+	var commands []replica.Command
+	for _, at := range refused {
+		r := batch[at]
+		l := deadLetter{Message: toReplica(&r.Message), Client: r.ClientID, Reason: outcomes[at].Error()}
+		l.Message.Topic, l.Time, l.User, l.Event, l.Ending = cmp.Or(r.Event, r.Topic), r.Time.UTC(), r.Username, r.Event, r.Reason
+		l.Node, _ = strconv.Atoi(r.Node) // the bridge has written it
+		var cmd *replica.Import
+		if cmd, err = o.retain(r.Place.String(), &l); err != nil {
+			break
+		}
+		commands = append(commands, cmd)
+	}
+	if failed := o.publish(ctx, commands); failed != nil {
+		return failed
+	}
+	for _, at := range refused[:len(commands)] {
+		outcomes[at] = nil
+	}
+	return err
+}
+
+// refuse returns the command that makes a dead letter of an incoming message. The message after the bridge's mapping is to.
+func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
+	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
+	if m.From >= 0 {
+		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)
+	}
+	l.Message, to.Topic = to, "-"
+	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // more than the topic is invalid
+		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
+	}
+	l.Message.Topic = printable(l.Message.Topic)
+	return in.retain(incomingID+rand.Text(), &l)
+}
+
+// retain returns the command that retains a dead letter under an ID. Repeating the command has no effect.
+func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
+	cmd := &replica.Import{Name: o.spec.Name, Term: o.term, IfAbsent: true, Message: replica.Message{
+		Topic: replica.RefusedTopics(o.spec.Name) + id, Expiry: deadLetterSeconds, HasExpiry: true, QoS: 1, Retain: true,
+	}}
+	l.Reason = printable(l.Reason)
+	cmd.Message.Payload, cmd.Message.Properties = l.encode()
+	if !o.deadLetters.reserve(&cmd.Message) {
+		return nil, errDeadLettersFull
+	}
+	if n := o.refused.Add(1); n&(n-1) == 0 { // the first, the second, the fourth and so on
+		o.log.Warn("bridge sets a refused message aside", zap.String("topic", cmd.Message.Topic), zap.String("reason", l.Reason), zap.Uint64("count", n))
+	}
+	return cmd, nil
+}
+
+// Refusal describes a dead letter.
+type Refusal struct {
+	Bridge   string    `json:"bridge"`
+	ID       string    `json:"id" jsonschema:"the message is retained on $foxmq/refused/BRIDGE/ID"`
+	Incoming bool      `json:"incoming" jsonschema:"whether it came from the other side"`
+	Topic    string    `json:"topic" jsonschema:"that it had; for a client event, the event's name"`
+	Client   string    `json:"clientid"`
+	Size     int       `json:"payload_size"`
+	Time     time.Time `json:"refused_at"`
+	Reason   string    `json:"reason" jsonschema:"for viewers without what it quotes"`
+}
+
+// Refusals is one page of dead letters.
+type Refusals struct {
+	Data   []Refusal `json:"data"`
+	Cursor string    `json:"cursor,omitzero" jsonschema:"asks for the next page; absent on the last"`
+}
+
+// Refusals lists a bridge's dead letters. The name "+" lists those of all bridges, including removed ones.
+func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
+	var found []replica.Retained
+	err := b.cfg.Node.Do(func(m *replica.Machine) {
+		m.Retained(replica.RefusedTopics(name)+"+", cursor, func(r replica.Retained) bool {
+			found = append(found, r)
+			return len(found) <= limit
+		})
+	})
+	page := Refusals{Data: []Refusal{}}
+	if len(found) > limit {
+		found, page.Cursor = found[:limit], found[limit-1].Message.Topic
+	}
+	for _, r := range found {
+		l := decodeDeadLetter(r.Message)
+		owner, id, _ := strings.Cut(strings.TrimPrefix(r.Message.Topic, replica.RefusedPrefix), "/")
+		page.Data = append(page.Data, Refusal{
+			Bridge: owner, ID: id, Incoming: strings.HasPrefix(id, incomingID), Topic: l.Message.Topic, Client: l.Client,
+			Size: len(l.Message.Payload), Time: time.Unix(0, r.Time+r.Gaps).UTC(), Reason: l.Reason,
+		})
+	}
+	return page, err
+}
+
+// incomingID begins the ID of a dead letter that was received. One that was to be sent has its connector.RecordID as its ID.
+const incomingID = "in-"
+
+// The user properties that precede a dead letter's own, in this order. replica.RefusedFrom comes before clientProperty.
+const (
+	reasonProperty  = "foxmq-reason"
+	detailsProperty = "foxmq-details" // absent in dead letters that were stored at machine level 6
+	clientProperty  = "foxmq-client"
+	emptyProperty   = "foxmq-empty" // only if the payload was empty, which cannot be retained
+)
+
+// deadLetter is a refused message with all that is needed to send it again.
+type deadLetter struct {
+	Message        replica.Message // with its original topic
+	Reason, Client string
+	details
+}
+
+// details are stored as JSON in detailsProperty.
+type details struct {
+	QoS    byte    `json:"qos"`
+	Retain bool    `json:"retain,omitzero"`
+	Expiry *uint32 `json:"expiry,omitzero"`
+	Empty  bool    `json:"empty,omitzero"`
+
+	// Only for outgoing messages.
+	Time   time.Time `json:"time,omitzero"`
+	Node   int       `json:"node,omitzero"`
+	User   string    `json:"user,omitzero"`
+	Event  string    `json:"event,omitzero"`
+	Ending string    `json:"ending,omitzero"` // the reason of a disconnection
+
+	// Only for incoming messages: the rule, and the values of its placeholders, which need not be text.
+	From  string `json:"from,omitzero"`
+	Topic []byte `json:"topic,omitempty"`
+	Name  []byte `json:"name,omitempty"`
+	Key   []byte `json:"key,omitempty"`
+	Cut   bool   `json:"cut,omitzero"` // payload or properties are incomplete
+}
+
+// encode returns the payload and the properties that are retained.
+func (l *deadLetter) encode() (payload, properties []byte) {
+	const longest = 60_000 // a property has at most 65,535 bytes
+	m, d := &l.Message, l.details
+	if d.QoS, d.Retain, d.Empty = m.QoS, m.Retain, len(m.Payload) == 0; m.HasExpiry {
+		d.Expiry = &m.Expiry
+	}
+	text, _ := json.Marshal(d) // none of these types can fail
+	if len(text) > longest {
+		d.User, d.From, d.Topic, d.Name, d.Key = "", "", nil, nil, nil
+		text, _ = json.Marshal(d)
+	}
+	notes := mqtt.UserProperties(nil).Add(reasonProperty, l.Reason).Add(detailsProperty, string(text)).Add(replica.RefusedFrom, m.Topic).Add(clientProperty, l.Client)
+	if payload = m.Payload; len(payload) == 0 {
+		payload, notes = []byte{'-'}, notes.Add(emptyProperty, "1")
+	}
+	return payload, append(notes, m.Properties...)
+}
+
+// decodeDeadLetter is the inverse of encode. It relies on the order of the properties, since a publisher may use the same names.
+func decodeDeadLetter(kept *replica.Message) (l deadLetter) {
+	m := &l.Message
+	m.Payload, m.Properties = kept.Payload, kept.Properties
+	next := func(want string) string {
+		for name, value := range mqtt.UserProperties(m.Properties).All() {
+			if name != want {
+				break
+			}
+			m.Properties = m.Properties[len(mqtt.UserProperties(nil).Add(name, value)):]
+			return value
+		}
+		return ""
+	}
+	l.Reason = next(reasonProperty)
+	detailed := json.Unmarshal([]byte(next(detailsProperty)), &l.details) == nil
+	m.Topic, l.Client = next(replica.RefusedFrom), next(clientProperty)
+	if (l.Empty || !detailed && string(m.Payload) == "-") && next(emptyProperty) != "" {
+		m.Payload = nil
+	}
+	if !detailed {
+		l.QoS, l.Cut = 1, len(m.Payload) == maxInvalid
+		if m.Payload == nil && m.Topic == connector.Connected {
+			l.Event = m.Topic
+		} else if m.Payload == nil && m.Topic == connector.Disconnected {
+			l.Event, l.Ending = m.Topic, "closed"
+		}
+	}
+	if m.QoS, m.Retain, m.HasExpiry = l.QoS, l.Retain, l.Expiry != nil; m.HasExpiry {
+		m.Expiry = *l.Expiry
+	}
+	return l
+}

@@ -1,0 +1,40 @@
+package mqttbridge
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+)
+
+func TestRepetitions(t *testing.T) {
+	seen := deduplicator{"b", map[string]connector.Offset{}}
+	var ids []string
+	for i, c := range []struct {
+		packetID      uint16
+		dup           bool
+		payload, want string
+	}{
+		{1, false, "a", "new"},
+		{1, true, "a", "same ID"},
+		{1, false, "a", "new"},
+		{1, true, "b", "new"},
+		{2, true, "b", "new"},
+		{buckets + 1, true, "b", "new"},
+		{2, true, "b", "dropped"}, // else it would come behind the next one
+		{buckets + 1, true, "b", "dropped"},
+		{2*buckets + 1, false, "b", "new"},
+		{buckets + 1, true, "b", "new"}, // the packet IDs have wrapped around
+	} {
+		d, got := delivery{packetID: c.packetID, dup: c.dup}, "new"
+		d.Message = connector.Message{Topic: "t", Payload: []byte(c.payload), QoS: 1}
+		if !seen.admit(&d) {
+			got = "dropped"
+		} else if slices.Contains(ids, string(d.Properties)) {
+			got = "same ID"
+		}
+		if ids = append(ids, string(d.Properties)); got != c.want {
+			t.Errorf("message %d: %s, want %s", i, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package mqttbridge
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+const (
+	// The session's backlog counts as received when a round trip brings fewer messages than Mosquitto's default window, or after
+	// backlogRounds round trips.
+	backlogWindow = 20
+	backlogRounds = 20
+	// maxProbes bounds the topics that are probed at a time. Cloud brokers allow a connection about 50 filters.
+	maxProbes = 32
+)
+
+// syncRetained fetches the broker's retained messages. The session alone misses some of their changes: brokers queue nothing at QoS 0, and
+// a limited number at QoS 1.
+func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error {
+	strays := without(c.session.Filters, c.bridge.In)
+	if c.client.Connack().SessionPresent {
+		if err := c.awaitBacklog(ctx); err != nil {
+			return err
+		}
+		c.replay.end()
+		mirror.Begin()
+		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool { // so that they are sent again
+			at := slices.Index(c.bridge.In, from)
+			return at >= 0 && mirror.Retains(at)
+		})
+	}
+	if err := c.fetch(ctx, false); err != nil {
+		return err
+	}
+	var asked []string
+	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) { // a leftover probe may have made the broker disconnect
+		granted := c.session.Filters
+		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), func(name string) bool { return match(granted, name) < 0 }), maxProbes) {
+			answered, err := c.probe(ctx, names)
+			if err != nil {
+				return err
+			}
+			asked = append(asked, answered...)
+		}
+	}
+	return mirror.Finish(ctx, asked, c.cluster())
+}
+
+// awaitBacklog waits for the messages queued in the session. Those with the retain flag would be mistaken for the retained store.
+func (c *conn) awaitBacklog(ctx context.Context) error {
+	for round, before := 0, uint64(0); round < backlogRounds; round++ {
+		err := c.catchUp(ctx)
+		now := c.arrived.Load()
+		if err != nil || now-before < backlogWindow {
+			return err
+		}
+		before = now
+	}
+	return nil
+}
+
+// probeMark is an invalid QoS that marks the filters of a probe in the note, so that the next connection can remove them.
+const probeMark = 3
+
+// probe subscribes to single topics for their retained messages, and returns those that the broker has granted. A wildcard is not enough to
+// prove that a message is gone: Mosquitto drops what exceeds its queue, and some cloud brokers send none for wildcards.
+func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ error) {
+	var probes, filters []connector.From // a topic that is a filter of the bridge is asked for with that filter's options
+	for _, name := range names {
+		if at := slices.IndexFunc(c.bridge.In, func(from connector.From) bool { return from.Name == name }); at >= 0 {
+			filters = append(filters, c.bridge.In[at])
+		} else {
+			probes = append(probes, connector.From{Name: name, QoS: probeMark})
+		}
+	}
+	probing := c.session
+	probing.Filters = slices.Concat(probing.Filters, probes)
+	if err := c.storeSession(ctx, probing); err != nil {
+		return nil, err
+	}
+	filters = append(filters, probes...)
+	c.replay.expect(filters)
+	err := c.request(ctx, filters, func(ctx context.Context, from connector.From) error {
+		s := mqtt.Subscription{Filter: from.Name, RetainAsPublished: c.settings.v5()}
+		if from.QoS != probeMark {
+			s.QoS, s.NoLocal = from.QoS, c.settings.v5()
+		}
+		err := c.client.SubscribeWith(ctx, s)
+		if err == nil {
+			asked = append(asked, from.Name)
+		}
+		return err
+	})
+	for err == nil && !c.replay.over() {
+		err = c.catchUp(ctx)
+	}
+	if err == nil {
+		err = c.request(ctx, probes, func(ctx context.Context, from connector.From) error { return c.client.Unsubscribe(ctx, from.Name) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	return asked, c.storeSession(ctx, c.session)
+}
+
+// request calls send for each filter, and ignores refusals.
+func (c *conn) request(ctx context.Context, filters []connector.From, send func(context.Context, connector.From) error) error {
+	ctx, cancel := c.settings.withTimeout(ctx)
+	defer cancel()
+	for _, from := range filters {
+		err := send(ctx, from)
+		if _, refused := errors.AsType[*client.RefusedError](err); err != nil && !refused {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxReplayTopics bounds the topics that a replay remembers. It is the most retained messages that a cluster keeps.
+const maxReplayTopics = 1 << 20
+
+// replay distinguishes messages from the broker's retained store from new ones. A bridge gets the retain flag on both, and MQTT does not
+// mark the end of the store. But the store has one message per topic and is sent first. So the first retained message of each topic counts
+// as stored, from a SUBSCRIBE until no new topics appear.
+type replay struct {
+	mu      sync.Mutex
+	filters []connector.From        // empty: no replay is under way
+	first   map[uint64]firstMessage // by the hash of the topic
+	grown   bool                    // since the last call of over
+}
+
+// firstMessage is the first retained message that has arrived on a topic.
+type firstMessage struct {
+	payload uint64 // a hash
+	copies  int    // how often it has arrived; math.MaxInt32 once another message has followed
+}
+
+var seed = maphash.MakeSeed()
+
+// expect begins or extends a replay.
+func (r *replay) expect(filters []connector.From) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.filters, r.grown = filters, len(filters) > 0
+	if r.first == nil {
+		r.first = map[uint64]firstMessage{}
+	}
+}
+
+// stored reports whether a message comes from the store.
+func (r *replay) stored(p *mqtt.Publish) bool {
+	if !p.Retain {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	copies := 0 // each filter brings one, unless it is shared
+	for _, from := range r.filters {
+		if group, filter, _ := topic.Parse(from.Name); group == "" && topic.Match(filter, p.Topic) {
+			copies++
+		}
+	}
+	if copies == 0 {
+		return false
+	}
+	name, payload := maphash.String(seed, p.Topic), maphash.Bytes(seed, p.Payload)
+	first, known := r.first[name]
+	if !known {
+		first.payload = payload
+	}
+	stored := len(p.Payload) > 0 && first.payload == payload && first.copies < copies
+	if first.copies++; !stored {
+		first.copies = math.MaxInt32
+	}
+	if known || len(r.first) < maxReplayTopics {
+		r.first[name], r.grown = first, r.grown || !known
+	}
+	return stored
+}
+
+// over ends the replay if no new topic has appeared since the last call, and reports whether it did.
+func (r *replay) over() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.grown {
+		r.grown = false
+		return false
+	}
+	r.filters, r.first = nil, nil
+	return true
+}
+
+// end ends the replay in any case.
+func (r *replay) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.filters, r.first, r.grown = nil, nil, false
+}

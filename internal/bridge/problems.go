@@ -1,0 +1,138 @@
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"go.uber.org/zap"
+)
+
+const (
+	maxPartialProblems   = 1000 // further problems are ignored until some end
+	shownPartialProblems = 3
+)
+
+// problem is the text of an ongoing error. It is safe for concurrent use.
+type problem struct{ text atomic.Value }
+
+func (t *problem) get() string {
+	text, _ := t.text.Load().(string)
+	return text
+}
+
+// set records the error, or with nil its end. It reports whether the problem has just begun or ended.
+func (t *problem) set(err error) (changed bool) {
+	text := ""
+	if err != nil {
+		text = printable(err.Error())
+	}
+	old, _ := t.text.Swap(text).(string)
+	return (old == "") != (text == "")
+}
+
+// printable shortens a text from a remote system, and makes it safe for a terminal and for an MQTT property.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.400s", text))
+}
+
+// partialProblems are the ongoing errors of single filters, topics or keys. It is safe for concurrent use.
+type partialProblems struct {
+	mu     sync.Mutex
+	causes map[string]string // by subject
+}
+
+// set records the error of a subject, or with nil its end. It reports whether the problem has just begun or ended.
+func (t *partialProblems) set(subject string, cause error) (changed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := len(t.causes)
+	if _, known := t.causes[subject]; cause == nil {
+		delete(t.causes, subject)
+	} else if known || before < maxPartialProblems {
+		t.causes[subject] = printable(fmt.Sprintf("%.80s: %v", subject, cause))
+	}
+	return len(t.causes) != before
+}
+
+// summary returns the problem of the whole bridge, if there is one, followed by the first few partial problems.
+func (t *partialProblems) summary(problem string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := slices.Sorted(maps.Values(t.causes))
+	if more := len(all) - shownPartialProblems; more > 0 {
+		all = append(all[:shownPartialProblems], fmt.Sprintf("and %d more", more))
+	}
+	if problem != "" {
+		all = slices.Insert(all, 0, problem)
+	}
+	return strings.Join(all, "; ")
+}
+
+// ReportProblem implements spec.Owner.
+func (o *owner) ReportProblem(subject string, cause error) {
+	switch {
+	case !o.partial.set(subject, cause):
+	case cause != nil:
+		o.log.Warn("part of the bridge is failing; the rest goes on", zap.String("part", printable(subject)), zap.Error(cause))
+	default:
+		o.log.Info("part of the bridge works again", zap.String("part", printable(subject)))
+	}
+}
+
+// lossShown is how long the status names a loss in the remote system. Further losses of that subject are not logged meanwhile.
+const lossShown = 10 * time.Minute
+
+// ReportLoss implements spec.Owner.
+func (o *owner) ReportLoss(subject string, count uint64) {
+	cause := errors.New("records may have been deleted there before the bridge read them")
+	if count > 0 {
+		cause = fmt.Errorf("up to %d records were deleted there before the bridge read them", count)
+	}
+	if part := "loss in " + subject; o.partial.set(part, cause) {
+		o.log.Warn("bridge missed records on the other side; keep them longer there", zap.String("part", printable(subject)), zap.Error(cause))
+		time.AfterFunc(lossShown, func() { o.partial.set(part, nil) })
+	}
+}
+
+// Redact cuts a problem or a reason off where a quotation begins, for callers who may not see payloads: the remote system may quote a
+// message in its answer. Redis introduces the quotation with fixed words.
+func Discreet(text string) string {
+	for _, quotation := range []string{`"`, "with args beginning with"} {
+		if before, _, found := strings.Cut(text, quotation); found {
+			text = strings.TrimRight(before, ":, ")
+		}
+	}
+	return text
+}
+
+// RedactedStatus returns Status with the remote system's texts redacted.
+func (b *Bridges) DiscreetStatus() []Status {
+	all := b.Status()
+	for i := range all {
+		if s := &all[i]; s.Running {
+			s.Problem, s.LastRefusal = Discreet(s.Problem), Discreet(s.LastRefusal)
+		}
+	}
+	return all
+}
+
+// Redacted redacts the remote systems' texts in place, and returns the overview.
+func (o Overview) Discreet() Overview {
+	for i := range o.Bridges {
+		b := &o.Bridges[i]
+		b.Problem, b.LastRefusal = Discreet(b.Problem), Discreet(b.LastRefusal)
+	}
+	return o
+}

@@ -1,0 +1,160 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"hash/maphash"
+	"math"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	maxConfirmed = 1 << 21 // twice the retained messages that a cluster keeps
+	scanSteps    = 1024    // retained messages that are examined per call, during which the node applies nothing
+)
+
+var seed = maphash.MakeSeed()
+
+// retainedSync is the state of the comparison between the remote broker's retained messages and ours. It is guarded by inbox.ordering.
+type retainedSync struct {
+	began     uint64          // the index at the last Begin; 0 below level.Shares
+	inStepAt  uint64          // the bridge's InStepAt at the first Begin
+	position  uint64          // the bridge's position at the first Begin
+	confirmed map[uint64]bool // hashes of our topics for which a Stored message has arrived; nil after Finish, or if there are too many
+	inStep    bool            // Finish has recorded that both brokers have the same retained messages
+}
+
+// Begin implements connector.Mirror.
+func (in *inbox) Begin() bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if in.began == 0 {
+		in.inStepAt = in.state().InStepAt
+		in.position, _ = in.window.progress()
+	}
+	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		if m.Level() >= level.Shares {
+			in.began, in.confirmed = m.Index(), map[uint64]bool{}
+		}
+	})
+	return in.began != 0
+}
+
+// Retains implements connector.Mirror.
+func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
+
+// setCondition sets the condition under which the import of a Stored message takes effect. It returns false if it never can.
+func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, returns bool) bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if len(in.confirmed) == maxConfirmed {
+		in.confirmed = nil
+	} else if in.confirmed != nil {
+		in.confirmed[maphash.String(seed, cmd.Message.Topic)] = true
+	}
+	switch out := in.plan.Match(cmd.Message.Topic); {
+	case !cmd.Message.Retain: // there is nothing to compare it with
+		return !returns
+	case in.began == 0:
+		cmd.IfAbsent = true
+		return !returns
+	case returns: // our value has replaced the remote one there, while the remote value may have replaced ours here
+		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
+	case out != nil && out.RetainOf(true) && out.Map(spec.Fields{Topic: cmd.Message.Topic}) == m.Topic:
+		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.position)
+	default:
+		cmd.Refresh, cmd.Since = replica.OneWay, in.inStepAt
+	}
+	return true
+}
+
+func (in *inbox) unconfirmed(name string) bool {
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	return in.confirmed != nil && !in.confirmed[maphash.String(seed, name)]
+}
+
+// Unconfirmed implements connector.Mirror.
+func (in *inbox) Unconfirmed() (names []string) {
+	for after, more := "", true; more; {
+		var imported []string
+		steps := scanSteps
+		err := in.cfg.Node.Do(func(m *replica.Machine) {
+			after, more = m.SomeRetained("#", after, &steps, func(r replica.Retained) bool {
+				if r.ClientID == in.client && r.Index <= in.began {
+					imported = append(imported, r.Message.Topic)
+				}
+				return true
+			})
+		})
+		if err != nil {
+			return nil
+		}
+		for _, name := range imported {
+			if in.unconfirmed(name) {
+				names = append(names, in.remoteTopics(name)...)
+			}
+		}
+	}
+	return names
+}
+
+// localTopic returns our topic for a remote topic, or "" if the bridge gets no retained message from it.
+func (in *inbox) localTopic(name string) string {
+	for i := range in.plan.In {
+		if group, filter, _ := topic.Parse(in.plan.In[i].From); topic.ValidName(name) && topic.Match(filter, name) {
+			if group != "" {
+				break
+			}
+			return in.plan.In[i].Map(spec.Fields{Topic: name, Name: name})
+		}
+	}
+	return ""
+}
+
+// remoteTopics is the inverse of localTopic, for rules without wildcards and rules that only change a prefix.
+func (in *inbox) remoteTopics(ours string) (names []string) {
+	for i := range in.plan.In {
+		name := in.plan.In[i].From
+		prefix, placeholder, _ := strings.Cut(cmp.Or(in.plan.In[i].To, "{topic}"), "{")
+		switch rest := strings.TrimPrefix(ours, prefix); {
+		case topic.ValidName(name):
+		case placeholder == "topic}" || placeholder == "name}":
+			name = rest
+		case placeholder == "#}":
+			name = strings.TrimSuffix(name, "#") + rest
+		}
+		if in.localTopic(name) == ours {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Finish implements connector.Mirror.
+func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) error {
+	var commands []replica.Command
+	for _, name := range asked {
+		if ours := in.localTopic(name); in.unconfirmed(ours) {
+			commands = append(commands, &replica.Import{
+				Name: in.spec.Name, Term: in.term, Refresh: replica.OwnOnly, Since: in.began + 1,
+				Message: replica.Message{Topic: ours, Properties: connector.Fetched(nil, cluster, in.cfg.Cluster), QoS: 1, Retain: true},
+			})
+		}
+	}
+	if err := in.order(ctx, commands); err != nil {
+		return err
+	}
+	in.ordering.Lock()
+	defer in.ordering.Unlock()
+	if in.confirmed, in.inStep = nil, !in.closed; in.inStep {
+		in.steer(ctx, replica.SteerBridge{Action: replica.InStep, Term: in.term})
+	}
+	return nil
+}

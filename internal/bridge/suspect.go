@@ -1,0 +1,190 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"io"
+	"net"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+)
+
+// Some remote systems refuse a message by closing the connection or by never answering, which looks the same as an outage. To tell the two
+// apart, the first record without an outcome after such a failure becomes a suspect, and is sent alone from then on. The suspicion is
+// confirmed if the record fails again right after another one was delivered. If no other record is waiting, the bridge repeats the last
+// delivered one as a probe. A confirmed suspect becomes a dead letter after maxFailures.
+const (
+	maxFailures = 4
+	// largeRecord is the lowest size limit that Redis can be given. Kafka's default limit is higher.
+	largeRecord = 1 << 20
+	// recentPeriod is how long a connection failure or a delivered record counts as recent.
+	recentPeriod = time.Minute
+	// maxDeliveredKeys bounds remoteHealth.keys.
+	maxDeliveredKeys = 1 << 16
+)
+
+// suspicion counts the connection failures of one record. It applies only while that record is the first of its lane.
+type suspicion struct {
+	record    *connector.Record
+	failures  int
+	confirmed bool
+}
+
+func (l *lane) suspected() bool { return len(l.records) > 0 && l.records[0] == l.suspicion.record }
+
+// remoteHealth is what an owner has observed of the remote system.
+type remoteHealth struct {
+	healthy     bool              // a record was delivered since the last connection failure
+	last        *connector.Record // the last delivered record; nil once it has served as a probe
+	needsProbe  bool              // a suspect waits for a probe
+	largest     int               // the size of the largest delivered record
+	keys        map[uint64]bool   // hashes of the keys of delivered records
+	lastFailure time.Time         // of the connection
+	unstable    bool              // two failures came within recentPeriod, so keys with delivered records go first
+	suspectTime time.Duration     // time that a suspect has taken; the other keys get the same
+	othersUntil time.Time         // until then the other keys go before suspects
+}
+
+func (e *remoteHealth) delivered(key string, r *connector.Record) {
+	if e.keys == nil || len(e.keys) == maxDeliveredKeys {
+		e.keys = map[uint64]bool{}
+	}
+	e.keys[maphash.String(seed, key)] = true
+	e.healthy, e.last, e.largest = true, r, max(e.largest, sizeOf(r))
+}
+
+func (e *remoteHealth) hasDelivered(key string) bool { return e.keys[maphash.String(seed, key)] }
+
+// unanswered reports whether an outcome means that the remote system closed the connection or did not answer.
+func unanswered(outcome error) bool {
+	if failed, ok := errors.AsType[*net.OpError](outcome); ok && failed.Op == "dial" { // the message was never sent
+		return false
+	}
+	_, network := errors.AsType[net.Error](outcome)
+	return network || errors.Is(outcome, io.EOF) || errors.Is(outcome, io.ErrUnexpectedEOF)
+}
+
+// nextBatch returns a suspect that is due, or else other records. While others wait, suspects get at most half of the time.
+func (o *owner) nextBatch(now time.Time) []*connector.Record {
+	e := &o.health
+	if e.suspectTime > 0 {
+		e.othersUntil, e.suspectTime = now.Add(e.suspectTime), 0
+	}
+	if now.After(e.othersUntil) {
+		if batch := o.window.takeSuspect(now); batch != nil {
+			return batch
+		}
+	}
+	if now.Before(e.othersUntil) && e.unstable {
+		if batch := o.window.takeKeys(now, o.batchSize, e.hasDelivered); len(batch) > 0 {
+			return batch
+		}
+	}
+	if batch := o.window.take(now, o.batchSize); len(batch) > 0 {
+		return batch
+	}
+	return o.window.takeSuspect(now)
+}
+
+// sendProbe repeats the last delivered record if a suspect waits for a probe and no other record can serve as one.
+func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
+	e := &o.health
+	if !e.needsProbe || e.healthy || e.last == nil {
+		return nil
+	}
+	if o.window.ready() {
+		return nil
+	}
+	e.needsProbe = false
+	records, _ := o.sendable([]*connector.Record{e.last})
+	if len(records) == 0 {
+		e.last = nil
+		return nil
+	}
+	outcomes, err := conn.Send(ctx, records, e.last.Place)
+	if o.delayIfAsked(outcomes[0]); outcomes[0] == nil {
+		e.healthy, e.last = true, nil
+	}
+	return err
+}
+
+// blameRecord counts a connection failure against a record, and returns the record's outcome: a refusal if it is proven to be the cause.
+func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration, connErr error) error {
+	e, kafka := &o.health, o.plan.Kafka != nil
+	afterDelivery := e.healthy
+	if kafka { // other records prove nothing, since a single partition may be down
+		afterDelivery = e.largest > 0 && sizeOf(r) > max(e.largest, largeRecord)
+	}
+	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // an error code is a reason to retry, except from an MQTT broker
+	s, followed := o.window.markSuspect(r, alone && noAnswer && afterDelivery)
+	if e.unstable, e.lastFailure = time.Since(e.lastFailure) < recentPeriod, time.Now(); e.unstable || s.failures > 1 {
+		e.suspectTime = max(took, o.plan.RetryMin.Duration())
+	}
+	if s.confirmed {
+		o.redial.Reset() // the remote system is up, and the other keys are waiting
+	}
+	e.needsProbe = noAnswer && !s.confirmed && s.failures >= maxFailures-1 && !kafka && !o.plan.Traits.Commits &&
+		e.last != nil && (followed || time.Since(e.last.Time) < recentPeriod)
+	if !alone || !noAnswer || !s.confirmed || s.failures < maxFailures {
+		return connErr
+	}
+	if o.plan.MQTT != nil { // only MQTT brokers forbid a topic by closing the connection
+		o.window.suspectNext(r)
+	}
+	return &connector.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + connErr.Error()}
+}
+
+// ready reports whether any record that has not failed is waiting.
+func (w *window) ready() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.lanes {
+		if len(l.records) > 0 && l.due.IsZero() {
+			return true
+		}
+	}
+	return w.fresh.Len() > 0
+}
+
+// takeSuspect returns a batch with the suspect that has been due longest, or nil.
+func (w *window) takeSuspect(now time.Time) []*connector.Record {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var first *lane
+	for _, l := range w.lanes {
+		if l.suspected() && !now.Before(l.due) && (first == nil || l.due.Before(first.due)) {
+			first = l
+		}
+	}
+	if first != nil {
+		w.flight = []*connector.Record{first.records[0]}
+		first.records[0], first.records = nil, first.records[1:]
+	}
+	return w.flight
+}
+
+// markSuspect counts a failure against a record in flight. It returns the suspicion, and whether more records of its key wait.
+func (w *window) markSuspect(r *connector.Record, afterDelivery bool) (_ suspicion, followed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l := w.laneOf(r)
+	s := l.suspicion
+	if s.record != r {
+		s = suspicion{record: r}
+	}
+	s.confirmed = s.confirmed || afterDelivery && s.failures > 0
+	s.failures++
+	l.suspicion = s
+	return s, len(l.records) > 0
+}
+
+// suspectNext makes the next record of the key a confirmed suspect if it has the same target, since the target may be forbidden.
+func (w *window) suspectNext(r *connector.Record) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if l := w.laneOf(r); len(l.records) > 0 && l.records[0].Target == r.Target {
+		l.suspicion = suspicion{record: l.records[0], failures: maxFailures - 2, confirmed: true}
+	}
+}

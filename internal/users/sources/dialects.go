@@ -1,0 +1,59 @@
+//go:build !foxmq_light
+
+package sources
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+)
+
+var postgreSQL = dialect{
+	port:      "5432",
+	parameter: func(n int) string { return "$" + strconv.Itoa(n) },
+	connector: connectPostgreSQL,
+	invalidParameter: func(err error) bool {
+		e, ok := errors.AsType[*pgconn.PgError](err)
+		return ok && slices.Contains([]string{"22P02", "22003", "22021", "22P05"}, e.Code) // not of the type, out of range, no such character
+	},
+}
+
+func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
+	// These values keep pgx from taking them from the environment. Those that matter are replaced below.
+	config, err := pgx.ParseConfig("host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any")
+	if err != nil {
+		return nil, err
+	}
+	config.Host, config.Port, config.TLSConfig, config.Fallbacks = at.host, at.port, at.tls, nil
+	config.User, config.Password, config.Database = c.Username, at.password, c.Database
+	config.RuntimeParams = map[string]string{"application_name": "foxmq"}
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec // needs one round trip, works through PgBouncer, and lets the server infer types
+	always := func(context.Context, stdlib.ShouldPingParams) bool { return true }
+	return stdlib.GetConnector(*config, stdlib.OptionShouldPing(always)), nil
+}
+
+var mySQL = dialect{
+	port:      "3306",
+	parameter: func(int) string { return "?" },
+	connector: connectMySQL,
+	invalidParameter: func(err error) bool {
+		e, ok := errors.AsType[*mysql.MySQLError](err)
+		return ok && (e.Number == 1267 && strings.Contains(e.Message, "COERCIBLE") || e.Number == 3854) // no such character
+	},
+}
+
+func connectMySQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
+	config := mysql.NewConfig()
+	config.Net, config.Addr, config.TLS = "tcp", at.address(), at.tls
+	config.User, config.Passwd, config.DBName = c.Username, at.password, c.Database
+	config.Logger = &mysql.NopLogger{} // it would only repeat the returned errors
+	return mysql.NewConnector(config)
+}

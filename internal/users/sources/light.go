@@ -1,0 +1,16 @@
+//go:build foxmq_light
+
+package sources
+
+// missingClient names a database whose client the build tag leaves out.
+type missingClient string
+
+var (
+	mySQL      = missingClient("MySQL")
+	postgreSQL = missingClient("PostgreSQL")
+	newRedis   = missingClient("Redis").source
+)
+
+func (m missingClient) source(t *table) (Source, error) {
+	return nil, t.fail("type", "this program has no %s client; build it without the tag foxmq_light", m)
+}

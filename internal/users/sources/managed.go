@@ -1,0 +1,199 @@
+package sources
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// managed wraps a Source with what all types share: limits, the cache, the validation of rules, and counters.
+type managed struct {
+	name, kind string
+	origin     string // see table
+	source     Source
+	allow      bool // the default if no rule matches
+	timeout    time.Duration
+	requests   *fair.Semaphore
+	cache      *cache
+	log        *zap.Logger // rate-limited
+
+	asking                                        atomic.Int64
+	granted, refused, unknown, unanswered, cached atomic.Uint64
+	problem                                       atomic.Pointer[string] // why the last request got no answer; nil if it got one
+}
+
+// close closes the source's connections.
+func (m *managed) close() {
+	if c, ok := m.source.(interface{ Close() }); ok {
+		c.Close()
+	}
+}
+
+// closeIdle closes the source's connections, unless it is being asked, and reports whether it did.
+func (m *managed) closeIdle() bool {
+	if m.asking.Load() > 0 {
+		return false
+	}
+	m.close()
+	return true
+}
+
+// Status is what a source has done since the node was started, or its settings were changed.
+type Status struct {
+	Name       string
+	Type       string
+	Asking     int64  // logins that it is being asked about, or that wait for that
+	Granted    uint64 // logins
+	Refused    uint64 // logins
+	Unknown    uint64 // logins of users that it does not know
+	Unanswered uint64 // logins about which it did not answer
+	Cached     uint64 // logins that an earlier answer decided
+	Failing    bool   // it did not answer the last time
+	Problem    string `json:",omitempty"` // why
+}
+
+func (m *managed) status() Status {
+	s := Status{
+		Name: m.name, Type: m.kind, Asking: m.asking.Load(), Granted: m.granted.Load(), Refused: m.refused.Load(),
+		Unknown: m.unknown.Load(), Unanswered: m.unanswered.Load(), Cached: m.cached.Load(),
+	}
+	if p := m.problem.Load(); p != nil {
+		s.Failing, s.Problem = true, *p
+	} else if j, ok := m.source.(*jwtSource); ok {
+		if err := j.refreshError(); err != nil { // it still answers, from old keys
+			s.Failing, s.Problem = true, err.Error()
+		}
+	}
+	return s
+}
+
+// ignores reports whether the source is not asked, since the login is anonymous.
+func (m *managed) ignores(l *Login) bool {
+	a, ok := m.source.(interface{ admitsAnonymous() bool })
+	return l.User == "" && len(l.Password) == 0 && (!ok || !a.admitsAnonymous())
+}
+
+// ask returns the source's answer, or that of the cache. The error is ErrWrong, or says why there is no answer.
+func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
+	key := m.cache.key(l)
+	if a, ok := m.cache.recall(key); ok {
+		m.cached.Add(1)
+		return a, nil
+	}
+	g, err := m.request(ctx, l, m.source.Ask)
+	if err == nil {
+		g, err = m.complete(g)
+		err = l.redactError(err)
+	}
+	var unknown error
+	switch {
+	case err == nil:
+		m.granted.Add(1)
+	case errors.Is(err, ErrUnknown):
+		m.unknown.Add(1)
+		g, unknown, err = nil, err, nil
+	case errors.Is(err, ErrWrong):
+		m.refused.Add(1)
+		m.logRefusal(l, err)
+	case errors.As(err, new(badRule)):
+		m.refused.Add(1)
+		m.log.Warn("rule of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
+	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled): // this node is busy or the client has gone; the source is not at fault
+		return answer{}, err
+	default:
+		m.unanswered.Add(1)
+		m.problem.Store(new(err.Error()))
+		m.log.Warn("user source did not answer; login refused", zap.String("source", m.name), zap.Error(err))
+		return answer{}, err
+	}
+	if m.problem.Swap(nil) != nil {
+		m.log.Info("user source answers again", zap.String("source", m.name))
+	}
+	a := m.cache.answer(key, g)
+	a.unknown = unknown
+	return a, err
+}
+
+// logRefusal logs why the source has not admitted a client, if the error has a reason.
+func (m *managed) logRefusal(l *Login, err error) {
+	if e, ok := errors.AsType[*explained](err); ok {
+		m.log.Info("user source refused a login", zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", l.redact(e.reason)))
+	}
+}
+
+// request asks the source, within the limit on concurrent requests. A request stops counting against that limit when its password check
+// begins, since the check may take long and has its own queue.
+func (m *managed) request(ctx context.Context, l *Login, ask func(context.Context, *Login) (*Grant, error)) (*Grant, error) {
+	m.asking.Add(1)
+	defer m.asking.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	if err := m.requests.Acquire(ctx, fair.Key{Address: fair.Host(l.Address)}, 1); err != nil {
+		return nil, errors.New("too many logins wait for the source")
+	}
+	release := sync.OnceFunc(func() { m.requests.Release(1) })
+	defer release()
+	asked := *l
+	asked.Verify = func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error {
+		release()
+		return l.Verify(ctx, from, user, h, known, password)
+	}
+	g, err := ask(ctx, &asked)
+	if end, _ := ctx.Deadline(); err != nil && !time.Now().Before(end) { // a socket may notice that before ctx does
+		err = fmt.Errorf("no answer within %v: %w", m.timeout, err)
+	}
+	return g, l.redactError(err)
+}
+
+// complete checks a grant, and applies the source's default.
+func (m *managed) complete(g *Grant) (*Grant, error) {
+	if !g.Expires.IsZero() && !time.Now().Before(g.Expires) {
+		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))
+	}
+	whole := *g
+	whole.Rules = append([]users.Rule{}, g.Rules...) // not nil, which would leave the rights to permissions.toml
+	if whole.Closed = g.Closed || !m.allow; g.Superuser {
+		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
+	}
+	if _, err := users.NewRules(whole.Rules, !whole.Closed); err != nil {
+		return nil, badRule{err}
+	}
+	return &whole, nil
+}
+
+// redactedError is an error whose text has had the credentials of a login removed.
+type redactedError struct {
+	error
+	text string
+}
+
+func (e *redactedError) Error() string { return e.text }
+func (e *redactedError) Unwrap() error { return e.error }
+
+// redactError removes the login's credentials from an error, which goes to the log and the status. Servers may quote the request.
+func (l *Login) redactError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &redactedError{err, l.redact(err.Error())}
+}
+
+// redact removes the login's credentials from a text.
+func (l *Login) redact(text string) string {
+	secrets := []string{string(l.Password)}
+	if logging.LooksRandom(l.User) {
+		secrets = append(secrets, l.User)
+	}
+	return logging.Without(logging.Redact(text), secrets...)
+}

@@ -1,0 +1,201 @@
+package sources
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
+)
+
+// types are the types of sources.
+var types = map[string]kind{
+	ofCluster:    {newCluster, 0},
+	"http":       {newHTTP, remoteCache},
+	"jwt":        {newJWT, 0},
+	"mariadb":    {mySQL.source, remoteCache},
+	"mosquitto":  {newMosquitto, 0},
+	"mysql":      {mySQL.source, remoteCache},
+	"postgresql": {postgreSQL.source, remoteCache},
+	"redis":      {newRedis, remoteCache},
+}
+
+// remoteCache is how long the answers of remote sources are cached by default.
+const remoteCache = 5 * time.Minute
+
+// kind is a type of sources.
+type kind struct {
+	open  func(t *table) (Source, error) // reads the table with decode, and reports mistakes with table.fail
+	cache time.Duration                  // the default cache time; 0 for a source on this machine, which always answers
+}
+
+// Common are the keys that all types of sources have. Their tables embed it.
+type Common struct {
+	Type        string `toml:"type"`
+	Name        string `toml:"name"`         // in the log, the status and metrics; default: the type
+	Default     string `toml:"default"`      // if no rule matches: "deny", the default, or "allow"
+	Cache       Time   `toml:"cache"`        // how long an answer holds for the same login
+	Timeout     Time   `toml:"timeout"`      // for an answer
+	MaxRequests int    `toml:"max-requests"` // at a time
+}
+
+// Time is a duration in a table: a text as in other settings, such as "90s".
+type Time time.Duration
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *Time) UnmarshalText(text []byte) error {
+	d, err := config.ParseTime(string(text), 0, 24*time.Hour)
+	*t = Time(d)
+	return err
+}
+
+// The defaults and bounds of Common. A longer timeout would exceed the time that the broker allows for a login.
+const (
+	defaultTimeout  = 3 * time.Second
+	minTimeout      = 100 * time.Millisecond
+	maxTimeout      = 4 * time.Second
+	defaultRequests = 8
+	maxRequests     = 1024
+)
+
+// table is one [[source]] in a file.
+type table struct {
+	file string
+	data []byte // the file with all other lines empty
+	log  *zap.Logger
+
+	origin strings.Builder // all input that the source was opened with; a reload keeps the source if this is unchanged
+}
+
+// decode reads the table into a struct with the keys of its type. Other keys are errors.
+func decode[T any](t *table) (*T, error) {
+	var doc struct {
+		Source []T `toml:"source"`
+	}
+	if err := tomlfile.Decode(t.file, t.data, &doc); err != nil {
+		return nil, err
+	}
+	return &doc.Source[0], nil
+}
+
+// fail returns an error about a key of the table, with its file and line.
+func (t *table) fail(key, format string, args ...any) error {
+	lines := tomlfile.Lines(t.data)
+	line := lines["source[0]."+key]
+	if line == 0 {
+		line = lines["source[0]"]
+	}
+	return &tomlfile.Error{File: t.file, Line: line, Err: fmt.Errorf("source: %s: %w", key, fmt.Errorf(format, args...))}
+}
+
+// split returns the source tables of a file, and its other settings. Each table keeps its line numbers, for errors.
+func split(file string, data []byte) (all []*table, others map[string]any, err error) {
+	if err := tomlfile.Decode(file, data, &others); err != nil {
+		return nil, nil, err
+	}
+	delete(others, config.SourcesKey)
+	lines := bytes.SplitAfter(data, []byte{'\n'})
+	copied := 0 // lines that the last table has
+	for _, e := range tomlfile.Expressions(data) {
+		if e.Path[0] != config.SourcesKey {
+			continue
+		}
+		if len(e.Path) == 1 && bytes.HasPrefix(bytes.TrimSpace(lines[e.First-1]), []byte("[[")) {
+			all, copied = append(all, &table{file: file}), 0
+		} else if len(e.Path) == 1 || len(all) == 0 {
+			return nil, nil, &tomlfile.Error{File: file, Line: e.First, Err: errors.New("write [[source]] above the settings of each source")}
+		}
+		t := all[len(all)-1]
+		t.data = append(t.data, bytes.Repeat([]byte{'\n'}, e.First-1-copied)...)
+		t.data, copied = append(t.data, bytes.Join(lines[e.First-1:e.Last], nil)...), e.Last
+	}
+	return all, others, nil
+}
+
+// build makes the source that a table describes.
+func (t *table) build() (*managed, error) {
+	var doc struct {
+		Source []Common `toml:"source"`
+	}
+	var given struct {
+		Source []map[string]any `toml:"source"`
+	}
+	if err := tomlfile.Decode(t.file, t.data, &given); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(&t.origin, "%#v", given)
+	name, _ := given.Source[0]["type"].(string)
+	kind, ok := types[name]
+	if !ok {
+		return nil, t.fail("type", "want one of %s", strings.Join(slices.Sorted(maps.Keys(types)), ", "))
+	}
+	source, err := kind.open(t)
+	if err != nil {
+		return nil, err
+	}
+	if err := tomlfile.DecodeKnown(t.file, t.data, &doc); err != nil { // cannot fail: open has read the same keys
+		return nil, err
+	}
+	c := doc.Source[0]
+	if _, set := given.Source[0]["cache"]; !set {
+		c.Cache = Time(kind.cache)
+	}
+	c.Name = cmp.Or(c.Name, name)
+	c.Default = cmp.Or(c.Default, "deny")
+	c.Timeout = cmp.Or(c.Timeout, Time(defaultTimeout))
+	c.MaxRequests = cmp.Or(c.MaxRequests, defaultRequests)
+	switch {
+	case c.Default != "allow" && c.Default != "deny":
+		return nil, t.fail("default", `want "allow" or "deny"`)
+	case time.Duration(c.Timeout) < minTimeout || time.Duration(c.Timeout) > maxTimeout:
+		return nil, t.fail("timeout", "want a time from %v to %v", minTimeout, maxTimeout)
+	case c.MaxRequests < 1 || c.MaxRequests > maxRequests:
+		return nil, t.fail("max-requests", "want a number from 1 to %d", maxRequests)
+	case name == ofCluster: // it has no server to protect, and slow password checks must not block logins that need none
+		c.Timeout, c.MaxRequests = Time(math.MaxInt64), math.MaxInt32
+	}
+	return &managed{
+		name: c.Name, kind: name, source: source, allow: c.Default == "allow", timeout: time.Duration(c.Timeout),
+		requests: fair.NewSemaphore(int64(c.MaxRequests), 1), cache: newCache(time.Duration(c.Cache)), log: t.log,
+		origin: t.origin.String(),
+	}, nil
+}
+
+// Secret is where a secret is: in a file, or in a variable of the environment.
+type Secret struct {
+	File     string `toml:"file"`
+	Variable string `toml:"variable"`
+}
+
+var errNoSecret = errors.New(`want { file = "PATH" } or { variable = "NAME" }`)
+
+// secret returns a secret, without the line end that editors add.
+func (t *table) secret(s Secret) (text string, err error) {
+	switch {
+	case (s.File == "") == (s.Variable == ""):
+		return "", errNoSecret
+	case s.File == "":
+		text = os.Getenv(s.Variable)
+	default:
+		if text, err = files.ReadSecret(s.File); err != nil {
+			return "", err
+		}
+	}
+	if text == "" {
+		return "", errors.New("the secret is empty")
+	}
+	t.origin.WriteString(text)
+	return text, nil
+}
