@@ -301,8 +301,8 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 	got.expect(t, "5")
 }
 
-// TestOneOfSeveralIsServed: the others stand by, and one of them goes on when the first one leaves. While they find out who is served,
-// messages may come to more than one, but those who go by the index miss none.
+// TestOneOfSeveralIsServed: the others stand by, and one takes over when the first leaves. During the handover a message may reach
+// more than one of them, but none is missed.
 func TestOneOfSeveralIsServed(t *testing.T) {
 	n := lone.StartRisen(t)
 	type receipt struct {
@@ -350,7 +350,7 @@ func TestOneOfSeveralIsServed(t *testing.T) {
 	}
 }
 
-// TestSubscriptionsSurviveARestart: one that is durable misses nothing, any other says that it may have.
+// TestSubscriptionsSurviveARestart: a durable subscription misses nothing, and any other reports a possible gap.
 func TestSubscriptionsSurviveARestart(t *testing.T) {
 	n := lone.Start(t)
 	c, plain, durable := join(t, n, "p"), make(inbox, 9), make(inbox, 9)
@@ -557,7 +557,7 @@ func BenchmarkSend(b *testing.B) {
 	<-last
 }
 
-// BenchmarkPublish waits for each message's place.
+// BenchmarkPublish waits until each message is ordered.
 func BenchmarkPublish(b *testing.B) {
 	n := lone.Start(b)
 	c := join(b, n, "p")

@@ -21,7 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// source is what a node is told.
+// source holds the flags, variables and settings file of a node.
 type source struct {
 	args []string
 	env  map[string]string
@@ -116,7 +116,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 	}
 }
 
-// variable returns that of a flag.
+// variable returns the environment variable of a flag.
 func variable(flag string) string {
 	if flag == "log" {
 		return "FOXMQ_LOG_FORMAT" // FOXMQ_LOG is the level
@@ -142,7 +142,7 @@ func TestFlagsTakeTheirDefaults(t *testing.T) {
 	}
 }
 
-// TestZeroIsTheDefault: what a program leaves out is what nobody says to foxmq run, but for the addresses.
+// TestZeroIsTheDefault: a zero field gets the default of foxmq run, except for the addresses.
 func TestZeroIsTheDefault(t *testing.T) {
 	var got Options
 	if err := got.resolve(); err != nil {

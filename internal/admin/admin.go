@@ -1,8 +1,9 @@
-// Package admin serves the HTTP API for operators (docs/api.md), and lets the pages use it.
+// Package admin serves the HTTP API for operators (docs/api.md). The web pages use the same API.
 //
-// A request comes in through guard.go, which finds out who the caller is and refuses other web sites. Its route (route.go) says who may
-// use it and reads its parameters (request.go); a change is logged with its caller (caller.go). Each of the other files has the routes
-// of one subject, and Server.mount lists them. The OpenAPI document is made from the same routes (openapi.go).
+// Every request first passes guard.go, which identifies the caller and refuses other web sites. Its route (route.go) says who may use
+// it. Then request.go reads its parameters, and caller.go logs a change with its caller. Each of the other files has the routes of one
+// subject, and Server.mount lists them all. The OpenAPI document is generated from the same routes (openapi.go). Package backend
+// connects the routes to the node.
 //
 // # Concurrency
 //
@@ -15,15 +16,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
@@ -31,9 +38,10 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/trace/graph"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// DefaultAddr is the address that is listened on unless told otherwise.
+// DefaultAddr is the default listening address.
 const DefaultAddr = "127.0.0.1:9883"
 
 // Limits on a request, far beyond any valid one.
@@ -52,12 +60,12 @@ const MaxConnections = 256
 type Config struct {
 	Addr string      // TCP address; "" means DefaultAddr
 	TLS  *tls.Config // nil: plain HTTP
-	// Identify returns who holds a token, if anybody does.
+	// Identify returns the holder of a token, and whether the token is known.
 	Identify func(token string) (Caller, bool)
-	// Open means that the operator has set no token: Addr must be loopback, where the routes of the first release need none.
+	// Open means that the operator has set no token. Addr must then be loopback, and the routes of the first release need no token.
 	Open      bool
-	TokenFile string // where the node keeps the token that it made itself, or ""
-	// Pages returns what serves all paths but the API's. It checks its own sessions.
+	TokenFile string // the file with the token that the node has generated, or ""
+	// Pages returns the handler for all paths outside the API. That handler checks logins itself.
 	Pages func(*Server) http.Handler
 
 	Node      Node                                    // for /readyz
@@ -70,11 +78,11 @@ type Config struct {
 	Quotas    Quotas                                  // for /v1/quotas
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
 	Members   func() MemberList                       // set with Cluster
-	Changes   Changes                                 // for changing them
+	Changes   Changes                                 // for changing the members
 	Settings  Settings                                // for /v1/settings
 	Offloader *drain.Offloader                        // for /v1/drain
 	Files     func() users.Files                      // for /v1/permissions
-	Clients   Clients                                 // for disconnecting them
+	Clients   Clients                                 // for disconnecting clients
 	History   History                                 // the stream that the node keeps
 	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users     Users                                   // for /v1/users
@@ -94,14 +102,15 @@ type Backup func(ctx context.Context, with BackupParts, to io.Writer) error
 type Server struct {
 	cfg       Config
 	listener  net.Listener
-	denied    denials
+	denied    atomic.Uint64
+	denialLog rate.Sometimes
 	backingUp sync.Mutex
 	sections  []section
 	mux       *http.ServeMux
 	pages     http.Handler // nil: none
 	publisher publisher
-	watchers  chan struct{} // has an element for each open GET /v1/messages
-	large     chan struct{} // and for each request with a large body
+	watchers  chan struct{} // semaphore for open GET /v1/messages requests
+	large     chan struct{} // semaphore for requests with a large body
 }
 
 // Listen opens the listener. Requests wait until Run is called; without Run, Close must be called. The error is
@@ -122,7 +131,7 @@ func Listen(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("listen for admin requests: %w", err)
 	}
 	s := &Server{
-		cfg: cfg, listener: netutil.LimitListener(l, MaxConnections),
+		cfg: cfg, listener: netutil.LimitListener(l, MaxConnections), denialLog: rate.Sometimes{Interval: time.Minute},
 		watchers: make(chan struct{}, maxWatchers), large: make(chan struct{}, largeBodies),
 	}
 	if cfg.TLS != nil {
@@ -155,7 +164,7 @@ func (s *Server) Close() error { return s.listener.Close() }
 func (s *Server) Run(ctx context.Context) error {
 	defer s.publisher.close()
 	server := &http.Server{
-		Handler:        http.HandlerFunc(s.enter),
+		Handler:        http.HandlerFunc(s.serveRequest),
 		BaseContext:    func(net.Listener) context.Context { return ctx },
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
@@ -189,13 +198,13 @@ func shutdown(server *http.Server) {
 	}
 }
 
-// section is the routes of one subject.
+// section holds the routes of one subject.
 type section struct {
 	name   string
 	routes []route
 }
 
-// mount puts the routes and the pages in place.
+// mount registers the routes and the pages.
 func (s *Server) mount() {
 	s.sections = []section{
 		{"Health", s.healthRoutes()},
@@ -208,17 +217,55 @@ func (s *Server) mount() {
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes(), s.quotaRoutes())},
 		{"Bans", s.banRoutes()},
 		{"Bridges", s.bridgeRoutes()},
-		{"Cluster", slices.Concat(s.nodeRoutes(), s.problemRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},
+		{"Cluster", slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},
 		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes())},
 		{"The API", s.apiRoutes()},
 	}
 	s.mux = http.NewServeMux()
 	for _, section := range s.sections {
 		for _, rt := range section.routes {
-			s.mux.Handle(rt.pattern, mounted{&rt, s})
+			s.mux.Handle(rt.pattern, routeHandler{&rt, s})
 		}
 	}
 	if s.cfg.Pages != nil {
 		s.pages = s.cfg.Pages(s)
 	}
+}
+
+// FallbackFile is a file in the data directory. It has the admin address of a node that found [DefaultAddr] in use.
+const FallbackFile = "admin-fallback"
+
+// LocalAddr returns the admin address for commands that were given none. That is [DefaultAddr], unless all these data directories have
+// a FallbackFile; then it is the address in the first.
+func LocalAddr(dataDirs []string) string {
+	addr := DefaultAddr
+	for i, dir := range dataDirs {
+		noted, err := os.ReadFile(filepath.Join(dir, FallbackFile))
+		if err != nil {
+			return DefaultAddr
+		}
+		if i == 0 {
+			addr = strings.TrimSpace(string(noted))
+		}
+	}
+	return addr
+}
+
+// serverLog passes the log lines of net/http to zap. Anybody can cause a failed TLS handshake, so those lines are rate-limited.
+type serverLog struct{ all, limited *zap.Logger }
+
+func newServerLog(to *zap.Logger) *log.Logger {
+	return log.New(serverLog{to, logging.Limit(to)}, "", 0)
+}
+
+func (l serverLog) Write(b []byte) (int, error) {
+	line := strings.TrimSpace(string(b))
+	rest, handshake := strings.CutPrefix(line, "http: TLS handshake error from ")
+	switch from, cause, _ := strings.Cut(rest, ": "); {
+	case !handshake:
+		l.all.Info(line)
+	case cause != "EOF": // EOF comes from a health check that only connects
+		l.limited.Info("TLS handshake failed", zap.String("remote_addr", from), zap.String("error", cause))
+	}
+	return len(b), nil
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// The minimum speed of reading a backup: at most backupSlack behind this rate in bytes per second. The node must keep
-// the data on disk meanwhile.
+// A client must read a backup at slowestBackup bytes a second, and may fall backupSlack behind. The limit exists because the node must
+// keep the data on disk until the backup is read.
 const (
 	slowestBackup = 1 << 20
 	backupSlack   = 30 * time.Second
@@ -18,7 +18,8 @@ const (
 
 const backupMedia = "application/octet-stream"
 
-// BackupParts says what a backup holds beside the state. Without any it has the format that all releases restore.
+// BackupParts says what a backup includes beside the state. If neither is set, the backup has the format that all releases can
+// restore.
 type BackupParts struct {
 	Backlog bool `query:"backlog" jsonschema:"include what bridges have not sent yet, as foxmq backup does"`
 	History bool `query:"history" jsonschema:"include the whole history, and so the backlog"`
@@ -28,7 +29,7 @@ type BackupParts struct {
 var ErrNoHistory = conflict("this node keeps no history: ask one that has --keep-stream, or take a backup without")
 
 func (s *Server) backupRoutes() []route {
-	return when(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
+	return routesIf(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
 }
 
 // backup streams a backup of the cluster. Only one can run at a time.
@@ -51,7 +52,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, with *BackupPart
 	return err
 }
 
-// stream is an answer that the client must read fast enough.
+// stream writes a response, and fails if the client reads it too slowly.
 type stream struct {
 	to      http.ResponseWriter
 	control *http.ResponseController
@@ -62,7 +63,7 @@ type stream struct {
 func (s *stream) Write(b []byte) (int, error) {
 	if s.begun.IsZero() {
 		s.begun = time.Now()
-		begin(s.to, http.StatusOK, backupMedia)
+		writeHeader(s.to, http.StatusOK, backupMedia)
 	}
 	s.written += int64(len(b))
 	due := s.begun.Add(backupSlack + time.Duration(s.written)*time.Second/slowestBackup)

@@ -22,7 +22,7 @@ var (
 type Bans interface {
 	// List returns the bans in force.
 	List() []Ban
-	// Add makes a ban, and returns it when it is in force on this node.
+	// Add creates a ban, and returns it once it is in force on this node.
 	Add(ctx context.Context, r BanRequest) (Ban, error)
 	// Remove lifts a ban, and returns when that is in force on this node.
 	Remove(ctx context.Context, kind, value string) error
@@ -58,7 +58,7 @@ type banPath struct {
 func (s *Server) banRoutes() []route {
 	list := raw("GET /v1/bans", tokens.Viewer, "The bans in force; the header Foxmq-Index has their index", jsonMedia, s.listBans)
 	list.out = reflect.TypeFor[BanList]()
-	return when(s.cfg.Bans != nil, released(
+	return routesIf(s.cfg.Bans != nil, firstRelease(
 		list,
 		operation("POST /v1/bans", tokens.Administrator, "Ban a client, a user or an address", ordered(s.addBan)),
 		operation("DELETE /v1/bans/{kind}/{value...}", tokens.Administrator, "Lift a ban", ordered(s.removeBan)),
@@ -76,7 +76,7 @@ func (s *Server) addBan(ctx context.Context, in *struct{ Body BanRequest }) (Ban
 	if in.Body.Kind == "user" {
 		value = logging.HideRandom(value)
 	}
-	note(ctx, "ban", in.Body.Kind+" "+value)
+	addLogField(ctx, "ban", in.Body.Kind+" "+value)
 	return s.cfg.Bans.Add(ctx, in.Body)
 }
 

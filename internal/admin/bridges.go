@@ -34,7 +34,7 @@ type bridgeSkip struct {
 
 func (s *Server) bridgeRoutes() []route {
 	const role = tokens.Administrator
-	return when(s.cfg.Bridges != nil, append([]route{
+	return routesIf(s.cfg.Bridges != nil, append([]route{
 		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with their owners and lags", s.listBridges),
 		operation("GET /v1/bridges/config", role, "Show the configuration of the bridges", s.bridgeConfig),
 		operation("PUT /v1/bridges/config", role, "Give all nodes a configuration of bridges", ordered(s.applyBridges)),
@@ -62,7 +62,7 @@ func (s *Server) applyBridges(ctx context.Context, in *bridgeConfigBody) (bridge
 		return bridge.Applied{}, badRequest("%v", err)
 	}
 	applied, err := s.cfg.Bridges.Apply(ctx, plans, in.Body.Remove)
-	note(ctx, "bridges", fmt.Sprintf("added %v, changed %v, removed %v", applied.Added, applied.Changed, applied.Removed))
+	addLogField(ctx, "bridges", fmt.Sprintf("added %v, changed %v, removed %v", applied.Added, applied.Changed, applied.Removed))
 	return applied, bridgeError(err)
 }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Caller is who makes a request. It is zero without a token.
+// Caller is the holder of a request's token. It is zero for a request without a known token.
 type Caller = tokens.Caller
 
-// Identify returns who holds a token, if anybody does.
+// Identify returns the holder of a token, and whether the token is known.
 func (s *Server) Identify(token string) (Caller, bool) {
 	if s.cfg.Identify == nil {
 		return Caller{}, false
@@ -23,7 +23,7 @@ func (s *Server) Identify(token string) (Caller, bool) {
 	return s.cfg.Identify(token)
 }
 
-// As returns the API as a caller may use it. Requests need no token.
+// As returns a handler that serves the API with the rights of c. Its requests need no token.
 func (s *Server) As(c Caller) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.routeOf(r) == nil && isAPI(r.URL.Path) {
@@ -37,11 +37,11 @@ func (s *Server) As(c Caller) http.Handler {
 // routeOf returns the route of a request, or nil.
 func (s *Server) routeOf(r *http.Request) *route {
 	h, _ := s.mux.Handler(r)
-	m, _ := h.(mounted)
+	m, _ := h.(routeHandler)
 	return m.route
 }
 
-// noRoute says why a request has no route.
+// noRoute returns the error for a request without a route: 404 for an unknown path, 405 for a wrong method.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	var methods []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
@@ -56,26 +56,26 @@ func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	return refusal(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "want %s", strings.Join(methods, " or "))
 }
 
-// mounted is a route of a server.
-type mounted struct {
+// routeHandler serves one route: it checks the caller's role, runs the route and logs a change.
+type routeHandler struct {
 	*route
 	server *Server
 }
 
-func (m mounted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	err := m.server.admit(w, r, m.route)
+func (m routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	err := m.server.authorize(w, r, m.route)
 	if err == nil {
-		defer m.server.makeRoom(w, r)()
+		defer m.server.limitLargeBodies(w, r)()
 		if err = m.serve(w, r); m.changes() {
 			m.server.audit(r, err)
 		}
 	}
 	if err != nil {
-		refuse(w, err, m.released)
+		refuse(w, err, m.firstRelease)
 	}
 }
 
-// call is what a request carries in its context.
+// call holds a request's caller and the fields for its log line. It travels in the request's context.
 type call struct {
 	caller Caller
 	notes  []zap.Field
@@ -87,16 +87,16 @@ func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
 
 func callerOf(ctx context.Context) Caller { return callOf(ctx).caller }
 
-// seesPayloads reports whether the caller may see what messages say.
+// seesPayloads reports whether the caller may see the payloads and properties of messages.
 func seesPayloads(ctx context.Context) bool { return callerOf(ctx).Role == tokens.Administrator }
 
-// note adds to the log's line about a change what the path does not say. Bodies are not logged, since they may hold secrets.
-func note(ctx context.Context, key string, value any) {
+// addLogField adds a detail to the log line of a change. Whole bodies are never logged, since they may hold secrets.
+func addLogField(ctx context.Context, key string, value any) {
 	c := callOf(ctx)
 	c.notes = append(c.notes, zap.String(key, fmt.Sprintf("%.300s", fmt.Sprint(value))))
 }
 
-// audit logs who has asked for what, and with what result.
+// audit logs a request with its caller and its result.
 func (s *Server) audit(r *http.Request, err error) {
 	c, result := callOf(r.Context()), "done"
 	if err != nil {

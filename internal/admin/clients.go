@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Errors of Clients, beside ErrLevel.
+// Errors of Clients. It may also return ErrLevel.
 var (
 	ErrNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
 	ErrNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")
@@ -27,7 +27,7 @@ type disconnection struct {
 }
 
 func (s *Server) clientRoutes() []route {
-	return when(s.cfg.Cluster != nil,
+	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/clients", tokens.Viewer, "The clients of all nodes, and the sessions that wait for one", s.cfg.Cluster.Clients),
 		operation("GET /v1/clients/{clientid...}", tokens.Viewer, "A client with its subscriptions, queue and messages in flight", s.showClient),
 		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator, "Disconnect a client", ordered(s.disconnect)),
@@ -48,6 +48,6 @@ func (s *Server) showClient(ctx context.Context, q *inspect.DetailQuery) (inspec
 }
 
 func (s *Server) disconnect(ctx context.Context, in *disconnection) (none, error) {
-	note(ctx, "session", in.Session)
+	addLogField(ctx, "session", in.Session)
 	return none{}, s.cfg.Clients.Disconnect(ctx, in.ID, in.Session)
 }

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Error is a refusal. An error that wraps one is answered with its status and code, and any other error with 503.
+// Error is an error response. An error that wraps one is answered with its status and code, and any other error with 503.
 type Error struct {
 	Status    int    `json:"-"`
 	Code      string `json:"code" jsonschema:"the kind of error, such as BAD_REQUEST"`
@@ -36,7 +36,7 @@ func conflict(format string, args ...any) error {
 	return refusal(http.StatusConflict, "CONFLICT", format, args...)
 }
 
-// describe returns the answer for an error.
+// describe returns the response for an error.
 func describe(err error) *Error {
 	answer := Error{Status: http.StatusServiceUnavailable, Code: "SERVICE_UNAVAILABLE"}
 	if known, ok := errors.AsType[*Error](err); ok {
@@ -46,11 +46,11 @@ func describe(err error) *Error {
 	return &answer
 }
 
-// refuse answers with an error.
+// refuse writes an error response. With released it repeats the message under the key "error", as the first release did.
 func refuse(w http.ResponseWriter, err error, released bool) {
 	answer := describe(err)
 	if released {
 		answer.Released = answer.Message
 	}
-	_ = writeJSON(w, answer.Status, answer) // it can be encoded
+	_ = writeJSON(w, answer.Status, answer) // an Error can always be encoded
 }

@@ -7,39 +7,28 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// ErrPublic means that other machines could reach the address, and there is no token.
+// ErrPublic means that other machines could reach the address, and no token is set.
 var ErrPublic = errors.New("address is not loopback and no token is set")
 
 // Stats has the counters since the start.
 type Stats struct {
-	Denied uint64 // requests without a token that allows them, or for another host
+	Denied uint64 // requests that were refused for their token or their Host header
 }
 
 // Stats returns the counters.
-func (s *Server) Stats() Stats { return Stats{Denied: s.denied.count.Load()} }
+func (s *Server) Stats() Stats { return Stats{Denied: s.denied.Load()} }
 
-// denials counts denied requests, and limits how often they are logged.
-type denials struct {
-	count  atomic.Uint64
-	logged atomic.Int64 // Unix time of the last log line
-}
-
-// quiet is the minimum number of seconds between two log lines.
-const quiet = 60
-
-// enter is where every request from the network comes in.
-func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
+// serveRequest handles every request from the network.
+func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	caller, known := s.Identify(bearer(r))
 	switch rt := s.routeOf(r); {
-	case s.cfg.Open && !known && !s.isHost(r.Host):
+	case s.cfg.Open && !known && !s.isOwnHost(r.Host):
 		refuse(w, s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST", "this host has no such name: ask it by its address")), true)
 	case fromOtherSite(r) && (rt == nil || rt.role != everybody):
 		refuse(w, refusal(http.StatusForbidden, "FORBIDDEN", "request comes from another site's page"), true)
@@ -69,17 +58,18 @@ func bearer(r *http.Request) string {
 	return ""
 }
 
-// admit returns an error if the caller may not use a route.
-func (s *Server) admit(w http.ResponseWriter, r *http.Request, rt *route) error {
+// authorize returns an error if the caller may not use a route.
+func (s *Server) authorize(w http.ResponseWriter, r *http.Request, rt *route) error {
 	switch c := callerOf(r.Context()); {
 	case rt.role == everybody, c.Role == tokens.Administrator, c.Role == rt.role, c.Role != "" && rt.role == anyRole:
 		return nil
 	case c.Role != "":
 		return s.deny(w, r, refusal(http.StatusForbidden, "FORBIDDEN", "the token %s has the role %s; this needs %s", c.Name, c.Role, rt.role))
-	case !s.cfg.Open || !rt.released:
+	case !s.cfg.Open || !rt.firstRelease:
 		return s.demandToken(w, r)
 	}
-	// A web page's form cannot send JSON, and another site's script only with permission, which is never given.
+	// Requiring JSON stops cross-site requests: an HTML form cannot send JSON, and a script needs CORS permission, which is never
+	// given.
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rt.changes() && kind != jsonMedia {
 		return refusal(http.StatusUnsupportedMediaType, "BAD_REQUEST", "the Content-Type is not application/json")
 	}
@@ -104,9 +94,9 @@ func fromOtherSite(r *http.Request) bool {
 	return sameOrigin.Check(r) != nil
 }
 
-// isHost reports whether the Host header names this host in a way that no other site can use: by an IP address, localhost or the
-// configured name. That stops web sites whose own name resolves to this host (DNS rebinding).
-func (s *Server) isHost(header string) bool {
+// isOwnHost reports whether the Host header is an IP address, localhost or the configured name. Refusing other names stops web sites
+// whose own name resolves to this host (DNS rebinding).
+func (s *Server) isOwnHost(header string) bool {
 	host := hostOf(header)
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
 		return true
@@ -122,17 +112,16 @@ func hostOf(addr string) string {
 	return addr
 }
 
-// deny counts a refusal, has its connection closed, and returns it.
+// deny counts and logs a refusal, marks the connection to be closed, and returns why.
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
 	w.Header().Set("Connection", "close")
 	if s.cfg.TokenFile != "" && r.Header.Get("Authorization") == "" && describe(why).Status == http.StatusUnauthorized {
-		return why // that is how commands learn where the token is
+		return why // not counted: commands ask without a token to learn where its file is
 	}
-	count := s.denied.count.Add(1)
-	now, last := time.Now().Unix(), s.denied.logged.Load()
-	if now-last >= quiet && s.denied.logged.CompareAndSwap(last, now) {
+	count := s.denied.Add(1)
+	s.denialLog.Do(func() {
 		s.cfg.Logger.Warn("admin request denied", zap.String("remote_addr", r.RemoteAddr), zap.String("reason", why.Error()),
 			zap.Uint64("denied_so_far", count))
-	}
+	})
 	return why
 }

@@ -6,10 +6,15 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Node tells how far the node is. Its methods must be quick and safe for concurrent use.
+// Node reports the node's readiness and progress. Its methods must be quick and safe for concurrent use.
 type Node interface {
 	// Ready reports whether clients are served in full, and if not, the reason in one short line.
 	Ready() (ready bool, reason string)
@@ -18,18 +23,20 @@ type Node interface {
 }
 
 func (s *Server) healthRoutes() []route {
-	return released(slices.Concat(
+	return firstRelease(slices.Concat(
 		[]route{
 			raw("GET /healthz", everybody, "Answers ok as long as the process runs", textMedia, live),
 			raw("GET /readyz", everybody, "Answers ready, or 503 and the reason why clients are not served in full", textMedia, s.ready),
 		},
-		when(s.cfg.Status != nil, operation("GET /status", tokens.Viewer, "Everything that this node reports about itself",
+		routesIf(s.cfg.Status != nil, operation("GET /status", tokens.Viewer, "Everything that this node reports about itself",
 			func(context.Context, *none) (any, error) { return s.cfg.Status(), nil })),
 		s.metricsRoutes(),
 	)...)
 }
 
-func live(w http.ResponseWriter, _ *http.Request, _ *none) error { return line(w, http.StatusOK, "ok") }
+func live(w http.ResponseWriter, _ *http.Request, _ *none) error {
+	return writeLine(w, http.StatusOK, "ok")
+}
 
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	code, answer := http.StatusOK, "ready"
@@ -39,11 +46,37 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	if s.cfg.Note != nil && s.cfg.Note() != "" {
 		answer += "\n" + s.cfg.Note()
 	}
-	return line(w, code, answer)
+	return writeLine(w, code, answer)
 }
 
-func line(w http.ResponseWriter, status int, text string) error {
-	begin(w, status, textMedia)
-	_, _ = io.WriteString(w, text+"\n") // the client is gone
+func writeLine(w http.ResponseWriter, status int, text string) error {
+	writeHeader(w, status, textMedia)
+	_, _ = io.WriteString(w, text+"\n") // fails only if the client is gone
 	return nil
+}
+
+// maxScrapes is how many scrapes are answered at a time. Prometheus needs one; more are refused with 503, to protect
+// the node.
+const maxScrapes = 3
+
+// metrics serves the metrics of c, the Go runtime and the process. It has its own registry, to leave out metrics that libraries
+// register globally. The response of about 20 KB is not worth compressing.
+func metrics(c prometheus.Collector, log *zap.Logger) http.Handler {
+	r := prometheus.NewRegistry()
+	r.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
+		ErrorLog:            zap.NewStdLog(log),
+		ErrorHandling:       promhttp.ContinueOnError,
+		MaxRequestsInFlight: maxScrapes,
+		DisableCompression:  true,
+	})
+}
+
+func (s *Server) metricsRoutes() []route {
+	if s.cfg.Metrics == nil {
+		return nil
+	}
+	h := metrics(s.cfg.Metrics, s.cfg.Logger)
+	return []route{raw("GET /metrics", tokens.Viewer, "This node's metrics for Prometheus", textMedia,
+		func(w http.ResponseWriter, r *http.Request, _ *none) error { h.ServeHTTP(w, r); return nil })}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/history"
 )
 
-// ErrNoMessage is an error of History.Erase, beside ErrLevel.
+// ErrNoMessage is returned by History.Erase for a position without a message.
 var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that place")
 
 // History is the stream that a node keeps. Its methods must be safe for concurrent use.
@@ -30,7 +30,7 @@ type erasure struct {
 }
 
 func (s *Server) historyRoutes() []route {
-	return when(s.cfg.History != nil,
+	return routesIf(s.cfg.History != nil,
 		operation("GET /v1/stream", tokens.Viewer, "The part of the ordered stream that this node keeps",
 			func(context.Context, *none) (Kept, error) { return s.cfg.History.Kept(), nil }),
 		operation("DELETE /v1/stream/{place}", tokens.Administrator, "Erase a message's payload from the history of all nodes", ordered(s.erase)),

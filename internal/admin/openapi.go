@@ -51,7 +51,7 @@ func (s *Server) openAPI() (object, error) {
 	}, d.err
 }
 
-// describer makes parts of the document, and collects the errors.
+// describer builds parts of the OpenAPI document, and collects the errors.
 type describer struct{ err error }
 
 var words = regexp.MustCompile(`[a-z]{2,}`)
@@ -103,7 +103,7 @@ func (d *describer) parameter(f reflect.StructField) *jsonschema.Schema {
 	if text := f.Tag.Get("default"); text != "" {
 		value := reflect.New(f.Type).Elem()
 		d.err = errors.Join(d.err, setParameter(value, f.Tag, text))
-		schema.Default, _ = json.Marshal(value.Interface()) // a text, a number or a boolean
+		schema.Default, _ = json.Marshal(value.Interface()) // cannot fail for a text, a number or a boolean
 	}
 	return schema
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
@@ -33,7 +35,7 @@ type Publish struct {
 	Properties inspect.Properties `json:"properties,omitzero"`
 }
 
-// Published is what became of a message.
+// Published is the result of publishing a message.
 type Published struct {
 	Index   uint64    `json:"index,omitzero" jsonschema:"its place in the stream, the same on all nodes"`
 	Time    time.Time `json:"time,omitzero" jsonschema:"its consensus time"`
@@ -41,7 +43,7 @@ type Published struct {
 	Message string    `json:"message,omitzero" jsonschema:"why not"`
 }
 
-// A body has room for the longest packet in base64.
+// The limit on these bodies allows the longest packet in base64.
 type (
 	publication struct {
 		Body Publish `to:"25165824"`
@@ -53,7 +55,7 @@ type (
 
 type publishList []Publish
 
-// UnmarshalJSON counts the messages before it makes room for them.
+// UnmarshalJSON counts the messages first, so that a list that is too long is refused before memory is allocated for it.
 func (l *publishList) UnmarshalJSON(text []byte) error {
 	var count []struct{}
 	if json.Unmarshal(text, &count); len(count) > maxBulk { //nolint:errcheck // decodeJSON says what is wrong
@@ -63,7 +65,7 @@ func (l *publishList) UnmarshalJSON(text []byte) error {
 }
 
 func (s *Server) publishRoutes() []route {
-	return when(s.cfg.Dial != nil,
+	return routesIf(s.cfg.Dial != nil,
 		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
 		operation("POST /v1/publish/bulk", tokens.Publisher,
 			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published", s.publishBulk),
@@ -71,7 +73,7 @@ func (s *Server) publishRoutes() []route {
 }
 
 func (s *Server) publish(ctx context.Context, in *publication) (Published, error) {
-	note(ctx, "topic", in.Body.Topic)
+	addLogField(ctx, "topic", in.Body.Topic)
 	packet, err := in.Body.packet()
 	if err != nil {
 		return Published{}, badRequest("%v", err)
@@ -81,7 +83,7 @@ func (s *Server) publish(ctx context.Context, in *publication) (Published, error
 }
 
 func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err error) {
-	note(ctx, "messages", len(in.Body))
+	addLogField(ctx, "messages", len(in.Body))
 	packets := make([]mqtt.Publish, len(in.Body))
 	for i := range packets {
 		if packets[i], err = in.Body[i].packet(); err != nil {
@@ -114,7 +116,7 @@ func publishError(err error) error {
 	return refusal(status, "REFUSED", "refused: %s (0x%02X)", refused.Code, byte(refused.Code))
 }
 
-// packet checks the message: the broker would close the connection for what MQTT cannot express.
+// packet converts the message to a PUBLISH. It refuses what MQTT cannot express, since the broker would close the connection.
 func (m *Publish) packet() (p mqtt.Publish, err error) {
 	p = mqtt.Publish{
 		Topic: m.Topic, Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain, Expiry: m.Properties.Expiry, HasExpiry: m.Properties.Expiry > 0,
@@ -128,7 +130,7 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	default:
 		return p, errors.New("payload_encoding: want plain or base64")
 	}
-	switch p.Forward, err = forward(&m.Properties); {
+	switch p.Forward, err = encodeProperties(&m.Properties); {
 	case err != nil:
 	case !topic.ValidName(m.Topic):
 		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
@@ -142,8 +144,8 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	return p, err
 }
 
-// forward returns properties in wire form.
-func forward(p *inspect.Properties) ([]byte, error) {
+// encodeProperties checks properties and returns them in MQTT's encoding.
+func encodeProperties(p *inspect.Properties) ([]byte, error) {
 	f := mqtt.Forwarded{Text: p.PayloadFormat == 1, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.BinaryCorrelation}
 	if p.Correlation != "" {
 		f.CorrelationData = []byte(p.Correlation)
@@ -163,4 +165,56 @@ func forward(p *inspect.Properties) ([]byte, error) {
 	default:
 		return encoded, nil
 	}
+}
+
+// link returns the parameters with which the API connects to its own node as an MQTT client.
+func (s *Server) link() client.Link {
+	return client.Link{Dial: s.cfg.Dial, Options: client.Options{ClientID: inspect.OwnClients + rand.Text(), Inflight: maxBulk}}
+}
+
+// publisherIdle is how long the publisher stays connected after a request has begun. It is longer than a request may take.
+const publisherIdle = 2 * orderTimeout
+
+// publisher is the MQTT client through which the API publishes, so that its messages are handled like all others.
+type publisher struct {
+	mu     sync.Mutex
+	client *client.Publisher // nil before the first request; guarded by mu
+	idle   *time.Timer       // closes client; guarded by mu
+}
+
+func (p *publisher) connect(link func() client.Link) *client.Publisher {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.client == nil || !p.idle.Stop() {
+		p.client = client.NewPublisher(link())
+	}
+	p.idle = time.AfterFunc(publisherIdle, p.client.Close)
+	return p.client
+}
+
+func (p *publisher) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.client != nil && p.idle.Stop() {
+		p.client.Close()
+	}
+}
+
+// send publishes messages in order, and returns a position or an error for each.
+func (p *publisher) send(ctx context.Context, link func() client.Link, packets ...mqtt.Publish) ([]client.Place, []error) {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	through := p.connect(link)
+	sent, places, errs := make([]*client.Sent, len(packets)), make([]client.Place, len(packets)), make([]error, len(packets))
+	for i := range packets {
+		if errs[i] = ctx.Err(); errs[i] == nil {
+			sent[i], errs[i] = through.Send(ctx, packets[i])
+		}
+	}
+	for i, s := range sent {
+		if s != nil {
+			places[i], errs[i] = s.Wait(ctx)
+		}
+	}
+	return places, errs
 }

@@ -14,11 +14,11 @@ import (
 
 // Queues manages the work queues of the cluster. Its methods must be safe for concurrent use.
 type Queues interface {
-	// List returns them by name, as this node has them.
+	// List returns the queues as this node has them, sorted by name.
 	List() ([]replica.QueueView, error)
-	// Order returns the outcome of a command when it is applied, or ErrLevel.
+	// Order submits a command and returns its outcome once it is applied. It may return ErrLevel.
 	Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error)
-	// SystemTime converts a time of the machine.
+	// SystemTime converts a time of the state machine to the system's clock.
 	SystemTime(at int64) time.Time
 }
 
@@ -63,7 +63,7 @@ type queueChange struct {
 }
 
 func (s *Server) queueRoutes() []route {
-	return when(s.cfg.Queues != nil,
+	return routesIf(s.cfg.Queues != nil,
 		operation("GET /v1/queues", tokens.Viewer, "List the queues", s.listQueues),
 		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(s.setQueue)),
 		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or with NAME.dead its dead letters", ordered(s.removeQueue)),
@@ -101,9 +101,9 @@ func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
 		return none{}, badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
 			most.Messages, most.Bytes, most.Attempts, most.Prefetch)
 	}
-	note(ctx, "settings", fmt.Sprintf("%+v", set))
+	addLogField(ctx, "settings", fmt.Sprintf("%+v", set))
 	if policy != 0 {
-		note(ctx, "at_limit", b.AtLimit)
+		addLogField(ctx, "at_limit", b.AtLimit)
 	}
 	switch outcome, err := s.cfg.Queues.Order(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
 	case replica.Unknown:

@@ -15,19 +15,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Quotas manages what users may hold in the cluster. Its methods must be safe for concurrent use.
+// Quotas shows and limits how much of the cluster's resources each user holds. Its methods must be safe for concurrent use.
 type Quotas interface {
 	// View calls look with this node's state, which look must not change.
 	View(look func(*replica.Machine)) error
-	// Holdings and PoolSize are those of this node's broker.
+	// Holdings and PoolSize return the use and the sizes of the pools that this node's broker keeps for itself.
 	Holdings() ([]broker.Holding, error)
 	PoolSize(broker.Pool) int64
-	// Set returns the outcome of the command when it is applied, or ErrLevel.
+	// Set submits the command and returns its outcome once it is applied. It may return ErrLevel.
 	Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error)
 }
 
-// listedAccounts is the most accounts in an answer.
-const listedAccounts = 1000
+// maxAccounts is the most accounts in a response.
+const maxAccounts = 1000
 
 // NoQuota removes a quota in a QuotaChange.
 const NoQuota = -1
@@ -47,7 +47,7 @@ func Pools() (all []Pool) {
 	return all
 }
 
-// Account says what somebody holds of each pool.
+// Account says how much of each pool a user, an operator or a bridge holds.
 type Account struct {
 	Kind  string           `json:"kind" jsonschema:"user, operator, bridge, or unknown for what was stored below machine level 7"`
 	Name  string           `json:"name" jsonschema:"of the user, the bridge or the operator's queue; empty for anonymous clients"`
@@ -56,7 +56,7 @@ type Account struct {
 	Quota map[string]int64 `json:"quota" jsonschema:"by pool; those without a quota are left out"`
 }
 
-// AccountList says who holds what.
+// AccountList is the answer to GET /v1/quotas.
 type AccountList struct {
 	Enforced bool      `json:"enforced" jsonschema:"whether shares and quotas apply, as they do from machine level 7 on"`
 	Pools    []Pool    `json:"pools"`
@@ -83,7 +83,7 @@ type quotaChange struct {
 }
 
 func (s *Server) quotaRoutes() []route {
-	return when(s.cfg.Quotas != nil,
+	return routesIf(s.cfg.Quotas != nil,
 		operation("GET /v1/quotas", tokens.Viewer, "List who holds how much of the cluster, with their quotas", s.listAccounts),
 		operation("PUT /v1/quotas", tokens.Administrator, "Set or remove quotas of a user", ordered(s.setQuota)),
 	)
@@ -95,7 +95,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	err := s.cfg.Quotas.View(func(m *replica.Machine) {
 		list.Enforced = m.Level() >= level.Shares
 		if in.User == "" {
-			views, list.Count = m.ViewAccounts(listedAccounts)
+			views, list.Count = m.ViewAccounts(maxAccounts)
 		} else {
 			views, list.Count = append(views, m.ViewAccount(replica.UserNamed(in.User))), 1
 		}
@@ -109,7 +109,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	return list, err
 }
 
-// addNodeAccounts adds what one user, or with "" everybody, holds on this node.
+// addNodeAccounts adds what a user holds on this node. An empty user means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	for p := range broker.Pools {
 		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Quotas.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
@@ -117,7 +117,7 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	holdings, err := s.cfg.Quotas.Holdings()
 	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
 	list.NodeAccounts = []Account{}
-	for _, h := range holdings[:min(len(holdings), listedAccounts)] {
+	for _, h := range holdings[:min(len(holdings), maxAccounts)] {
 		a := describeAccount(&replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
 		for p := range broker.Pools {
 			if h.Held[p] != 0 {
@@ -165,8 +165,8 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 			cmd.Limits[p] = limit
 		}
 	}
-	note(ctx, "user", logging.HideRandom(holder.String()))
-	note(ctx, "quota", fmt.Sprint(b.Quota))
+	addLogField(ctx, "user", logging.HideRandom(holder.String()))
+	addLogField(ctx, "quota", fmt.Sprint(b.Quota))
 	outcome, err := s.cfg.Quotas.Set(ctx, cmd)
 	if outcome == replica.Full {
 		return none{}, conflict("too many users have quotas; remove those of another user first")

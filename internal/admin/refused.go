@@ -19,7 +19,7 @@ type refusedQuery struct {
 	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
 }
 
-// Check says what is wrong with the query.
+// Check validates the query.
 func (q *refusedQuery) Check() error {
 	if q.Name == "" {
 		return nil
@@ -27,7 +27,7 @@ func (q *refusedQuery) Check() error {
 	return checkBridgeName(q.Name)
 }
 
-// checkBridgeName keeps wildcards out of the filter that a name becomes a part of.
+// checkBridgeName refuses invalid names. The name becomes part of a topic filter, so it must not contain wildcards.
 func checkBridgeName(name string) error {
 	if !replica.ValidBridgeName(name) {
 		return errors.New("name: want that of a bridge, in lower-case letters, digits, - and _")
@@ -37,7 +37,7 @@ func checkBridgeName(name string) error {
 
 type refusedAll struct{ bridgeName }
 
-// Check says what is wrong with the path.
+// Check validates the path.
 func (in *refusedAll) Check() error { return checkBridgeName(in.Name) }
 
 type refusedOne struct {
@@ -45,7 +45,7 @@ type refusedOne struct {
 	ID string `path:"id" jsonschema:"the message's ID"`
 }
 
-// Check says what is wrong with the path.
+// Check validates the path.
 func (in *refusedOne) Check() error {
 	if !topic.ValidName(in.ID) || strings.Contains(in.ID, "/") {
 		return errors.New("id: want that of a message which was set aside")
@@ -98,7 +98,7 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 	if !errors.Is(err, bridge.ErrUnknown) {
 		return none{}, bridgeError(err)
 	}
-	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // by a bridge that is gone; fails only if the node has stopped
+	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // left behind by a removed bridge; fails only if the node has stopped
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)
 	}

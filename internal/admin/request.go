@@ -21,25 +21,25 @@ import (
 // maxBody bounds a body in bytes, unless its tag says otherwise.
 const maxBody = "16384"
 
-// Few requests with a large body are served at a time, and these get longer to send it.
+// Only largeBodies requests with a large body are served at a time. They get largeBodyTimeout to send it.
 const (
-	largeBody   = 1 << 20
-	largeBodies = 4
-	largeWithin = time.Minute
+	largeBody        = 1 << 20
+	largeBodies      = 4
+	largeBodyTimeout = time.Minute
 )
 
-// makeRoom waits until a request may be read, and returns what to call when it is answered.
-func (s *Server) makeRoom(w http.ResponseWriter, r *http.Request) (done func()) {
+// limitLargeBodies makes a request with a large body wait until it may be read. Call done when the request is answered.
+func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done func()) {
 	if r.ContentLength >= 0 && r.ContentLength <= largeBody {
 		return func() {}
 	}
 	s.large <- struct{}{}
-	control, due := http.NewResponseController(w), time.Now().Add(largeWithin)
-	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // a call within the process has none
+	control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
+	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // these fail for a call within the process, which needs no deadline
 	return func() { <-s.large }
 }
 
-// read fills a struct with the parameters of a request. The tags of its fields say where from, and what they may be:
+// readRequest fills a struct with the parameters of a request. The tags of its fields give each parameter's source and valid values:
 //
 //	path, query  the parameter's name
 //	default      its value if the request has none
@@ -47,8 +47,8 @@ func (s *Server) makeRoom(w http.ResponseWriter, r *http.Request) (done func()) 
 //	of           the texts that it may be, between commas
 //	jsonschema   its description
 //
-// A field named Body takes the body, whose size the tag "to" bounds. A struct with a method Check is asked in the end.
-func read(w http.ResponseWriter, r *http.Request, into any) error {
+// A field named Body gets the JSON body; its tag "to" limits the size. If the struct has a method Check, that is called last.
+func readRequest(w http.ResponseWriter, r *http.Request, into any) error {
 	query, queryErr := url.ParseQuery(r.URL.RawQuery)
 	var known []string
 	all := reflect.ValueOf(into).Elem()
@@ -74,7 +74,7 @@ func read(w http.ResponseWriter, r *http.Request, into any) error {
 			delete(query, name)
 		}
 	}
-	switch { // a mistyped filter must not pass for none
+	switch { // refuse unknown parameters, so that a mistyped filter is not ignored
 	case known == nil:
 	case queryErr != nil:
 		return badRequest("%v: percent-encode the values", queryErr)
@@ -157,7 +157,7 @@ func readBody(w http.ResponseWriter, r *http.Request, most int64, into any) erro
 	return nil
 }
 
-// decodeJSON decodes one JSON value without unknown fields, after which nothing follows.
+// decodeJSON decodes exactly one JSON value, and refuses unknown fields.
 func decodeJSON(text []byte, into any) error {
 	if !utf8.Valid(text) { // the decoder would change such bytes silently
 		return errors.New("want JSON in UTF-8")

@@ -15,7 +15,7 @@ type topicPath struct {
 }
 
 func (s *Server) retainedRoutes() []route {
-	return when(s.cfg.Cluster != nil,
+	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/retained", tokens.Viewer, "Retained messages, by topic", s.listRetained),
 		operation("GET /v1/retained/{topic...}", tokens.Viewer, "A retained message with its whole payload", s.showRetained),
 		operation("DELETE /v1/retained/{topic...}", tokens.Administrator,

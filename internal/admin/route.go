@@ -17,20 +17,21 @@ import (
 // orderTimeout is how long a request waits for its change to be ordered.
 const orderTimeout = 5 * time.Second
 
-// route is an operation of the API. The mux, the check of roles, the log of changes and the OpenAPI document all follow from it.
+// route is an operation of the API. The mux, the check of roles, the log of changes and the OpenAPI document are all built from the
+// routes.
 type route struct {
-	pattern  string      // of http.ServeMux, with a method
-	role     tokens.Role // who may use it, beside administrators
-	summary  string
-	released bool // the first release had it: loopback needs no token unless one is set, and errors have the key "error"
+	pattern      string      // of http.ServeMux, with a method
+	role         tokens.Role // who may use it, beside administrators
+	summary      string
+	firstRelease bool // the first release had this route: it needs no token on loopback unless one is set, and its errors have the key "error"
 
-	in    reflect.Type // a struct of parameters, see read
-	out   reflect.Type // the answer; none: 204
-	media string       // of the answer
+	in    reflect.Type // a struct of parameters, see readRequest
+	out   reflect.Type // the response body; the type none means status 204
+	media string       // the media type of the response
 	serve func(w http.ResponseWriter, r *http.Request) error
 }
 
-// Who may use a route, beside the roles.
+// These pseudo-roles open a route to more than one role.
 const (
 	everybody tokens.Role = "everybody" // even without a token
 	anyRole   tokens.Role = "any"
@@ -56,13 +57,13 @@ func operation[In, Out any](pattern string, role tokens.Role, summary string, f 
 	return rt
 }
 
-// raw returns a route that writes its answer itself, unless it returns an error.
+// raw returns a route whose function writes the response itself, unless it returns an error.
 func raw[In any](pattern string, role tokens.Role, summary, media string, f func(http.ResponseWriter, *http.Request, *In) error) route {
 	return route{
 		pattern: pattern, role: role, summary: summary, in: reflect.TypeFor[In](), media: media,
 		serve: func(w http.ResponseWriter, r *http.Request) error {
 			var in In
-			if err := read(w, r, &in); err != nil {
+			if err := readRequest(w, r, &in); err != nil {
 				return err
 			}
 			return f(w, r, &in)
@@ -70,7 +71,8 @@ func raw[In any](pattern string, role tokens.Role, summary, media string, f func
 	}
 }
 
-// ordered gives a change its time to be ordered, and says what it means if that was not enough.
+// ordered wraps a function that waits for a change to be ordered. It limits the wait to orderTimeout, and adds to an unexpected error
+// that the change may still happen.
 func ordered[In, Out any](f func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
 	return func(ctx context.Context, in *In) (Out, error) {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
@@ -87,16 +89,16 @@ func notOrdered(err error) error {
 	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
 }
 
-// released marks routes of the first release.
-func released(routes ...route) []route {
+// firstRelease marks routes that the first release had.
+func firstRelease(routes ...route) []route {
 	for i := range routes {
-		routes[i].released = true
+		routes[i].firstRelease = true
 	}
 	return routes
 }
 
-// when returns routes if the part that they need is there.
-func when(there bool, routes ...route) []route {
+// routesIf returns the routes if the part that they need is configured, and otherwise none.
+func routesIf(there bool, routes ...route) []route {
 	if !there {
 		return nil
 	}
@@ -112,15 +114,15 @@ const (
 	textMedia = "text/plain; charset=utf-8"
 )
 
-// begin begins an answer, which must not be cached.
-func begin(w http.ResponseWriter, status int, media string) {
+// writeHeader writes the headers of a response, which must not be cached.
+func writeHeader(w http.ResponseWriter, status int, media string) {
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
 }
 
-// indentUpTo is the longest answer that is laid out for people, in bytes. That takes longer than encoding it.
+// indentUpTo is the size in bytes up to which JSON responses are indented. Indenting takes longer than encoding.
 const indentUpTo = 1 << 20
 
 func writeJSON(w http.ResponseWriter, status int, value any) error {
@@ -131,7 +133,7 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	if indented := new(bytes.Buffer); len(body) <= indentUpTo && json.Indent(indented, body, "", "  ") == nil {
 		body = indented.Bytes()
 	}
-	begin(w, status, jsonMedia)
-	_, _ = w.Write(append(body, '\n')) // the client is gone
+	writeHeader(w, status, jsonMedia)
+	_, _ = w.Write(append(body, '\n')) // fails only if the client is gone
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func (s *Server) traceRoutes() []route {
-	return when(s.cfg.Tracer != nil,
+	return routesIf(s.cfg.Tracer != nil,
 		operation("GET /v1/traces", tokens.Viewer, "List the traces", s.listTraces),
 		operation("POST /v1/traces", tokens.Administrator, "Start a trace on all nodes", s.startTrace),
 		operation("GET /v1/traces/{name}", tokens.Viewer, "Show the way of each traced message", s.readTrace),
@@ -34,9 +34,9 @@ func (s *Server) startTrace(ctx context.Context, in *struct{ Body trace.Spec }) 
 	if err := spec.Check(); err != nil {
 		return trace.Trace{}, badRequest("%v", err)
 	}
-	note(ctx, "trace", spec.Name)
-	note(ctx, spec.Type, spec.ClientID+spec.Topic+spec.IPAddress)
-	note(ctx, "payloads", spec.PayloadEncode)
+	addLogField(ctx, "trace", spec.Name)
+	addLogField(ctx, spec.Type, spec.ClientID+spec.Topic+spec.IPAddress)
+	addLogField(ctx, "payloads", spec.PayloadEncode)
 	started, err := s.cfg.Tracer.Start(ctx, spec)
 	return started, traceError(err)
 }

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Errors of Users, beside ErrLevel.
+// Errors of Users. It may also return ErrLevel.
 var (
 	ErrBadUser      = badRequest("refused")
 	ErrNoUser       = notFound("the cluster has no such user")
@@ -18,7 +21,7 @@ var (
 
 // Users manages the users of the whole cluster. Its methods must be safe for concurrent use.
 type Users interface {
-	// List returns the users whose names come after one, or the first.
+	// List returns a page of the users whose names sort after the given one. An empty name asks for the first page.
 	List(after string) UserList
 	// Add adds a user, and returns it when it is in force on this node.
 	Add(ctx context.Context, u User) (User, error)
@@ -50,7 +53,7 @@ type UserList struct {
 	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
-// Parameters of the routes. A body has room for a thousand rules.
+// Parameters of the routes. The limit on a body allows about a thousand rules.
 type (
 	usersQuery struct {
 		After string `query:"after" jsonschema:"go on after this name"`
@@ -68,7 +71,7 @@ type (
 )
 
 func (s *Server) userRoutes() []route {
-	return when(s.cfg.Users != nil,
+	return routesIf(s.cfg.Users != nil,
 		operation("GET /v1/users", tokens.Viewer, "The users of the cluster with their permissions, by name", s.listUsers),
 		operation("POST /v1/users", tokens.Administrator, "Add a user", ordered(s.addUser)),
 		operation("PATCH /v1/users/{name...}", tokens.Administrator, "Change those fields of a user that the body has", ordered(s.changeUser)),
@@ -84,7 +87,7 @@ func (s *Server) listUsers(_ context.Context, q *usersQuery) (UserList, error) {
 }
 
 func (s *Server) addUser(ctx context.Context, in *newUser) (User, error) {
-	note(ctx, "user", in.Body.Name)
+	addLogField(ctx, "user", in.Body.Name)
 	return s.cfg.Users.Add(ctx, in.Body)
 }
 
@@ -103,4 +106,52 @@ func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
 
 func (s *Server) removeUser(ctx context.Context, in *userPath) (none, error) {
 	return none{}, s.cfg.Users.Remove(ctx, in.Name)
+}
+
+// May reports whether a client may publish or subscribe. An error means that this cannot be decided.
+type May func(ctx context.Context, q *Question) (Answer, error)
+
+// Question is what a client wants to do.
+type Question struct {
+	User, Client string // an anonymous client's user is ""
+	Subscribe    bool   // false: publish
+	Topic        string // or a filter, to subscribe
+	QoS          byte
+	Retain       bool
+}
+
+// Answer is the answer to GET /v1/may.
+type Answer struct {
+	May bool   `json:"may"`
+	Why string `json:"why" jsonschema:"the rule that says so"`
+}
+
+type mayQuery struct {
+	Action string `query:"action" of:"publish,subscribe" jsonschema:"required"`
+	Topic  string `query:"topic" jsonschema:"required: a topic, or a filter to subscribe to"`
+	User   string `query:"user" jsonschema:"absent: an anonymous client"`
+	Client string `query:"client" jsonschema:"its client id"`
+	QoS    byte   `query:"qos" to:"2"`
+	Retain bool   `query:"retain"`
+}
+
+func (s *Server) mayRoutes() []route {
+	return slices.Concat(
+		routesIf(s.cfg.May != nil, operation("GET /v1/may", tokens.Viewer, "Whether a client may publish or subscribe, and by which rule", s.may)),
+		routesIf(s.cfg.Files != nil, operation("GET /v1/permissions", tokens.Viewer, "The users and permissions of this node's files",
+			func(context.Context, *none) (users.Files, error) { return s.cfg.Files(), nil })),
+	)
+}
+
+func (s *Server) may(ctx context.Context, q *mayQuery) (Answer, error) {
+	if q.Action == "" {
+		return Answer{}, badRequest("action: want publish or subscribe")
+	}
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	answer, err := s.cfg.May(ctx, &Question{q.User, q.Client, q.Action == "subscribe", q.Topic, q.QoS, q.Retain})
+	if err != nil {
+		return answer, refusal(http.StatusUnprocessableEntity, "UNDECIDED", "%v", err)
+	}
+	return answer, nil
 }

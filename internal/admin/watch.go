@@ -40,7 +40,7 @@ func (q *watchQuery) Check() error {
 func (s *Server) watchRoutes() []route {
 	rt := raw("GET /v1/messages", tokens.Viewer, "Watch messages at QoS 0, as server-sent events", eventsMedia, s.watch)
 	rt.out = reflect.TypeFor[inspect.Message]()
-	return when(s.cfg.Dial != nil, rt)
+	return routesIf(s.cfg.Dial != nil, rt)
 }
 
 // watch subscribes, and passes messages on until the request ends or its token is removed.
@@ -68,7 +68,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 		return r.Context().Err()
 	}
 	w.Header().Set("X-Accel-Buffering", "no") // else nginx holds the events back until its buffer is full
-	begin(w, http.StatusOK, eventsMedia)
+	writeHeader(w, http.StatusOK, eventsMedia)
 	_, bore := s.Identify(bearer(r))
 	for r.Context().Err() == nil && watchSecond(r.Context(), w, feed, q) == nil {
 		if _, bears := s.Identify(bearer(r)); bore && !bears {
@@ -78,7 +78,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	return nil
 }
 
-// watchSecond passes on the messages of one second, after a comment that keeps proxies from closing the connection.
+// watchSecond sends the messages of one second. It first sends an SSE comment, which keeps proxies from closing the connection.
 func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscriber, q *watchQuery) error {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // pages that call the API set their own
@@ -99,7 +99,7 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 			return err
 		}
 		if m.Ack(); count < q.Rate {
-			data, _ := json.Marshal(q.show(&m.Publish)) // it can be encoded
+			data, _ := json.Marshal(q.show(&m.Publish)) // a Message can always be encoded
 			fmt.Fprintf(w, "data: %s\n\n", data)
 		}
 	}
@@ -110,7 +110,7 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 }
 
 func (q *watchQuery) show(p *mqtt.Publish) inspect.Message {
-	f, _ := mqtt.ParseForward(p.Forward) // the packet was decoded
+	f, _ := mqtt.ParseForward(p.Forward) // the decoder has checked the properties
 	at := client.TakePlace(&f)
 	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
 	shown.Index, shown.Time = at.Index, at.Time

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// TestAPI holds the exported API to testdata/api.txt. New lines are added by -update, and seen in review; a line that is gone breaks
-// programs, so that none is taken out but by hand.
+// TestAPI compares the exported API with testdata/api.txt. The flag -update adds new lines. It never removes one, since that would
+// break programs.
 func TestAPI(t *testing.T) {
 	const path = "../../testdata/api.txt"
 	known, err := os.ReadFile(path)

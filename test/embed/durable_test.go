@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestADurableSubscriptionMovesBetweenNodes: each node has it open, and when the node stops on which it is served, another one goes
-// on. All see the same positions.
+// TestADurableSubscriptionMovesBetweenNodes opens one durable subscription on every node. When the node that serves it stops, another
+// takes over.
 func TestADurableSubscriptionMovesBetweenNodes(t *testing.T) {
 	const nodes = 4
 	type receipt struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 )
 
-// register is a node with a service that knows everybody whose name does not begin with x, and counts what it is asked.
+// register starts a node with an HTTP user source that accepts every name not beginning with x, and counts its requests.
 func register(t testing.TB) (s *foxmq.Server, asked *atomic.Int64) {
 	asked = &atomic.Int64{}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -80,7 +80,7 @@ func BenchmarkKnownUser(b *testing.B) {
 					for range strangers / 100 {
 						n++
 						name := fmt.Sprint("x", n)
-						crowd.Go(func() { _ = visit(ctx, s, name) }) // who is refused
+						crowd.Go(func() { _ = visit(ctx, s, name) }) // the login is refused
 					}
 				}
 			})

@@ -49,7 +49,7 @@ func ready(t testing.TB, all ...*foxmq.Server) {
 	}
 }
 
-// TestZeroOptions runs a node that nobody has told anything.
+// TestZeroOptions runs a node with default options.
 func TestZeroOptions(t *testing.T) {
 	s, stop := run(t, foxmq.Options{AllowAnonymousLogin: true})
 	ready(t, s)
@@ -69,7 +69,7 @@ func TestZeroOptions(t *testing.T) {
 	}
 }
 
-// TestOneOrder: programs on all nodes of a cluster in one process see all messages at the same places.
+// TestOneOrder: programs on all nodes of a cluster in one process see all messages at the same positions.
 func TestOneOrder(t *testing.T) {
 	options, err := foxmq.LocalCluster(t.TempDir(), 4)
 	if err != nil {

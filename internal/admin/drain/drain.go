@@ -1,5 +1,5 @@
 // Package drain sends a node's clients to other nodes: all of them while an operator drains it, and some while it is near its limits
-// (docs/operations.md, "Draining and offloading"). plan.go says where they go.
+// (docs/operations.md, "Draining and offloading"). The file plan.go chooses the other nodes.
 //
 // # Concurrency
 //
@@ -19,19 +19,19 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
-// confirmWithin is how long one step of a drain waits for the cluster.
-const confirmWithin = 5 * time.Second
+// confirmTimeout is how long one step of a drain waits for the cluster.
+const confirmTimeout = 5 * time.Second
 
-// Offloader decides which clients leave. Its zero value sends none away. It outlives the node's parts, so that a node which restarts
-// in place goes on draining.
+// Offloader decides which clients must leave. Its zero value sends none away. It outlives the node's parts, so that a drain continues
+// after an internal restart.
 type Offloader struct {
 	mu       sync.Mutex
 	rate     int       // clients a second; 0: the node does not drain; guarded by mu, as all fields
-	from     time.Time // when the first ones leave
-	stay     *int      // clients after the last step of the drain; nil before the first
+	from     time.Time // when the first clients are sent away
+	stay     *int      // clients left after the last step of the drain; nil before the first step
 	problem  string    // see Progress
 	targets  targets   // none unless the node drains or is crowded
-	fallback string    // what drained clients are told if there is no target
+	fallback string    // the server reference for drained clients if there is no target
 }
 
 // Drain begins to drain the node, or changes the rate.
@@ -59,14 +59,14 @@ type Progress struct {
 	Problem  string `json:"problem,omitzero" jsonschema:"why the cluster has not learned that the clients are gone, so that their work still waits for them"`
 }
 
-// Progress returns how far a drain is.
+// Progress returns the state of the drain.
 func (o *Offloader) Progress() Progress {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return Progress{o.rate > 0, o.rate, o.stay, o.problem}
 }
 
-// Redirect is a broker.Redirect.
+// Redirect reports whether a client must leave, and for which server. It is a broker.Redirect.
 func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -81,7 +81,7 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 	return o.fallback, o.rate > 0
 }
 
-// Node is the parts of a node that an Offloader works on.
+// Node holds the parts of a node that an Offloader works on.
 type Node struct {
 	Load func() Load
 	Shed func(most int, redirect broker.Redirect) (stay int)
@@ -92,7 +92,7 @@ type Node struct {
 	Log    *zap.Logger
 }
 
-// Share tells the members this node's load when they ask, and returns Node.Others.
+// Share answers other members' queries for this node's load. It returns the function for Node.Others.
 func Share(members *rpc.Members, load func() Load) func(context.Context) []Load {
 	question := rpc.Define(members, "load", func(context.Context, *struct{}) (Load, error) { return load(), nil })
 	return func(ctx context.Context) (others []Load) {
@@ -134,7 +134,7 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 	}
 }
 
-// plan decides where clients go in the next second, and returns how many connected ones do.
+// plan chooses the targets for the next second, and returns how many connected clients to send away.
 func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	o.mu.Lock()
@@ -144,7 +144,7 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 		o.targets = targetsOf(others)
 	}
 	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
-		o.fallback = own.Reference // it can only mean a load balancer, or another cluster
+		o.fallback = own.Reference // no other node has a reference, so this one must name a load balancer or another cluster
 	}
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):
@@ -155,11 +155,12 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	return 0
 }
 
-// shed sends so many clients away, and records how far a drain is. After the last one it has the cluster confirm that.
+// shed sends away up to most clients, and records the progress of a drain. After the last client it waits until the cluster has
+// ordered the disconnections.
 func (o *Offloader) shed(ctx context.Context, n Node, most int) {
 	stay, problem := n.Shed(most, o.Redirect), ""
 	if p := o.Progress(); p.Draining && stay == 0 && (p.Clients == nil || *p.Clients > 0 || p.Problem != "") {
-		within, cancel := context.WithTimeout(ctx, confirmWithin)
+		within, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
 		if err := n.Confirm(within); err != nil {
 			problem = err.Error()

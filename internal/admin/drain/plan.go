@@ -6,42 +6,42 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// Shares of a node's limits. The gaps between them keep clients from being sent back and forth.
+// Fractions of a node's limits. The gaps between them keep clients from being sent back and forth.
 const (
-	crowded = 0.9 // from here on a node sends clients away
-	roomy   = 0.7 // up to here it is sent some
-	filled  = 0.8 // and by all nodes together no more than fill it to here
+	crowded = 0.9 // from this use on, a node sends clients away
+	roomy   = 0.7 // up to this use, a node is a target
+	filled  = 0.8 // all other nodes together fill a target to at most this use
 )
 
-// Load is what a node says of its room for clients.
+// Load is a node's report of how much room it has for clients.
 type Load struct {
-	Reference                   string // by which clients reach it; "": it takes no part
+	Reference                   string // the address at which clients reach it; "": it is never a target
 	Ready                       bool
 	Connections, MaxConnections int64
 	QueuedBytes, MaxQueuedBytes int64
 }
 
-// use returns the share that is used of the nearest limit.
+// use returns the used fraction of the limit that is nearest to being reached.
 func (l *Load) use() float64 {
 	return max(float64(l.Connections)/float64(max(l.MaxConnections, 1)), float64(l.QueuedBytes)/float64(max(l.MaxQueuedBytes, 1)))
 }
 
-// excess returns how many connections to close in a second: of those that crowd the node, at most a hundredth of all. Full queues are
-// no reason, since those who read them too slowly would do so anywhere.
+// excess returns how many connections to close in a second: those above the crowded mark, but at most a hundredth of all. Full queues
+// do not count, since a slow reader would be slow on any node.
 func (l *Load) excess() int {
 	return int(min(max(l.Connections-int64(crowded*float64(l.MaxConnections)), 0), max(l.Connections/100, 1)))
 }
 
-// target is a node that takes so many clients more until it is asked again.
+// target is a node to which room more clients may be sent before its load is queried again.
 type target struct {
 	reference string
 	room      int64
 }
 
-// targets takes turns among nodes.
+// targets is a list of nodes that are used round-robin.
 type targets []target
 
-// targetsOf returns those of the other nodes that have clearly more room than a crowded one.
+// targetsOf returns the other nodes that are ready and have enough room.
 func targetsOf(others []Load) (all targets) {
 	for _, l := range others {
 		if config.ValidReference(l.Reference) && l.Ready && l.use() <= roomy {

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// How much of a client is shown.
+// How many messages and subscriptions of a client are shown.
 const (
 	shownMessages      = 100
 	shownSubscriptions = 1000
@@ -23,7 +23,7 @@ type DetailQuery struct {
 	Payloads
 }
 
-// ClientDetail is a client with what it has.
+// ClientDetail is a client with its subscriptions, messages and will.
 type ClientDetail struct {
 	Client
 	SubscriptionList []Subscription `json:"subscriptions" jsonschema:"at most 1,000"`
@@ -43,10 +43,10 @@ type Flight struct {
 // Client returns one client, or ErrNotFound.
 func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (*ClientDetail, error) {
 	var stored *ClientDetail
-	if err := c.look(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
+	if err := c.withState(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
 		return nil, err
 	}
-	nodes := c.cfg.Members.Numbers() // one of them may be ahead of this node, or have admitted it without a quorum
+	nodes := c.cfg.Members.Numbers() // another node may be ahead of this one, or have admitted the client without a quorum
 	if stored != nil {
 		if nodes = []int{stored.Node}; !stored.Connected {
 			return stored, nil
@@ -84,7 +84,7 @@ func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail
 // connectedClient returns a client of this node, or nil.
 func (c *Cluster) connectedClient(_ context.Context, q *DetailQuery) (d *ClientDetail, err error) {
 	q.PayloadLimit = min(q.PayloadLimit, maxPayloadLimit)
-	err = c.look(func(m *replica.Machine) {
+	err = c.withState(func(m *replica.Machine) {
 		v, ok := c.cfg.Broker.View(q.ClientID)
 		if !ok {
 			return
@@ -122,7 +122,7 @@ func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], last
 }
 
 func (d *ClientDetail) addFlights(m *replica.Machine, q *DetailQuery, flights []session.Flight) {
-	numbered := map[uint64]int{} // where in the list
+	numbered := map[uint64]int{} // index in d.Flights, by delivery number
 	for i, f := range flights {
 		if d.Flights = append(d.Flights, Flight{PacketID: f.PacketID, Awaits: f.Awaits}); f.Numbered {
 			numbered[f.Number] = i

@@ -66,7 +66,7 @@ type ConnectionQuery struct {
 	Until        *time.Time `query:"lte_connected_at"`
 }
 
-// Check says what is wrong with the query.
+// Check validates the query.
 func (q ClientQuery) Check() error {
 	if q.IPAddress != "" && !q.network().IsValid() {
 		return errors.New("ip_address: want an address, or a prefix such as 192.0.2.0/24")
@@ -83,13 +83,13 @@ func (q *ConnectionQuery) network() netip.Prefix {
 }
 
 func (q *ClientQuery) matches(id string, node int, connected bool) bool {
-	return is(q.Node, node) && is(q.ClientID, id) && strings.Contains(id, q.LikeClientID) && !strings.HasPrefix(id, OwnClients) &&
+	return matchesOptional(q.Node, node) && matchesOptional(q.ClientID, id) && strings.Contains(id, q.LikeClientID) && !strings.HasPrefix(id, OwnClients) &&
 		(q.ConnState == "" || connected == (q.ConnState == "connected"))
 }
 
 func (q *ConnectionQuery) matchesConnection(v broker.View, network netip.Prefix) bool {
-	return is(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) && (q.IPAddress == "" || network.Contains(v.Address())) &&
-		is(q.CleanStart, v.CleanStart()) && is(q.ProtoVer, int(v.Version())) &&
+	return matchesOptional(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) && (q.IPAddress == "" || network.Contains(v.Address())) &&
+		matchesOptional(q.CleanStart, v.CleanStart()) && matchesOptional(q.ProtoVer, int(v.Version())) &&
 		(q.Since == nil || !v.Since().Before(*q.Since)) && (q.Until == nil || !v.Since().After(*q.Until))
 }
 
@@ -98,7 +98,7 @@ func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], er
 	return c.clients.list(ctx, q)
 }
 
-// connectedClients are those of this node.
+// connectedClients returns the source of the clients that are connected to this node.
 func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -121,7 +121,7 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	}
 }
 
-// storedClients are the sessions that no node has answered for.
+// storedClients returns the source of the sessions in the replicated state whose client is not connected to a node that has answered.
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -146,7 +146,7 @@ func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	}
 }
 
-// connectedKey reads no more of a client than the order needs: that is most of what a list costs.
+// connectedKey returns a client's sort key. It reads only the field that is sorted by, since this is most of the cost of a list.
 func connectedKey(m *replica.Machine, v broker.View, node int, sort string) key {
 	k := key{client: v.ID()}
 	switch sort {
@@ -205,7 +205,7 @@ func (c *Cluster) describeStored(s *replica.SessionView) *Client {
 }
 
 func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
-	s, _ := m.ViewSession(v.ID()) // none if it was admitted without a quorum
+	s, _ := m.ViewSession(v.ID()) // zero if the client was admitted without a quorum
 	in, out := v.Received(), v.Sent()
 	row := &Client{
 		ClientID: v.ID(), Node: c.cfg.Members.Self(), Connected: true, Lasting: s.Lasting, ExpiryInterval: s.Expiry,

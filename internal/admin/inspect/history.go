@@ -9,20 +9,20 @@ import (
 
 // Each node keeps its rates of the last five minutes.
 const (
-	pointEvery = 2 * time.Second
-	keptPoints = 150
-	latelyOver = 5 // readings
+	pointEvery   = 2 * time.Second
+	keptPoints   = 150
+	rateReadings = 5 // readings from which the current rates are computed
 )
 
-// Point is what happened in two seconds.
+// Point holds the statistics of two seconds.
 type Point struct {
 	Time        time.Time `json:"time" jsonschema:"the end of the two seconds"`
 	Connections int64     `json:"connections"`
 	Rates
 }
 
-// past is this node's last minutes, oldest first.
-type past struct {
+// recentStats holds this node's statistics of the last minutes, oldest first.
+type recentStats struct {
 	mu       sync.Mutex
 	readings []Reading // guarded by mu
 	history  []Point   // guarded by mu
@@ -33,7 +33,7 @@ func (c *Cluster) Run(ctx context.Context) {
 	ticker := time.NewTicker(pointEvery)
 	defer ticker.Stop()
 	for {
-		c.past.add(c.read())
+		c.recent.add(c.read())
 		select {
 		case <-ctx.Done():
 			return
@@ -42,18 +42,18 @@ func (c *Cluster) Run(ctx context.Context) {
 	}
 }
 
-func (p *past) add(r Reading) {
+func (p *recentStats) add(r Reading) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.readings); n > 0 {
 		p.history = last(append(p.history, Point{r.at.UTC(), r.Node.Connections, r.since(&p.readings[n-1])}), keptPoints)
 	}
-	p.readings = last(append(p.readings, r), latelyOver)
+	p.readings = last(append(p.readings, r), rateReadings)
 }
 
 func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
 
-func (p *past) lately(now *Reading) Rates {
+func (p *recentStats) currentRates(now *Reading) Rates {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.readings) == 0 {
@@ -62,19 +62,19 @@ func (p *past) lately(now *Reading) Rates {
 	return now.since(&p.readings[0])
 }
 
-func (p *past) points(context.Context, *struct{}) ([]Point, error) {
+func (p *recentStats) points(context.Context, *struct{}) ([]Point, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.history), nil
 }
 
-// History is the cluster's last five minutes.
+// History holds the cluster's statistics of the last five minutes.
 type History struct {
 	Data []Point `json:"data" jsonschema:"oldest first; messages and connections of all nodes together, and the latency of the slowest"`
 	Meta Origin  `json:"meta"`
 }
 
-// History asks all nodes for their last minutes. Points are matched by their age, since clocks differ.
+// History merges the recent statistics of all nodes. Points are matched by their age, since clocks differ.
 func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
 	answers, silent := c.history.All(ctx, q)
 	now, all, known := time.Now().UTC().Truncate(pointEvery), make([]Point, keptPoints), 0

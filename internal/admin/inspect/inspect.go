@@ -1,13 +1,14 @@
-// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages and the nodes' figures. Its
-// types are those of the HTTP API, with EMQX's names where they fit.
+// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages and the nodes'
+// statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
 //
-// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Users, addresses, rates and the
-// subscriptions of local sessions are known only to a client's own node, which is asked (package ask); list.go merges the answers.
+// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Only a client's own node knows
+// its user, address, rates and the subscriptions of a local session. Those are queried through package rpc, and list.go merges the
+// answers.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. The state is read on the node's apply goroutine, in steps so short that the stream
-// does not wait for them (walk.go).
+// All methods may be called from any goroutine. The state is read on the node's apply goroutine, in short steps so that the stream is
+// not delayed (walk.go).
 package inspect
 
 import (
@@ -23,7 +24,7 @@ import (
 // ErrNotFound means that there is no such client or message.
 var ErrNotFound = errors.New("not found")
 
-// OwnClients begins the ids of the clients through which the API publishes and subscribes. Lists leave them out.
+// OwnClients is the prefix of the client ids through which the API publishes and subscribes. Lists leave them out.
 const OwnClients = "$foxmq/admin/"
 
 // State is this node's replicated state.
@@ -34,16 +35,16 @@ type State interface {
 	Index() uint64
 	// Restored reports whether the state has been read from the disk. Do waits for that.
 	Restored() bool
-	// SystemTime converts a time of the machine to that of the system's clock.
+	// SystemTime converts a time of the state machine to the system's clock.
 	SystemTime(at int64) time.Time
 }
 
-// Config has what a Cluster looks at.
+// Config holds the sources that a Cluster reads from.
 type Config struct {
 	State   State
 	Broker  *broker.Broker
 	Members *rpc.Members
-	Reading func() Reading // of this node, now
+	Reading func() Reading // this node's current statistics
 	// Problems returns what is wrong, given the answers of all nodes.
 	Problems func(context.Context, Nodes) []Problem
 }
@@ -51,8 +52,8 @@ type Config struct {
 // Cluster is the cluster as this node can see it.
 type Cluster struct {
 	cfg     Config
-	walking chan struct{} // capacity 1: one walk at a time, however many look
-	past    past
+	walking chan struct{} // capacity 1: one walk at a time, however many requests there are
+	recent  recentStats
 
 	clients       *lister[ClientQuery, Client]
 	subscriptions *lister[SubscriptionQuery, Subscription]
@@ -68,11 +69,11 @@ func New(cfg Config) *Cluster {
 	c.subscriptions = newLister(c, "subscriptions", c.localSubscriptions(), c.storedSubscriptions)
 	c.client = rpc.Define(cfg.Members, "client", c.connectedClient)
 	c.node = rpc.Define(cfg.Members, "node", c.thisNode)
-	c.history = rpc.Define(cfg.Members, "history", c.past.points)
+	c.history = rpc.Define(cfg.Members, "history", c.recent.points)
 	return c
 }
 
-// Origin says what an answer rests on.
+// Origin says how current and how complete an answer is.
 type Origin struct {
 	Index  uint64       `json:"index" jsonschema:"the index of the stream at which the replicated part was read"`
 	Silent []rpc.Silent `json:"unanswered" jsonschema:"nodes that did not answer: what only they know is missing"`

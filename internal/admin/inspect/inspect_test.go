@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestMergedTopsAreSorted compares the way of a list with sorting all of it.
+// TestMergedTopsAreSorted compares the merging of each part's first keys with sorting all keys.
 func TestMergedTopsAreSorted(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -26,7 +26,7 @@ func TestMergedTopsAreSorted(t *testing.T) {
 			all = append(all, key{r.Uint64N(3) << 7, "aab"[r.IntN(2) : 2+r.IntN(2)], strconv.Itoa(i)})
 			part := &tops[r.IntN(len(tops))]
 			part.add(all[i])
-			part.tidy()
+			part.trim()
 		}
 		var lists [][]byte
 		for i := range tops {
@@ -45,7 +45,7 @@ func TestMergedTopsAreSorted(t *testing.T) {
 	}
 }
 
-// timedState measures for how long it is kept.
+// timedState measures how long each call of Do takes.
 type timedState struct {
 	State
 	longest time.Duration
@@ -92,7 +92,7 @@ func TestPeersCannotAskForTooMuch(t *testing.T) {
 	}
 	keys := make([]key, maxDepth)
 	for ticket := range uint64(10) {
-		l.keep(&kept{ticket, keys})
+		l.keep(&keptSelection{ticket, keys})
 	}
 	if len(l.kept) != maxKept/maxDepth || l.take(9) == nil {
 		t.Errorf("%d selections are kept", len(l.kept))

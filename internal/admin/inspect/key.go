@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// key is what a row is sorted by, and what finds it again.
+// key sorts a row, and identifies it when the row is read later.
 type key struct {
 	number uint64
 	text   string // without a zero byte
@@ -25,10 +25,10 @@ func (k key) compare(other key) int {
 	return strings.Compare(k.client, other.client)
 }
 
-// maxKey is how many bytes of a key other nodes are sent. Rows of different nodes that agree in these are sorted by node.
+// maxKey is how many bytes of a key are sent to other nodes. Rows of different nodes whose keys begin alike are sorted by node.
 const maxKey = 120
 
-// encodeKeys returns keys as strings of bytes with the same order, each after its length.
+// encodeKeys encodes keys as byte strings that sort in the same order. Each is preceded by its length.
 func encodeKeys(keys []key) (all []byte) {
 	for _, k := range keys {
 		start := len(all)
@@ -41,7 +41,7 @@ func encodeKeys(keys []key) (all []byte) {
 	return all
 }
 
-// mergeKeys merges sorted lists of encoded keys, and returns from which of them each of the first n keys is. It consumes the lists.
+// mergeKeys merges sorted lists of encoded keys. For each of the first n keys it returns the index of its list. It consumes the lists.
 func mergeKeys(lists [][]byte, n, direction int) (from []int) {
 	head := func(list []byte) []byte { return list[1:min(len(list), 1+int(list[0]))] }
 	for len(from) < n {
@@ -60,12 +60,12 @@ func mergeKeys(lists [][]byte, n, direction int) (from []int) {
 	return from
 }
 
-// top collects the first n of many keys.
+// top collects the n keys that sort first, out of many.
 type top struct {
 	n, direction int
 	count        int
 	keys         []key
-	trimmed      bool // the first n of keys are sorted, and nothing behind them matters
+	trimmed      bool // keys[:n] is sorted, so a key that sorts after keys[n-1] can be skipped
 }
 
 func (t *top) add(k key) {
@@ -74,22 +74,22 @@ func (t *top) add(k key) {
 	}
 }
 
-// tidy drops what is not among the first, if that is much.
-func (t *top) tidy() {
+// trim drops all but the first n keys, once there are more than twice as many.
+func (t *top) trim() {
 	if len(t.keys) > 2*t.n {
 		t.keys, t.trimmed = t.sorted(), true
 	}
 }
 
 func (t *top) sorted() []key {
-	gather(t.keys)
+	packTexts(t.keys)
 	slices.SortFunc(t.keys, func(a, b key) int { return t.direction * a.compare(b) })
 	return t.keys[:min(len(t.keys), t.n)]
 }
 
-// gather copies the texts of keys into one piece of memory. They come from all over the heap, where sorting would wait for each of
-// them many times.
-func gather(keys []key) {
+// packTexts copies the strings of the keys into one block of memory. Scattered over the heap, they would cause many cache misses
+// during sorting.
+func packTexts(keys []key) {
 	var all strings.Builder
 	all.Grow(32 * len(keys))
 	for i := range keys {

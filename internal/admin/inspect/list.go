@@ -65,14 +65,14 @@ type query interface {
 	paging() Paging
 }
 
-// source is a part of a list that this node has. Its functions run on the apply goroutine.
+// source provides one part of a list from this node's data. Its functions run on the apply goroutine.
 type source[Q, R any] struct {
 	scan func(m *replica.Machine, q *Q, goOn func() bool, found func(key))
-	row  func(m *replica.Machine, k key) *R // nil: it has gone since
+	row  func(m *replica.Machine, k key) *R // nil if the row has disappeared since the scan
 }
 
-// lister makes a list of rows R from a part on each node, and one in the replicated state. It first merges the keys of each part's
-// first rows, and then fetches the rows of the page alone; so the last page costs little more than the first.
+// lister builds a list of rows R from one part on each node and one part in the replicated state. It first merges only the keys of
+// each part's first rows, and then fetches only the rows of the page. So the last page costs little more than the first.
 type lister[Q query, R any] struct {
 	cluster *Cluster
 	local   source[Q, R]
@@ -81,13 +81,13 @@ type lister[Q query, R any] struct {
 	rows    *rpc.Question[excerpt, []*R]
 
 	mu   sync.Mutex
-	kept []*kept // oldest first; guarded by mu
+	kept []*keptSelection // oldest first; guarded by mu
 }
 
-// selection is the beginning of a part.
+// selection holds the first keys of one node's part of a list.
 type selection struct {
-	Ticket uint64 // to ask for rows with
-	Count  int    // of the whole part
+	Ticket uint64 // identifies the selection in an excerpt
+	Count  int    // rows of the whole part
 	Keys   []byte
 }
 
@@ -97,8 +97,8 @@ type excerpt struct {
 	Skip, Take int
 }
 
-// kept is a selection whose rows may be asked for.
-type kept struct {
+// keptSelection is a selection that a node keeps until its rows are requested.
+type keptSelection struct {
 	ticket uint64
 	keys   []key
 }
@@ -168,7 +168,7 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 	}
 	p := (*q).paging()
 	t := top{n: p.Page * p.Limit, direction: p.direction()}
-	err = l.cluster.walk(ctx, func(m *replica.Machine, goOn func() bool) { s.scan(m, q, goOn, t.add) }, t.tidy)
+	err = l.cluster.walk(ctx, func(m *replica.Machine, goOn func() bool) { s.scan(m, q, goOn, t.add) }, t.trim)
 	return t.sorted(), t.count, err
 }
 
@@ -188,14 +188,14 @@ func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *
 	return rows, index, err
 }
 
-// selectKeys answers with the beginning of this node's part, and keeps it for readRows.
+// selectKeys returns the first keys of this node's part, and keeps them for readRows.
 func (l *lister[Q, R]) selectKeys(ctx context.Context, q *Q) (selection, error) {
 	keys, count, err := l.scan(ctx, l.local, q)
 	if err != nil {
 		return selection{}, err
 	}
 	ticket := rand.Uint64()
-	l.keep(&kept{ticket, slices.Clone(keys)})
+	l.keep(&keptSelection{ticket, slices.Clone(keys)})
 	time.AfterFunc(3*rpc.Timeout, func() { l.take(ticket) })
 	return selection{ticket, count, encodeKeys(keys)}, nil
 }
@@ -206,7 +206,7 @@ func (l *lister[Q, R]) readRows(ctx context.Context, e *excerpt) ([]*R, error) {
 }
 
 // keep keeps a selection, and drops the oldest if there are too many.
-func (l *lister[Q, R]) keep(k *kept) {
+func (l *lister[Q, R]) keep(k *keptSelection) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.kept = append(l.kept, k)
@@ -223,12 +223,12 @@ func (l *lister[Q, R]) keep(k *kept) {
 func (l *lister[Q, R]) take(ticket uint64) (keys []key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i := slices.IndexFunc(l.kept, func(k *kept) bool { return k.ticket == ticket }); i >= 0 {
+	if i := slices.IndexFunc(l.kept, func(k *keptSelection) bool { return k.ticket == ticket }); i >= 0 {
 		keys = l.kept[i].keys
 		l.kept = slices.Delete(l.kept, i, i+1)
 	}
 	return keys
 }
 
-// is reports whether a value is the wanted one, or none is wanted.
-func is[T comparable](wanted *T, value T) bool { return wanted == nil || *wanted == value }
+// matchesOptional reports whether a value equals *wanted. A nil wanted matches every value.
+func matchesOptional[T comparable](wanted *T, value T) bool { return wanted == nil || *wanted == value }

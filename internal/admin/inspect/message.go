@@ -41,7 +41,7 @@ const (
 	shownProperties = 4 << 10 // bytes, beyond the limit for the payload
 )
 
-// Payloads says how much of what messages say is shown.
+// Payloads says how much of the payloads and properties of messages is shown.
 type Payloads struct {
 	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"bytes that are shown of each payload"`
 	Visible      bool // the caller may see payloads
@@ -55,7 +55,7 @@ func (p Payloads) Show(m *replica.Message) Message {
 	}
 	head := m.Payload[:min(len(m.Payload), max(p.PayloadLimit, 0))]
 	shown.Truncated = len(head) < len(m.Payload)
-	text := head // without a character that the limit has cut
+	text := head // without a last character that the limit has cut in two
 	for shown.Truncated && len(text) > 0 && len(head)-len(text) < utf8.UTFMax-1 && !utf8.RuneStart(m.Payload[len(text)]) {
 		text = text[:len(text)-1]
 	}

@@ -2,12 +2,14 @@ package inspect
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Node is what a node says of itself.
+// Node is a node's report about itself.
 type Node struct {
 	Node        int     `json:"node"`
 	Version     string  `json:"version"`
@@ -25,7 +27,7 @@ type Node struct {
 	Limits      []Limit `json:"limits"`
 	Rates
 
-	// Nodes of earlier releases do not tell these.
+	// Nodes of earlier releases do not report these.
 	History  *Stream   `json:"history,omitzero" jsonschema:"what it keeps of the ordered stream"`
 	Problems []Problem `json:"problems,omitzero" jsonschema:"what it finds wrong"`
 }
@@ -47,7 +49,7 @@ type Limit struct {
 	Cluster bool   `json:"cluster,omitzero" jsonschema:"it limits the replicated state, alike on all nodes"`
 }
 
-// Rates is what happened in a span of time.
+// Rates holds the rates and latencies over a span of time.
 type Rates struct {
 	Received    float64 `json:"received_msg_rate" jsonschema:"messages a second from clients"`
 	Sent        float64 `json:"sent_msg_rate" jsonschema:"messages a second to clients"`
@@ -59,7 +61,7 @@ type Rates struct {
 	DeliveryP99 float64 `json:"delivery_p99_ms"`
 }
 
-// Reading is a node's figures at one moment: Node without its rates, and the counters that these follow from.
+// Reading holds a node's statistics at one moment: Node without its rates, and the counters from which the rates are computed.
 type Reading struct {
 	Node                    Node
 	Received, Sent, Dropped uint64
@@ -74,7 +76,7 @@ func (c *Cluster) read() Reading {
 	return r
 }
 
-// since returns what happened since an earlier reading.
+// since returns the rates and latencies since an earlier reading.
 func (r *Reading) since(old *Reading) Rates {
 	seconds := max(r.at.Sub(old.at).Seconds(), 1)
 	rate := func(now, then uint64) float64 { return round(float64(now-min(now, then)) / seconds) }
@@ -84,19 +86,19 @@ func (r *Reading) since(old *Reading) Rates {
 		Received: rate(r.Received, old.Received), Sent: rate(r.Sent, old.Sent), Dropped: rate(r.Dropped, old.Dropped),
 		OrderP50: ms(order, 0.5), OrderP99: ms(order, 0.99), DeliveryP50: ms(delivery, 0.5), DeliveryP99: ms(delivery, 0.99),
 	}
-	if old.Node.Round > 0 { // the rounds on its disk were not decided now
+	if old.Node.Round > 0 { // do not count the rounds that were read from the disk at the start
 		rates.Rounds = rate(r.Node.Round, old.Node.Round)
 	}
 	return rates
 }
 
-// Nodes is the nodes that have answered, with the rates of their last 10 s.
+// Nodes lists the nodes that have answered, with their rates of the last 10 s.
 type Nodes struct {
 	Data []Node `json:"data"`
 	Meta Origin `json:"meta"`
 }
 
-// Nodes asks all nodes how they are.
+// Nodes collects the reports of all nodes.
 func (c *Cluster) Nodes(ctx context.Context, q *struct{}) (Nodes, error) {
 	index := c.cfg.State.Index()
 	answers, silent := c.node.All(ctx, q)
@@ -110,6 +112,50 @@ func (c *Cluster) Nodes(ctx context.Context, q *struct{}) (Nodes, error) {
 
 func (c *Cluster) thisNode(context.Context, *struct{}) (Node, error) {
 	now := c.read()
-	now.Node.Rates = c.past.lately(&now)
+	now.Node.Rates = c.recent.currentRates(&now)
 	return now.Node, nil
+}
+
+// Severity says how urgent a problem is.
+type Severity string
+
+// The severities are those of the alert rules.
+const (
+	Critical Severity = "critical" // messages are lost or not served, or will be soon
+	Warning  Severity = "warning"
+	Info     Severity = "info" // worth knowing; the cluster is well
+)
+
+// Problem is something that is wrong now, or was recently. Package status has the list of all kinds.
+type Problem struct {
+	Kind     string    `json:"kind" jsonschema:"one of docs/problems.md; it never changes"`
+	Severity Severity  `json:"severity" jsonschema:"critical, warning or info"`
+	Subject  string    `json:"subject,omitzero" jsonschema:"the queue, bridge, client, member or limit; none: the node itself"`
+	Text     string    `json:"text" jsonschema:"what is wrong, and why"`
+	Remedy   string    `json:"remedy,omitzero"`
+	Lost     uint64    `json:"lost,omitzero" jsonschema:"acknowledged messages that the subject has lost in this way since the node's start"`
+	Nodes    []int     `json:"nodes" jsonschema:"the nodes that report it"`
+	Cluster  bool      `json:"cluster,omitzero" jsonschema:"it is one problem of the cluster, however many nodes report it"`
+	Since    time.Time `json:"since,omitzero" jsonschema:"when it was first seen; none: unknown"`
+}
+
+// Reporters names the nodes that report the problem: "node 2", or "nodes 0, 1".
+func (p Problem) Reporters() string {
+	numbers := strings.ReplaceAll(strings.Trim(fmt.Sprint(p.Nodes), "[]"), " ", ", ")
+	if len(p.Nodes) == 1 {
+		return "node " + numbers
+	}
+	return "nodes " + numbers
+}
+
+// Problems lists what is wrong in the whole cluster.
+type Problems struct {
+	Data []Problem `json:"data" jsonschema:"the most severe first"`
+	Meta Origin    `json:"meta"`
+}
+
+// Problems asks all nodes what is wrong.
+func (c *Cluster) Problems(ctx context.Context, q *struct{}) (Problems, error) {
+	nodes, err := c.Nodes(ctx, q)
+	return Problems{c.cfg.Problems(ctx, nodes), nodes.Meta}, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// maxPageBytes ends a page of retained messages before its limit.
+// maxPageBytes limits the size of a page of retained messages, even if it then has fewer rows than requested.
 const maxPageBytes = 16 << 20
 
 // Scrolling selects a page of a list that is sorted by topic.
@@ -20,7 +20,7 @@ type Scrolling struct {
 	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
 }
 
-// Scroll is such a page.
+// Scroll is a page of a list that is sorted by topic.
 type Scroll[R any] struct {
 	Data []R        `json:"data"`
 	Meta ScrollMeta `json:"meta"`
@@ -45,10 +45,10 @@ type RetainedQuery struct {
 	Payloads
 }
 
-// ErrFilter says what a filter must be.
+// ErrFilter is returned for an invalid topic filter.
 var ErrFilter = errors.New("filter: want a topic filter such as sensors/+/heat, with # as %23 and + as %2B")
 
-// Check says what is wrong with the query.
+// Check validates the query.
 func (q *RetainedQuery) Check() error {
 	if !topic.ValidFilter(q.Filter) {
 		return ErrFilter
@@ -91,7 +91,7 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 func (c *Cluster) RetainedMessage(name string, visible bool) (Message, error) {
 	var r replica.Retained
 	var ok bool
-	switch err := c.look(func(m *replica.Machine) { r, ok = retainedAt(m, name) }); {
+	switch err := c.withState(func(m *replica.Machine) { r, ok = retainedAt(m, name) }); {
 	case err != nil:
 		return Message{}, err
 	case !ok || c.expired(&r):
@@ -118,7 +118,8 @@ func (c *Cluster) expiry(r *replica.Retained) time.Time {
 	return c.cfg.State.SystemTime(r.Time).Add(time.Duration(r.Message.Expiry) * time.Second)
 }
 
-// expired reports whether a message is only there because the time of an idle cluster stands still.
+// expired reports whether a message has expired by the system's clock. The state may still have it, since its time does not advance
+// while the cluster is idle.
 func (c *Cluster) expired(r *replica.Retained) bool {
 	return r.Message.HasExpiry && c.expiry(r).Before(time.Now())
 }
@@ -130,7 +131,7 @@ type TopicQuery struct {
 	Payloads
 }
 
-// Check says what is wrong with the query.
+// Check validates the query.
 func (q *TopicQuery) Check() error {
 	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
 		return errors.New("prefix: want a topic with a slash at its end")
@@ -138,7 +139,7 @@ func (q *TopicQuery) Check() error {
 	return nil
 }
 
-// Branch is a place in the tree of retained topics.
+// Branch is a node of the tree of retained topics.
 type Branch struct {
 	Name    string   `json:"name" jsonschema:"of its level, which may be empty"`
 	Topic   string   `json:"topic"`
@@ -170,8 +171,8 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 	return page, err
 }
 
-// branch returns the branch that begins with a message, or nil, and where the next one is looked for. A topic and those below it need
-// not be neighbours: "a b" is between "a" and "a/b".
+// branch returns the branch to which the message first belongs, or nil if that is not to be listed, and the topic at which the search
+// continues. A topic and the topics below it need not be adjacent in sorted order: "a b" is between "a" and "a/b".
 func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
 	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
 	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}

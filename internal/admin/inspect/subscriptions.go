@@ -33,7 +33,7 @@ type SubscriptionQuery struct {
 	Paging
 }
 
-// Check says what is wrong with the query.
+// Check validates the query.
 func (q SubscriptionQuery) Check() error {
 	if q.MatchTopic != "" && !topic.ValidName(q.MatchTopic) {
 		return errors.New("match_topic: want a topic without + and #; topic asks for a filter")
@@ -42,7 +42,7 @@ func (q SubscriptionQuery) Check() error {
 }
 
 func (q *SubscriptionQuery) matchesClient(id string, node int) bool {
-	return is(q.ClientID, id) && is(q.Node, node) && !strings.HasPrefix(id, OwnClients)
+	return matchesOptional(q.ClientID, id) && matchesOptional(q.Node, node) && !strings.HasPrefix(id, OwnClients)
 }
 
 func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
@@ -50,7 +50,7 @@ func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
 	if strings.HasPrefix(filter, "$") { // Parse checks the whole filter, which takes longer than all the rest
 		group, filter, _ = topic.Parse(filter)
 	}
-	return (is(q.Topic, s.Filter) || is(q.Topic, filter)) && is(q.QoS, s.QoS) && is(q.ShareGroup, group) &&
+	return (matchesOptional(q.Topic, s.Filter) || matchesOptional(q.Topic, filter)) && matchesOptional(q.QoS, s.QoS) && matchesOptional(q.ShareGroup, group) &&
 		(q.MatchTopic == "" || topic.Match(filter, q.MatchTopic))
 }
 
@@ -59,7 +59,7 @@ func (c *Cluster) Subscriptions(ctx context.Context, q *SubscriptionQuery) (List
 	return c.subscriptions.list(ctx, q)
 }
 
-// candidates returns the clients that may have wanted subscriptions: all, unless the query names a topic or a client.
+// candidates returns the clients that may have matching subscriptions: all, unless the query names a topic or a client.
 func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool)) iter.Seq[V] {
 	var ids []string
 	switch {
@@ -81,7 +81,7 @@ func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(s
 	}
 }
 
-// visit passes on a subscription if it is wanted, and reports whether to go on.
+// visit calls found if a subscription matches the query, and reports whether to continue.
 func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn func() bool, found func(key)) bool {
 	if q.matches(s) {
 		found(key{text: s.Filter, client: client})
@@ -89,7 +89,7 @@ func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn fu
 	return goOn()
 }
 
-// localSubscriptions are those that only this node has.
+// localSubscriptions returns the source of the subscriptions of local sessions, which only this node has.
 func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	self, b := c.cfg.Members.Self(), c.cfg.Broker
 	return source[SubscriptionQuery, Subscription]{
@@ -118,7 +118,7 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	}
 }
 
-// storedSubscriptions are those of lasting sessions, and shared ones.
+// storedSubscriptions returns the source of the replicated subscriptions: those of persistent sessions, and shared ones.
 func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscription] {
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(m *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {

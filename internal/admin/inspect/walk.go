@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// stepTime is how long a walk keeps the apply goroutine at a time: about as long as a batch of transactions does.
+	// stepTime is how long one step of a walk may occupy the apply goroutine: about as long as a batch of transactions.
 	stepTime = 500 * time.Microsecond
-	// stride is how many elements are visited between two looks at the clock.
+	// stride is how many elements are visited between two readings of the clock.
 	stride = 128
 )
 
 var errStarting = errors.New("the node is still reading its disk")
 
-// look runs a short function on the apply goroutine.
-func (c *Cluster) look(f func(*replica.Machine)) error {
+// withState runs a short function on the apply goroutine.
+func (c *Cluster) withState(f func(*replica.Machine)) error {
 	if !c.cfg.State.Restored() {
 		return errStarting
 	}
 	return c.cfg.State.Do(f)
 }
 
-// walk runs a long function on the apply goroutine, in steps. It calls goOn for each element that it visits, in which transactions
-// may be applied, and returns at once if that reports false. After each step between runs on the caller's goroutine, unless it is nil.
+// walk runs a long function f on the apply goroutine, in steps. F must call goOn for each element that it visits, and return at once
+// if that reports false. Transactions may be applied during a call of goOn. If between is not nil, it runs on the caller's goroutine
+// after each step.
 func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func() bool), between func()) error {
 	select {
 	case c.walking <- struct{}{}:
@@ -46,7 +47,7 @@ func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func
 	})
 	defer stop()
 	for more := true; more; {
-		err := c.look(func(m *replica.Machine) {
+		err := c.withState(func(m *replica.Machine) {
 			machine, begun = m, time.Now()
 			_, more = step()
 		})

@@ -6,17 +6,19 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 const (
-	// settle is how long a problem of a brief kind must last before it is logged, and how long any problem must be gone before its
-	// end is. So one that keeps coming and going makes two lines.
-	settle = 10 * time.Second
+	// debounce is how long a problem of a brief kind must last before it is logged, and how long any problem must be gone before its
+	// end is logged. So a problem that comes and goes makes only two lines.
+	debounce = 10 * time.Second
 
-	// Of one kind, logBurst beginnings are logged at once, and then one in logEvery. An end is logged if its beginning was.
+	// For each kind, logBurst new problems are logged at once, and then one every logEvery. An end is logged only if the beginning
+	// was.
 	logBurst = maxSubjects + 1
 	logEvery = 30 * time.Second
 )
@@ -24,8 +26,8 @@ const (
 // journal logs when problems begin and end. One goroutine uses it.
 type journal struct {
 	log    *zap.Logger
-	open   map[key]*entry       // the problems whose beginning is logged, and whose end is not
-	rested map[string]time.Time // by kind, when it may log a whole burst again
+	open   map[key]*entry           // the problems whose beginning is logged, and whose end is not
+	limits map[string]*rate.Limiter // by kind
 }
 
 type entry struct {
@@ -35,27 +37,27 @@ type entry struct {
 }
 
 func newJournal(log *zap.Logger) *journal {
-	return &journal{log: log, open: map[key]*entry{}, rested: map[string]time.Time{}}
+	return &journal{log: log, open: map[key]*entry{}, limits: map[string]*rate.Limiter{}}
 }
 
-// note takes all problems that there are now.
-func (j *journal) note(problems []inspect.Problem, now time.Time) {
+// update takes all current problems, and logs those that have begun or ended.
+func (j *journal) update(problems []inspect.Problem, now time.Time) {
 	for _, p := range problems {
 		k, id := kindOf(&p), key{p.Kind, p.Subject}
 		switch e := j.open[id]; {
 		case e != nil:
 			e.last, e.seen = p, now
-			// A loss that has grown is logged again, ever more rarely: the end with its total may never be logged.
-			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(settle, e.logged.Sub(e.began)) {
+			// Log a growing loss again, at growing intervals, since the line with its final total may never be written.
+			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
 				j.write(e, now)
 			}
-		case (!k.brief || now.Sub(p.Since) >= settle) && j.mayLog(k, now):
+		case (!k.brief || now.Sub(p.Since) >= debounce) && j.mayLog(k, now):
 			j.open[id] = &entry{last: p, began: p.Since, seen: now}
 			j.write(j.open[id], now)
 		}
 	}
 	for id, e := range j.open {
-		if now.Sub(e.seen) >= settle {
+		if now.Sub(e.seen) >= debounce {
 			delete(j.open, id)
 			j.log.Info("problem ended: "+kindOf(&e.last).title, logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
 		}
@@ -71,14 +73,12 @@ func (j *journal) write(e *entry, now time.Time) {
 	j.log.Log(level, "problem: "+kindOf(p).title, logFields(p, optional("hint", p.Remedy))...)
 }
 
-// mayLog reports whether a problem of the kind may be logged now, and if so, counts that.
+// mayLog reports whether the kind's rate limit allows another log line, and if so, counts it.
 func (j *journal) mayLog(k *kind, now time.Time) bool {
-	wait := max(j.rested[k.name].Sub(now), 0)
-	if wait > (logBurst-1)*logEvery {
-		return false
+	if j.limits[k.name] == nil {
+		j.limits[k.name] = rate.NewLimiter(rate.Every(logEvery), logBurst)
 	}
-	j.rested[k.name] = now.Add(wait + logEvery)
-	return true
+	return j.limits[k.name].AllowN(now, 1)
 }
 
 func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
@@ -88,7 +88,7 @@ func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
 // ownerName matches a client id or user name in the text of a loss.Owner.
 var ownerName = regexp.MustCompile(`\b(client|user) "((?:[^"\\]|\\.)*)`)
 
-// hideTokens replaces names that could be tokens. Only the node at which a client has logged in could tell whether they are.
+// hideTokens masks client ids and user names that look like tokens. It must guess, since only the client's own node knows.
 func hideTokens(text string) string {
 	return ownerName.ReplaceAllStringFunc(text, func(match string) string {
 		kind, name, _ := strings.Cut(match, `"`)

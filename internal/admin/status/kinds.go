@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// kind is one thing that can be wrong.
+// kind is a type of problem, with the function that finds it.
 type kind struct {
 	name     string // in JSON, in the log and as a label of foxmq_problems; it never changes
 	alert    string // its rule in packaging/monitoring/alerts.yml
@@ -21,14 +21,14 @@ type kind struct {
 	cluster  bool          // several nodes report the same problem
 	after    time.Duration // how long the condition must hold to be a problem
 	brief    bool          // it is normal for a moment, as at a start, so it is logged only if it lasts
-	find     func(*look)   // nil: no node can see it in its own status
+	find     func(*check)  // nil: no node can see it in its own status
 }
 
-// kinds is the one list of what can be wrong. The overview, foxmq status and the log show what it finds, and tests hold the alert
-// rules and docs/problems.md to it. Within a severity, problems are shown in its order: causes before their effects.
+// kinds lists all kinds of problems. The overview, foxmq status and the log all use it, and tests compare the alert rules and
+// docs/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
 var kinds = slices.Concat(diskKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
-// kindIndex returns the position of a kind in the list, or -1 if only a later release has it.
+// kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.
 func kindIndex(name string) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
 }
@@ -44,7 +44,7 @@ func (k *kind) problem(node int, subject, text string) inspect.Problem {
 	}
 }
 
-// printable makes a text that clients, peers or other systems have a part in safe for a terminal, and bounds its length.
+// printable makes a text safe for a terminal and limits its length. Parts of it may come from clients, peers or remote systems.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -54,25 +54,25 @@ func printable(text string) string {
 	}, fmt.Sprintf("%.600s", text))
 }
 
-// look is what a kind examines, and where it notes what it finds.
-type look struct {
+// check holds the data that each kind's find function examines, and collects the problems that they find.
+type check struct {
 	*Status
 	queues []replica.QueueView
 	now    time.Time
-	past   counters // nil: there is only this one status
+	past   counters // nil if there is only this one status, and no earlier values
 
 	found []inspect.Problem
 
-	kind    *kind // the one that is looked for
+	kind    *kind // the kind that is being checked
 	first   int   // where its problems begin in found
-	unnamed int   // how many more it has
+	unnamed int   // how many of its problems exceed maxSubjects
 }
 
 // maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
 const maxSubjects = 20
 
 // all returns the problems of all kinds.
-func (l *look) all() []inspect.Problem {
+func (l *check) all() []inspect.Problem {
 	for i := range kinds {
 		l.kind, l.first, l.unnamed = &kinds[i], len(l.found), 0
 		if l.kind.find != nil && (l.past != nil || l.kind.after == 0) {
@@ -85,9 +85,9 @@ func (l *look) all() []inspect.Problem {
 	return l.found
 }
 
-// mayName reports whether another problem of the current kind may be named. If not, it counts the problem. A kind that can have
-// thousands asks before it makes a text.
-func (l *look) mayName() bool {
+// mayName reports whether another problem of the current kind may be listed. If not, it only counts the problem. A kind that can have
+// thousands of problems calls it before formatting a text.
+func (l *check) mayName() bool {
 	if len(l.found)-l.first < maxSubjects {
 		return true
 	}
@@ -95,32 +95,32 @@ func (l *look) mayName() bool {
 	return false
 }
 
-// report notes a problem of the current kind if the condition holds. The subject is "" for the node itself.
-func (l *look) report(holds bool, subject, format string, args ...any) {
+// report adds a problem of the current kind if the condition holds. The subject is "" for the node itself.
+func (l *check) report(holds bool, subject, format string, args ...any) {
 	if holds && l.mayName() {
 		l.found = append(l.found, l.kind.problem(l.Member, subject, fmt.Sprintf(format, args...)))
 	}
 }
 
-// growth returns by how much a counter has grown lately. The name tells the counters of one kind apart.
-func (l *look) growth(name string, value uint64) uint64 {
+// growth returns a counter's increase within recentWindow. The name distinguishes the counters of one kind.
+func (l *check) growth(name string, value uint64) uint64 {
 	if l.past == nil {
 		return value
 	}
 	return l.past.growth(key{l.kind.name, name}, value, l.now)
 }
 
-// counted reports a problem if a counter has grown lately by more than what is tolerated. The text says what it counts.
-func (l *look) counted(subject string, value, tolerated uint64, text string) {
+// reportGrowth reports a problem if a counter has recently grown by more than tolerated. The text says what it counts.
+func (l *check) reportGrowth(subject string, value, tolerated uint64, text string) {
 	span := " lately"
-	if l.past == nil { // it is not known when they happened
+	if l.past == nil { // without earlier values, the time of the events is unknown
 		span = ""
 	}
 	n := l.growth(subject, value)
 	l.report(n > tolerated, subject, "%s: %d%s", text, n, span)
 }
 
-// nearLimit is the part of a limit, in per cent, from which on its use is a problem.
+// nearLimit is the use of a limit, in per cent, from which it is a problem.
 const nearLimit = 80
 
 // percent returns how much of a limit is used, or 0 if there is no limit.

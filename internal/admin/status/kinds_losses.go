@@ -9,20 +9,20 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// lossMetrics are those of each reason to drop a message, with its name as the label reason.
+// lossMetrics are the metrics of each reason to drop a message. The label "reason" has its name.
 var lossMetrics = []metric{
 	{"Count", "lost_messages_total", "Acknowledged messages that were dropped. All nodes count most of them: take the maximum, not the sum."},
 	{"Last", "lost_message_timestamp_seconds", "When the last of them was dropped; 0 if none was."},
 }
 
-// lossKinds returns a kind for each reason to drop an acknowledged message. Its name begins with dropped_ if nobody asked for the
-// loss, and with discarded_ if somebody did, as by an expiry. The name of a refusal has no prefix.
+// lossKinds returns a kind for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted loss,
+// and with discarded_ for an intended one, such as an expiry. The name of a refusal has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()
 		k := kind{
 			name: "discarded_" + d.Name, alert: "FoxMQMessagesDiscarded", severity: inspect.Info, cluster: true,
-			title: clause(d.Cause), remedy: clause(d.Remedy), find: func(l *look) { l.losses(d) },
+			title: clause(d.Cause), remedy: clause(d.Remedy), find: func(l *check) { l.losses(d) },
 		}
 		if d.Fault {
 			k.name, k.alert, k.severity = "dropped_"+d.Name, "FoxMQMessagesDropped", inspect.Warning
@@ -35,13 +35,13 @@ func lossKinds() (all []kind) {
 	return all
 }
 
-// clause makes a sentence of the manual fit into a line of plain text.
+// clause turns a Markdown sentence into plain text that fits inside another sentence.
 func clause(sentence string) string {
 	return strings.ToLower(sentence[:1]) + strings.ReplaceAll(strings.TrimSuffix(sentence[1:], "."), "`", "")
 }
 
-// losses reports each owner that has lately lost messages for a reason.
-func (l *look) losses(d loss.Description) {
+// losses reports each queue, session or other owner that has recently lost messages for this reason.
+func (l *check) losses(d loss.Description) {
 	i := slices.IndexFunc(l.Losses, func(t loss.Total) bool { return t.Reason == d.Name })
 	if i < 0 {
 		return
@@ -63,12 +63,12 @@ func (l *look) losses(d loss.Description) {
 	}
 	others, recent := l.Losses[i].Count, 0
 	for _, t := range l.Losses[i].Owners {
-		if others -= t.Count; l.now.Sub(t.Last) < lately {
+		if others -= t.Count; l.now.Sub(t.Last) < recentWindow {
 			recent++
 			report(t.String(), t.Count)
 		}
 	}
-	if recent == loss.MaxOwners && others > 0 { // those that the ledger no longer names may be recent, too
+	if recent == loss.MaxOwners && others > 0 { // the list of owners is full, so unlisted losses may be recent, too
 		report("others", others)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-// The kinds that say that a member is away.
+// The kinds that report an unreachable member.
 const (
 	kindMissing  = "member_missing"
 	kindNoAnswer = "no_answer"
@@ -20,7 +20,7 @@ const (
 var memberKinds = []kind{{
 	name: kindMissing, alert: "FoxMQPeerDisconnected", severity: inspect.Warning, cluster: true, brief: true,
 	title: "a member is not connected", remedy: "start it, or let UDP pass to its address",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, p := range l.Peers {
 			l.report(!p.Connected, member(p.Member), "member %d is not connected", p.Member)
 		}
@@ -28,7 +28,7 @@ var memberKinds = []kind{{
 }, {
 	name: "member_unresponsive", alert: "FoxMQPeerUnresponsive", severity: inspect.Warning, cluster: true,
 	title: "a member is connected but takes no part", remedy: "check its disk, processor and log",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, p := range l.Node.Peers {
 			l.report(p.Unresponsive, member(p.Member), "member %d is connected but does not keep up, so the others take its work", p.Member)
 		}
@@ -39,7 +39,7 @@ var memberKinds = []kind{{
 }, {
 	name: "member_misbehaves", alert: "FoxMQMemberMisbehaves", severity: inspect.Critical,
 	title: "a member breaks the protocol", remedy: "examine that machine",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, p := range l.Peers {
 			if seen := l.SeenAs(p.Member); l.breaksRules(&p, &seen) {
 				l.report(true, member(p.Member), "%s", offences(&p, &seen))
@@ -49,11 +49,11 @@ var memberKinds = []kind{{
 }, {
 	name: "member_throttled", alert: "FoxMQMemberThrottled", severity: inspect.Warning,
 	title: "a member connects or asks too often", remedy: "check whether it keeps crashing",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, p := range l.Peers {
 			seen, subject := l.SeenAs(p.Member), member(p.Member)
 			crowds := l.growth(subject, p.Crowdings) > 0
-			slowed := time.Duration(l.growth(subject+" slowed", uint64(seen.Slowed))) >= worthTelling
+			slowed := time.Duration(l.growth(subject+" slowed", uint64(seen.Slowed))) >= throttledTooLong
 			if !l.breaksRules(&p, &seen) && (crowds || slowed || p.KeptAway > 0) {
 				l.report(true, subject, "%s", offences(&p, &seen))
 			}
@@ -62,12 +62,12 @@ var memberKinds = []kind{{
 }, {
 	name: "state_disputed", alert: "FoxMQStateDisputed", severity: inspect.Critical, cluster: true,
 	title: "members disagree about the state", remedy: "compare the hashes in foxmq status: some node has a wrong state, or lies",
-	find: func(l *look) { l.counted("", l.Node.Disputes, 0, "votes on the state have differed") },
+	find: func(l *check) { l.reportGrowth("", l.Node.Disputes, 0, "votes on the state have differed") },
 }, {
 	name: "declared_dead", alert: "FoxMQNodeDeclaredDead", severity: inspect.Info, cluster: true,
 	title: "a member was declared dead", remedy: "if it was not down, find out why it hung or was cut off",
-	find: func(l *look) {
-		if l.Node.State == "starting" { // deaths are in the replicated state: those on the disk are no news
+	find: func(l *check) {
+		if l.Node.State == "starting" { // the count grows while old deaths are read from the disk
 			return
 		}
 		for _, p := range append([]node.PeerStatus{{Member: l.Member, Deaths: l.Node.Deaths}}, l.Node.Peers...) {
@@ -78,9 +78,9 @@ var memberKinds = []kind{{
 }, {
 	name: "strangers", alert: "FoxMQStrangersAtClusterPort", severity: inspect.Info,
 	title: "strangers try the cluster's port", remedy: "a firewall keeps them out",
-	find: func(l *look) {
+	find: func(l *check) {
 		if g := l.Gossip; g != nil {
-			l.counted("", g.Strangers+g.TurnedAway, 0, "attempts to connect at the cluster's port were refused")
+			l.reportGrowth("", g.Strangers+g.TurnedAway, 0, "attempts to connect at the cluster's port were refused")
 		}
 	},
 }}
@@ -89,14 +89,14 @@ var memberKinds = []kind{{
 func member(number int) string { return "member " + strconv.Itoa(number) }
 
 // breaksRules reports whether a peer has ever forked, or has lately sent what no correct node sends.
-func (l *look) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
+func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 	return l.growth(member(p.Member)+" breaches", p.Malformed+p.Breaches+seen.BadSignatures) > 0 || seen.Forks > 0
 }
 
-// worthTelling is for how long a peer is slowed before somebody should know.
-const worthTelling = 10 * time.Second
+// throttledTooLong is how long a peer must have been slowed down before that is reported.
+const throttledTooLong = 10 * time.Second
 
-// offences says what a peer has done since the node's start that no correct one does.
+// offences describes the protocol violations of a peer since this node's start.
 func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 	var all []string
 	for _, o := range []struct {
@@ -113,7 +113,7 @@ func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 			all = append(all, fmt.Sprintf("%s %d", o.what, o.count))
 		}
 	}
-	if seen.Slowed >= worthTelling {
+	if seen.Slowed >= throttledTooLong {
 		all = append(all, "slowed for "+seen.Slowed.Round(time.Second).String())
 	}
 	if p.KeptAway > 0 {

@@ -12,7 +12,7 @@ import (
 var queueKinds = []kind{{
 	name: "queue_refuses", alert: "FoxMQWorkQueueRefuses", severity: inspect.Critical, cluster: true,
 	title: "a full queue refuses publishers", remedy: "add workers, or raise its limits with foxmq queue set",
-	find: func(l *look) {
+	find: func(l *check) {
 		for i := range l.queues {
 			if q := &l.queues[i]; q.Refusing && l.mayName() {
 				l.report(true, queue(q), "%s is full, so publishers of its topics are refused (workers: %d)", queue(q), q.Live.Members)
@@ -22,7 +22,7 @@ var queueKinds = []kind{{
 }, {
 	name: "queue_nearly_full", alert: "FoxMQWorkQueueNearlyFull", severity: inspect.Warning, cluster: true,
 	title: "a queue is full or nearly full", remedy: "add workers, or raise its limits with foxmq queue set",
-	find: func(l *look) {
+	find: func(l *check) {
 		for i := range l.queues {
 			q := &l.queues[i]
 			if used := laneUse(q, q.Live); used >= nearLimit && !q.Refusing && l.mayName() {
@@ -34,7 +34,7 @@ var queueKinds = []kind{{
 }, {
 	name: "dead_letters_nearly_full", alert: "FoxMQDeadLettersNearlyFull", severity: inspect.Warning, cluster: true,
 	title: "a queue has little room for dead letters", remedy: "read them from $queue/NAME.dead, or run foxmq queue remove NAME.dead",
-	find: func(l *look) {
+	find: func(l *check) {
 		for i := range l.queues {
 			q := &l.queues[i]
 			if used := laneUse(q, q.Dead); used >= nearLimit && l.mayName() {
@@ -45,7 +45,7 @@ var queueKinds = []kind{{
 }, {
 	name: "cluster_limit_near", alert: "FoxMQLimitNear", severity: inspect.Warning, cluster: true,
 	title: "a limit of the cluster is nearly reached", remedy: "remove what is not needed: this limit cannot be raised",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, limit := range l.Limits {
 			used := percent(limit.Used, limit.Max)
 			l.report(limit.Cluster && used >= nearLimit, limit.Name, "the cluster's limit on %s is %d %% used", limit.Name, used)
@@ -54,18 +54,18 @@ var queueKinds = []kind{{
 }, {
 	name: "cluster_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning, cluster: true,
 	title: "a limit of the cluster is reached", remedy: "see docs/limits.md",
-	find: func(l *look) {
+	find: func(l *check) {
 		m := &l.Node.Machine
-		l.counted("retained messages", m.RetainedRefused, 0, "messages were not retained at a limit")
-		l.counted("sessions", m.ConnectsRefused, 0, "connections were refused at a limit of the cluster")
-		l.counted("subscriptions", m.SubscriptionsRefused, 0, "subscriptions were refused at a limit")
-		l.counted("waiting deliveries", m.QueueRefused, 0, "deliveries were not queued at a limit")
-		l.counted("bans", m.BansRefused, 0, "bans were refused at their limit")
-		l.counted("users", m.EntriesRefused, 0, "changes of users and other entries were refused at their limit")
+		l.reportGrowth("retained messages", m.RetainedRefused, 0, "messages were not retained at a limit")
+		l.reportGrowth("sessions", m.ConnectsRefused, 0, "connections were refused at a limit of the cluster")
+		l.reportGrowth("subscriptions", m.SubscriptionsRefused, 0, "subscriptions were refused at a limit")
+		l.reportGrowth("waiting deliveries", m.QueueRefused, 0, "deliveries were not queued at a limit")
+		l.reportGrowth("bans", m.BansRefused, 0, "bans were refused at their limit")
+		l.reportGrowth("users", m.EntriesRefused, 0, "changes of users and other entries were refused at their limit")
 	},
 }}
 
-// queue returns the subject of a problem with a queue, which is the same as that of its losses.
+// queue returns the subject of a queue's problems. The queue's losses have the same subject.
 func queue(q *replica.QueueView) string { return loss.Owner{Kind: loss.Queue, Name: q.Name}.String() }
 
 // laneUse returns how full a queue's messages or its dead letters are, in per cent of the nearer limit.
@@ -73,9 +73,9 @@ func laneUse(q *replica.QueueView, lane replica.LaneView) int {
 	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(lane.Bytes, int(q.Bytes)))
 }
 
-// eachBridge returns a kind's find that looks at one bridge at a time.
-func eachBridge(find func(l *look, b *bridge.Status, subject string)) func(*look) {
-	return func(l *look) {
+// eachBridge returns a find function that calls find for each bridge.
+func eachBridge(find func(l *check, b *bridge.Status, subject string)) func(*check) {
+	return func(l *check) {
 		for i := range l.Bridges {
 			find(l, &l.Bridges[i], loss.Owner{Kind: loss.Bridge, Name: l.Bridges[i].Name}.String())
 		}
@@ -85,7 +85,7 @@ func eachBridge(find func(l *look, b *bridge.Status, subject string)) func(*look
 var bridgeKinds = []kind{{
 	name: "bridge_fails", alert: "FoxMQBridgeBehind", severity: inspect.Warning, cluster: true,
 	title: "a bridge fails or is behind", remedy: "check the other side",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		lag := time.Duration(b.LagSeconds) * time.Second
 		l.report(!b.Paused && b.Failing, subject, "%s fails: %s", subject, b.Problem)
 		l.report(!b.Paused && !b.Failing && lag > time.Minute, subject, "%s is behind: its oldest message has waited for %v", subject, lag)
@@ -93,42 +93,42 @@ var bridgeKinds = []kind{{
 }, {
 	name: "bridge_unowned", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, cluster: true, brief: true,
 	title: "no node runs a bridge", remedy: "foxmq bridge list says what each node lacks",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(!b.Owned, subject, "no node runs %s", subject)
 	}),
 }, {
 	name: "bridge_unfit", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, brief: true,
 	title: "the node cannot take a bridge", remedy: "give the node what it lacks",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Unfit, subject, "the node cannot take %s: %s", subject, b.Problem)
 	}),
 }, {
 	name: "bridge_half_full", alert: "FoxMQBridgeHalfFull", severity: inspect.Warning, cluster: true,
 	title: "a bridge's backlog is large", remedy: "bring the other side back, or raise the limit",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Limit > 0 && b.Bytes > b.Limit/2, subject, "the backlog of %s takes %d %% of its limit", subject, percent(b.Bytes, b.Limit))
 	}),
 }, {
 	name: "bridge_refuses", alert: "FoxMQBridgeLoses", severity: inspect.Critical, cluster: true,
 	title: "a full bridge refuses publishers", remedy: "bring the other side back, or raise the limit",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Refusing, subject, "%s is at its limit, so publishers of its topics are refused", subject)
 	}),
 }, {
 	name: "bridge_set_aside", alert: "FoxMQBridgeRefused", severity: inspect.Warning, cluster: true,
 	title: "a bridge has set messages aside", remedy: "they are retained below $foxmq/refused/ for 7 days",
-	find: eachBridge(func(l *look, b *bridge.Status, subject string) {
+	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Aside > 0, subject, "%s has set aside messages that the other side refused: %d", subject, b.Aside)
 	}),
 }}
 
-// toleratedHandshakes is how many connections may lately have ended before MQTT began: one a second, as health checks cause.
-const toleratedHandshakes = uint64(lately / time.Second)
+// toleratedHandshakes is how many connections may recently have ended before MQTT began. It allows one a second, for health checks.
+const toleratedHandshakes = uint64(recentWindow / time.Second)
 
 var clientKinds = []kind{{
 	name: "user_source_fails", alert: "FoxMQUserSourceFails", severity: inspect.Critical,
 	title: "a user source does not answer", remedy: "bring it back, or soon none of its users can log in",
-	find: func(l *look) {
+	find: func(l *check) {
 		for _, s := range l.Sources {
 			subject := "user source " + s.Name
 			l.report(s.Failing, subject, "%s does not answer: %s", subject, s.Problem)
@@ -137,59 +137,61 @@ var clientKinds = []kind{{
 }, {
 	name: "connections_near_limit", alert: "FoxMQLimitNear", severity: inspect.Warning,
 	title: "the node is near its limit on connections", remedy: "raise it, or send clients to other nodes",
-	find: func(l *look) {
+	find: func(l *check) {
 		used := l.use(limitConnections)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitConnections, used)
 	},
 }, {
 	name: "node_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning,
 	title: "a limit of the node is reached", remedy: "see docs/limits.md",
-	find: func(l *look) {
-		l.counted("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
-		l.counted("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 for want of room")
+	find: func(l *check) {
+		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
+		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 for want of room")
 		if l.QUIC != nil {
-			l.counted("QUIC", l.QUIC.Refused, 0, "QUIC connections were refused for want of room")
+			l.reportGrowth("QUIC", l.QUIC.Refused, 0, "QUIC connections were refused for want of room")
 		}
 	},
 }, {
 	name: "client_queues_nearly_full", alert: "FoxMQQueuesNearlyFull", severity: inspect.Warning,
 	title: "the clients' queues are nearly full", remedy: "sort the clients by the length of their queues to find those that read too slowly",
-	find: func(l *look) {
+	find: func(l *check) {
 		used := l.use(limitQueued)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitQueued, used)
-		l.counted("messages", l.Broker.QueueTotalFull, 0, "messages found no room at --"+limitQueued)
+		l.reportGrowth("messages", l.Broker.QueueTotalFull, 0, "messages found no room at --"+limitQueued)
 	},
 }, {
 	name: "slow_readers", alert: "FoxMQSlowReaders", severity: inspect.Warning,
 	title: "clients read too slowly", remedy: "sort the clients by the length of their queues to find them",
-	find: func(l *look) {
-		l.counted("messages", l.Broker.QueueDropped, 0, "messages at QoS 0 were dropped for slow clients")
-		l.counted("connections", l.Broker.SlowReaders, 0, "clients were closed because they did not read")
+	find: func(l *check) {
+		l.reportGrowth("messages", l.Broker.QueueDropped, 0, "messages at QoS 0 were dropped for slow clients")
+		l.reportGrowth("connections", l.Broker.SlowReaders, 0, "clients were closed because they did not read")
 	},
 }, {
 	name: "logins_refused", alert: "FoxMQLoginsThrottled", severity: inspect.Warning,
 	title: "too many logins wait", remedy: "find out whether passwords are guessed, or very many clients log in at once",
-	find: func(l *look) { l.counted("", l.Users.Refused, 0, "logins were refused unseen because too many waited") },
+	find: func(l *check) {
+		l.reportGrowth("", l.Users.Refused, 0, "logins were refused unseen because too many waited")
+	},
 }, {
-	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info, // any stranger can cause it, and harms nobody
+	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info, // only Info: anybody can cause it, and it does no harm
 	title: "passwords are being guessed", remedy: "the log has the addresses",
-	find: func(l *look) {
-		l.counted("", l.Users.Slowed, 0, "failed logins were answered late because many came from one address")
+	find: func(l *check) {
+		l.reportGrowth("", l.Users.Slowed, 0, "failed logins were answered late because many came from one address")
 	},
 }, {
 	name: "handshakes_fail", alert: "FoxMQHandshakesFail", severity: inspect.Warning,
 	title: "many connections end before MQTT begins", remedy: "check the certificate and --trusted-proxies; probes count too",
-	find: func(l *look) {
-		l.counted("TLS", l.Doors.TLS.Failed, toleratedHandshakes, "TLS handshakes have failed")
-		l.counted("PROXY", l.Doors.Proxy.Refused, toleratedHandshakes, "connections were refused for their PROXY header")
-		l.counted("WebSocket", l.Doors.Web.Refused, toleratedHandshakes, "connections did not become WebSockets")
+	find: func(l *check) {
+		l.reportGrowth("TLS", l.Doors.TLS.Failed, toleratedHandshakes, "TLS handshakes have failed")
+		l.reportGrowth("PROXY", l.Doors.Proxy.Refused, toleratedHandshakes, "connections were refused for their PROXY header")
+		l.reportGrowth("WebSocket", l.Doors.Web.Refused, toleratedHandshakes, "connections did not become WebSockets")
 	},
 }, {
 	name: "probed", alert: "FoxMQProbed", severity: inspect.Info,
 	title: "the node is being probed", remedy: "the log has the addresses",
-	find: func(l *look) {
-		l.counted("logins", l.Broker.BadLogins, 10, "logins had a wrong user or password")
-		l.counted("bans", l.Broker.BannedConnects+l.Broker.BannedConnections, 10, "banned clients tried to connect")
-		l.counted("signatures", l.Node.BadSignatures, 0, "events and votes had bad signatures")
+	find: func(l *check) {
+		l.reportGrowth("logins", l.Broker.BadLogins, 10, "logins had a wrong user or password")
+		l.reportGrowth("bans", l.Broker.BannedConnects+l.Broker.BannedConnections, 10, "banned clients tried to connect")
+		l.reportGrowth("signatures", l.Node.BadSignatures, 0, "events and votes had bad signatures")
 	},
 }}

@@ -18,7 +18,7 @@ const lowDisk = 4 << 30
 var diskKinds = []kind{{
 	name: "disk_fails", alert: "FoxMQDiskFails", severity: inspect.Critical,
 	title: "the disk fails", remedy: "free or replace the disk",
-	find: func(l *look) {
+	find: func(l *check) {
 		if l.Node.Disk != "" || l.Store != nil && (!l.Store.Log.FailingSince.IsZero() || l.Store.Log.Unsafe) {
 			l.report(true, "", "the log cannot be written: %s", cmp.Or(l.Node.Disk, "a write or a sync has failed"))
 		}
@@ -26,7 +26,7 @@ var diskKinds = []kind{{
 }, {
 	name: "disk_corrupt", alert: "FoxMQDiskCorrupt", severity: inspect.Critical,
 	title: "the disk has damaged data", remedy: "replace the disk",
-	find: func(l *look) {
+	find: func(l *check) {
 		if l.Store != nil {
 			s := &l.Store.Scrub
 			l.report(s.Corrupt > 0, "records", "the last scrub found damaged records on the disk: %d", s.Corrupt)
@@ -36,7 +36,7 @@ var diskKinds = []kind{{
 }, {
 	name: "disk_nearly_full", alert: "FoxMQDiskNearlyFull", severity: inspect.Warning, after: time.Minute,
 	title: "the disk is nearly full", remedy: "make room: a node that cannot write takes no part",
-	find: func(l *look) {
+	find: func(l *check) {
 		if l.Store != nil {
 			l.report(l.Store.DiskFree >= 0 && l.Store.DiskFree < lowDisk, "", "only %d MiB are free on the disk", l.Store.DiskFree>>20)
 		}
@@ -44,17 +44,17 @@ var diskKinds = []kind{{
 }, {
 	name: "no_checkpoint", alert: "FoxMQNoCheckpoint", severity: inspect.Warning, after: 5 * time.Minute,
 	title: "no checkpoint is made", remedy: "see the node's log for the cause",
-	find: func(l *look) {
+	find: func(l *check) {
 		orders := l.growth("rounds", l.Node.Round) > 64
-		l.report(orders && l.Store != nil && l.now.Sub(l.Store.CheckpointTime) > lately, "",
+		l.report(orders && l.Store != nil && l.now.Sub(l.Store.CheckpointTime) > recentWindow, "",
 			"the node orders but makes no checkpoints, so its log grows and a restart takes longer")
 	},
 }, {
 	name: "history_incomplete", alert: "FoxMQHistoryIncomplete", severity: inspect.Warning,
 	title: "history is given up", remedy: "check the disk; foxmq history show says what is left",
-	find: func(l *look) {
+	find: func(l *check) {
 		l.report(l.History.Low, "space", "history is given up early because the disk is nearly full")
-		l.counted("segments", l.History.Lost, 0, "segments of the history were damaged, or the disk did not keep up with them")
+		l.reportGrowth("segments", l.History.Lost, 0, "segments of the history were damaged, or the disk did not keep up with them")
 	},
 }}
 
@@ -67,7 +67,7 @@ const (
 var nodeKinds = []kind{{
 	name: "no_quorum", alert: "FoxMQNoQuorum", severity: inspect.Critical, brief: true,
 	title: "the node has no quorum", remedy: "start the missing nodes, or let UDP pass to their addresses",
-	find: func(l *look) {
+	find: func(l *check) {
 		reached, needed := l.Node.Connected+1, event.Members(l.Node.Members).Quorum()
 		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed, "",
 			"the node reaches %d of %d members, itself included, and ordering takes %d, so publishes wait", reached, l.Node.Members, needed)
@@ -75,19 +75,19 @@ var nodeKinds = []kind{{
 }, {
 	name: "withdrawn", alert: "FoxMQNodeWithdrawn", severity: inspect.Critical,
 	title: "the node serves no clients", remedy: "check its disk, processor and network; it admits clients again by itself",
-	find: func(l *look) {
+	find: func(l *check) {
 		l.report(l.Node.Withdrawn != "", "", "the node has closed its clients and admits none: %s", l.Node.Withdrawn)
 	},
 }, {
 	name: "data_lost", alert: "FoxMQNotReady", severity: inspect.Critical,
 	title: "all members have lost their data",
-	find: func(l *look) { // the reason has the remedy
+	find: func(l *check) { // the text of the reason includes the remedy
 		l.report(strings.HasPrefix(l.Reason, recovery.AllLost), "", "%s", l.Reason)
 	},
 }, {
 	name: "not_ready", alert: "FoxMQNotReady", severity: inspect.Critical, brief: true,
 	title: "the node is not ready", remedy: "if that lasts, see Health in docs/operations.md",
-	find: func(l *look) {
+	find: func(l *check) {
 		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || strings.HasPrefix(l.Reason, recovery.AllLost) ||
 			l.Node.Disk != "" || l.Node.Withdrawn != ""
 		l.report(l.Reason != "" && !told, "", "the node is not ready: %s", l.Reason)
@@ -95,26 +95,26 @@ var nodeKinds = []kind{{
 }, {
 	name: "behind", alert: "FoxMQNodeLags", severity: inspect.Warning, brief: true,
 	title: "the node is behind the others", remedy: "if that lasts, check its processor, disk and network",
-	find: func(l *look) {
+	find: func(l *check) {
 		l.report(l.Reason == reasonBehind, "", "the node is not ready: it is behind the others")
 	},
 }, {
 	name: "order_stalled", alert: "FoxMQOrderStalled", severity: inspect.Critical, after: time.Minute,
 	title: "nothing is ordered", remedy: "see what the other nodes report",
-	find: func(l *look) { // the index is the subject, so the time begins again whenever it moves
+	find: func(l *check) { // the index is the subject, so the timer restarts whenever the index advances
 		l.report(l.Node.PoolCount > 0, fmt.Sprint("index ", l.Node.Index), "transactions wait, and none is applied")
 	},
 }, {
 	name: "pool_nearly_full", alert: "FoxMQPoolNearlyFull", severity: inspect.Warning, brief: true,
 	title: "publishers are slowed", remedy: "publish less, or find out what slows the cluster",
-	find: func(l *look) {
+	find: func(l *check) {
 		used := l.use(limitPending)
 		l.report(used >= nearLimit, "", "clients publish more than the cluster orders: --%s is %d %% used", limitPending, used)
 	},
 }, {
 	name: "clock_wrong", alert: "FoxMQClockWrong", severity: inspect.Warning,
 	title: "the system clock is wrong", remedy: "correct it, for example by NTP",
-	find: func(l *look) {
+	find: func(l *check) {
 		if ahead := l.Node.ClockAhead; ahead != nil && ahead.Abs() > node.ClockTolerance {
 			const format = "the system clock is %v %s those of the other members"
 			l.report(*ahead > 0, "", format, ahead.Round(time.Second), "ahead of")
@@ -124,7 +124,7 @@ var nodeKinds = []kind{{
 }, {
 	name: "key_used_twice", alert: "FoxMQKeyUsedTwice", severity: inspect.Critical,
 	title: "the node's key is used twice", remedy: "stop the other process, then restart this node",
-	find: func(l *look) {
+	find: func(l *check) {
 		l.report(l.Node.Double > 0 || l.Gossip != nil && l.Gossip.Doubles > 0, "", "another process uses this node's key")
 	},
 }}

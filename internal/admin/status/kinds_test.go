@@ -24,7 +24,7 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-// scene is a node at one moment.
+// scene is a node's status at one moment.
 type scene struct {
 	Status
 	queue  replica.QueueView
@@ -50,7 +50,7 @@ func healthy(now time.Time) *scene {
 	}}
 }
 
-// faults has a way to bring about each kind of problem.
+// faults has a function that causes each kind of problem.
 func faults() map[string]func(*scene) {
 	unready := func(reason string) func(*scene) { return func(s *scene) { s.Ready, s.Reason = false, reason } }
 	all := map[string]func(*scene){
@@ -125,7 +125,7 @@ func watch() *watched {
 	return &watched{NewMonitor(nil, nil, zap.New(core)), time.Unix(0, 0), logs}
 }
 
-// after lets time pass, and looks at a healthy node to which the faults have happened.
+// after advances the time, applies the faults to a healthy node and checks it.
 func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
 	w.now = w.now.Add(d)
 	s := healthy(w.now)
@@ -136,7 +136,7 @@ func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
 	s.SetLimits(Limits{100, 100, 100})
 	w.queues.Store(&[]replica.QueueView{s.queue})
 	status := w.examine(s.Status, w.now)
-	w.journal.note(status.Problems, w.now)
+	w.journal.update(status.Problems, w.now)
 	return status
 }
 
@@ -171,7 +171,7 @@ func TestEveryKindIsFoundAndLogged(t *testing.T) {
 	}
 }
 
-// TestTheManualListsEveryKind holds the table at the end of docs/problems.md to the list.
+// TestTheManualListsEveryKind compares the table at the end of docs/problems.md with the list of kinds.
 func TestTheManualListsEveryKind(t *testing.T) {
 	const head = "| kind | severity | what is wrong | what to do | alert |\n|---|---|---|---|---|\n"
 	text, _, _ := strings.Cut(projectFile(t, "docs/problems.md"), head)
@@ -228,7 +228,7 @@ func TestTheLogStaysQuiet(t *testing.T) {
 		w.after(time.Second, faults()["bridge_fails"])
 		w.after(time.Second)
 	}
-	if w.after(settle); len(w.logs.TakeAll()) != 2 {
+	if w.after(debounce); len(w.logs.TakeAll()) != 2 {
 		t.Error("a problem that comes and goes does not make two lines")
 	}
 
@@ -241,7 +241,7 @@ func TestTheLogStaysQuiet(t *testing.T) {
 		})
 	}
 	w.after(time.Second, faults()["disk_fails"])
-	w.after(settle)
+	w.after(debounce)
 	began, ended := w.logs.FilterMessageSnippet("problem: a client").Len(), w.logs.FilterMessageSnippet("problem ended: a client").Len()
 	if began < logBurst || began > logBurst+int(seconds*time.Second/logEvery) || ended != began {
 		t.Errorf("of 12,000 clients, %d beginnings and %d ends are logged", began, ended)
@@ -266,7 +266,7 @@ func TestAGrowingLossIsLoggedAgain(t *testing.T) {
 	}
 }
 
-// TestAStuckApplierHidesNoProblem has the reading of the queues hang.
+// TestAStuckApplierHidesNoProblem makes the reading of the queues hang.
 func TestAStuckApplierHidesNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
@@ -307,7 +307,7 @@ func TestManyFullQueuesAreCountedWithoutATextEach(t *testing.T) {
 	s.queue.Live.Waiting, s.queue.Dead.Waiting = 100, 100
 	queues := slices.Repeat([]replica.QueueView{s.queue}, 10_000)
 	var found []inspect.Problem
-	allocations := testing.AllocsPerRun(1, func() { found = (&look{Status: &s.Status, queues: queues, now: s.now}).all() })
+	allocations := testing.AllocsPerRun(1, func() { found = (&check{Status: &s.Status, queues: queues, now: s.now}).all() })
 	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") || int(allocations) > len(queues) {
 		t.Errorf("%v allocations for %q", allocations, texts(found))
 	}

@@ -11,26 +11,26 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 )
 
-// maxProblems is how many problems are taken from one node. A correct one has fewer.
+// maxProblems is how many problems are accepted from one node. A correct node reports fewer.
 var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
 
-// Merge returns the problems of several nodes, the most severe first. A problem of the cluster comes once, in the words of the
-// first node that reports it: the others may lie, so they can only raise its count of losses. A node of an earlier release reports
-// none, so they are looked for in the rest of its status.
+// Merge returns the problems of several nodes, the most severe first. A problem of the whole cluster appears once, with the text of
+// the first node that reports it. The other nodes may be faulty, so they can only raise its count of losses. Nodes of earlier releases
+// report no problems, so Merge derives theirs from the rest of their status.
 func Merge(nodes []*Status) []inspect.Problem {
 	type identity struct {
 		key
 		severity inspect.Severity
 	}
 	all, merged := []inspect.Problem{}, map[identity]int{}
-	mostLost := map[int]uint64{} // by position in all; each node counts from its own start
+	mostLost := map[int]uint64{} // by index in all; each node counts from its own start
 	for _, s := range nodes {
 		reported := s.Problems
 		if reported == nil {
-			reported = (&look{Status: s, now: time.Now()}).all()
+			reported = (&check{Status: s, now: time.Now()}).all()
 		}
 		for _, p := range reported[:min(len(reported), maxProblems)] {
-			// A peer may lie.
+			// A faulty peer may send any text or severity.
 			p.Nodes, p.Kind, p.Subject, p.Text, p.Remedy = []int{s.Member}, printable(p.Kind), printable(p.Subject), printable(p.Text), printable(p.Remedy)
 			if !slices.Contains(severities, p.Severity) {
 				p.Severity = inspect.Warning
@@ -68,8 +68,8 @@ func sortProblems(all []inspect.Problem) {
 	})
 }
 
-// ClusterProblems returns the problems of all nodes from their answers to the node self. It calls bridges only if there is a node of an
-// earlier release.
+// ClusterProblems merges the problems in the answers that the node self has collected. It calls bridges only if a node runs an earlier
+// release.
 func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overview) []inspect.Problem {
 	var all []*Status
 	own := &Status{Member: self, Problems: []inspect.Problem{}}
@@ -92,7 +92,7 @@ func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overvi
 	return Merge(append([]*Status{own}, all...))
 }
 
-// earlierStatus returns as much of the status of a node of an earlier release as that tells other nodes.
+// earlierStatus rebuilds the status of a node of an earlier release, as far as its answer allows.
 func earlierStatus(n *inspect.Node, members int, bridges bridge.Overview) *Status {
 	s := &Status{Member: n.Node, Ready: n.Ready, Reason: n.Reason, Limits: n.Limits}
 	s.Node.Members, s.Node.Connected = members, n.Peers

@@ -17,16 +17,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// metric shows one number of the status. A name that ends in _total is a counter's, any other a gauge's; a duration
-// shows in seconds, a time in seconds since 1970 with 0 for none, and true as 1. A latency.Histogram shows as a histogram.
+// metric exports one number of the status. A name that ends in _total is a counter, any other a gauge. A duration is exported in
+// seconds, a time in seconds since 1970 (0 for none), true as 1, and a histogram.Histogram as a histogram.
 type metric struct {
 	field string // path of Go field names in Status, or in one of the two PeerStatus
 	name  string // without foxmq_
 	help  string
 }
 
-// collector turns one picture of the status into metrics whenever it is asked: nothing is counted here, so a metric
-// costs nothing until somebody looks, and is what /status says.
+// collector converts a snapshot of the status into metrics at each scrape. It counts nothing itself, so metrics cost nothing between
+// scrapes, and always agree with /status.
 type collector struct {
 	status func() Status
 	build  *prometheus.Desc
@@ -39,7 +39,7 @@ type collector struct {
 	losses []column // of loss.Total
 }
 
-// NewCollector returns a collector of what status returns, which must be safe for concurrent use.
+// NewCollector returns a collector of the status that the function returns. The function must be safe for concurrent use.
 func NewCollector(of func() Status) prometheus.Collector {
 	return &collector{
 		status: of,
@@ -87,7 +87,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)
 	}
 	for _, t := range s.Losses {
-		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal { // the machine_…_refused_total count those
+		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal { // refusals are counted by machine_…_refused_total
 			collect(to, c.losses, reflect.ValueOf(t), t.Reason)
 		}
 	}
@@ -102,13 +102,13 @@ func collect(to chan<- prometheus.Metric, all []column, of reflect.Value, labels
 		if err == nil && v.Kind() == reflect.Pointer {
 			v = v.Elem()
 		}
-		if err == nil && v.IsValid() { // else it is a part that this node has not, or does not know
+		if err == nil && v.IsValid() { // skip parts that this node lacks, and unknown values
 			to <- m.metric(v, labels)
 		}
 	}
 }
 
-// column is a metric whose field has been found.
+// column is a metric whose field path has been resolved.
 type column struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
@@ -123,7 +123,7 @@ func (c column) metric(v reflect.Value, labels []string) prometheus.Metric {
 	return prometheus.MustNewConstMetric(c.desc, c.kind, number(v), labels...)
 }
 
-// columns finds the fields of a table in t. A field that t has not is a mistake in the table.
+// columns resolves the field paths of a table in the type t. An unknown field is a bug in the table.
 func columns(t reflect.Type, table []metric, labels ...string) []column {
 	all := make([]column, len(table))
 	for i, m := range table {
@@ -148,7 +148,7 @@ func columns(t reflect.Type, table []metric, labels ...string) []column {
 	return all
 }
 
-// number returns what a field holds.
+// number returns a field's value as a number.
 func number(v reflect.Value) float64 {
 	switch is := v.Interface().(type) {
 	case time.Duration:

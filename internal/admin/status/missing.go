@@ -11,21 +11,15 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// missingAfter is how long after its start a node says who is missing, if it has no quorum by then.
+// missingAfter is how long after its start a node without a quorum logs the missing members.
 const missingAfter = 1500 * time.Millisecond
 
-// TellMissing says once, soon after the node has read its disk, why nothing is ordered yet.
+// TellMissing logs once, soon after the node has read its disk, which members are missing for a quorum.
 func TellMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.Logger) {
-	look := time.NewTicker(missingAfter)
-	defer look.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-look.C:
-		}
+	for pace.Sleep(ctx, missingAfter) {
 		if n.Restored() {
 			if text := missing(n.Status(), l); text != "" {
 				log.Warn(text, zap.String("hint", "start them, or let UDP pass to their addresses"))
@@ -35,8 +29,8 @@ func TellMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap
 	}
 }
 
-// missing names the members that a node needs for a quorum and does not reach; "" if it reaches enough, or is no member
-// of that list.
+// missing returns a text that names the members which the node does not reach. It returns "" if the node reaches a quorum, or is not a
+// member of that list.
 func missing(s node.Status, l *membership.List) string {
 	needed := event.Members(s.Members).Quorum()
 	if s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,12 +12,13 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
-	lookEvery = time.Second
-	// queuesPerLook spaces out the readings of many queues, since messages wait meanwhile.
-	queuesPerLook = 1000
+	checkInterval = time.Second
+	// Reading the queues delays messages, so the pause between readings grows by checkInterval for every queuesPerCheck queues.
+	queuesPerCheck = 1000
 )
 
 // Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called from any goroutine.
@@ -31,21 +33,21 @@ type Monitor struct {
 	since map[key]time.Time // when each condition that holds was first seen; guarded by mu
 }
 
-// NewMonitor returns a Monitor of a node's status and queues. Reading the queues may wait for as long as the node runs.
+// NewMonitor returns a Monitor of a node's status and queues. The function queues may block until the node stops.
 func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), log *zap.Logger) *Monitor {
 	m := &Monitor{read: read, readQueues: queues, journal: newJournal(log), past: counters{}}
 	m.queues.Store(new([]replica.QueueView))
 	return m
 }
 
-// Run looks for problems until ctx ends, so that they are logged though nobody asks.
+// Run checks for problems until ctx ends, so that they are logged even if nobody requests the status.
 func (m *Monitor) Run(ctx context.Context) {
 	var (
 		reader sync.WaitGroup
 		queues atomic.Int64 // how many there are
 	)
 	defer reader.Wait()
-	// The queues are read on the apply goroutine. If that is stuck, all else must still be found.
+	// Reading the queues needs the apply goroutine. Do it separately, so that other problems are still found if that is stuck.
 	reader.Go(func() {
 		repeat(ctx, func() time.Duration {
 			var views []replica.QueueView
@@ -53,25 +55,21 @@ func (m *Monitor) Run(ctx context.Context) {
 				views, _ = m.readQueues() // it fails only when the node stops
 			}
 			m.queues.Store(&views)
-			return lookEvery * time.Duration(1+len(views)/queuesPerLook)
+			return checkInterval * time.Duration(1+len(views)/queuesPerCheck)
 		})
 	})
 	repeat(ctx, func() time.Duration {
 		s := m.Status()
 		queues.Store(int64(s.Node.Machine.WorkQueues))
-		m.journal.note(s.Problems, time.Now())
-		return lookEvery
+		m.journal.update(s.Problems, time.Now())
+		return checkInterval
 	})
 }
 
-// repeat calls f until ctx ends, and pauses between the calls for as long as f says.
+// repeat calls f until ctx ends. F returns the pause before its next call.
 func repeat(ctx context.Context, f func() time.Duration) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(f()):
-		}
+	for pause := f(); pace.Sleep(ctx, pause); {
+		pause = f()
 	}
 }
 
@@ -83,14 +81,14 @@ func (m *Monitor) Status() Status {
 }
 
 func (m *Monitor) examine(s Status, now time.Time) Status {
-	l := look{Status: &s, queues: *m.queues.Load(), now: now, past: m.past}
-	s.Problems = m.lasting(l.all(), now)
+	l := check{Status: &s, queues: *m.queues.Load(), now: now, past: m.past}
+	s.Problems = m.dropTooRecent(l.all(), now)
 	m.past.forget(now)
 	return s
 }
 
-// lasting notes since when each condition holds, and returns those that have lasted long enough to be problems.
-func (m *Monitor) lasting(found []inspect.Problem, now time.Time) []inspect.Problem {
+// dropTooRecent records since when each condition holds, and returns only those that have held long enough to be problems.
+func (m *Monitor) dropTooRecent(found []inspect.Problem, now time.Time) []inspect.Problem {
 	problems, since := []inspect.Problem{}, map[key]time.Time{}
 	for _, p := range found {
 		id := key{p.Kind, p.Subject}
@@ -102,4 +100,43 @@ func (m *Monitor) lasting(found []inspect.Problem, now time.Time) []inspect.Prob
 	m.since = since
 	sortProblems(problems)
 	return problems
+}
+
+const (
+	// recentWindow is how long a past event counts as a problem. The alert rules use the same window.
+	recentWindow = 10 * time.Minute
+	sampleEvery  = 30 * time.Second
+)
+
+// key identifies a problem, or a counter that a kind watches.
+type key struct{ kind, subject string }
+
+// counters has the earlier values of counters, oldest first.
+type counters map[key][]sample
+
+type sample struct {
+	at    time.Time
+	value uint64
+}
+
+// growth records a counter's value, and returns its increase within recentWindow. The first value counts as no increase, since some
+// counters are restored from the disk.
+func (c counters) growth(k key, value uint64, now time.Time) uint64 {
+	samples := c[k]
+	switch n := len(samples); {
+	case n == 0 || value < samples[n-1].value: // a new or reset counter
+		samples = []sample{{now, value}}
+	case now.Sub(samples[n-1].at) >= sampleEvery:
+		samples = append(samples, sample{now, value})
+	}
+	for len(samples) > 1 && now.Sub(samples[1].at) >= recentWindow {
+		samples = samples[1:]
+	}
+	c[k] = samples
+	return value - samples[0].value
+}
+
+// forget removes the counters that are no longer watched, such as those of a bridge that was removed.
+func (c counters) forget(now time.Time) {
+	maps.DeleteFunc(c, func(_ key, samples []sample) bool { return now.Sub(samples[len(samples)-1].at) > recentWindow })
 }

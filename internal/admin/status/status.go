@@ -1,5 +1,5 @@
-// Package status is what a node says about itself: as JSON on /status, and in numbers on /metrics. It also has the one list
-// of what can be wrong (kinds.go): a Monitor applies that to a node's status, and Merge joins what several nodes have found.
+// Package status builds a node's report about itself: JSON for /status, and metrics for /metrics. It also has the list of all kinds of
+// problems (kinds.go). A Monitor finds them in a node's status, and Merge combines the problems of several nodes.
 package status
 
 import (
@@ -24,8 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// Status is what the admin listener shows. A number that is added here or in one of its parts needs a line in the tables of
-// table.go, which a test demands.
+// Status is the body of /status. Every number in it or in one of its parts needs a metric in table.go; a test checks that.
 type Status struct {
 	Version string              `json:"version"`
 	Member  int                 `json:"member"` // this node's number in the address book
@@ -52,13 +51,13 @@ type Status struct {
 	Problems []inspect.Problem `json:"problems"` // nil: the node is of an earlier release
 }
 
-// Store is store.Stats, with what the last scrub found in short: damage may fill pages.
+// Store is store.Stats with only a summary of the last scrub, since a list of damage can be very long.
 type Store struct {
 	store.Stats
 	Scrub Scrub
 }
 
-// Scrub is what the last look at everything stored has found.
+// Scrub summarizes the last check of all stored data.
 type Scrub struct {
 	Started time.Time
 	Took    time.Duration
@@ -68,7 +67,7 @@ type Scrub struct {
 	Problem string `json:",omitempty"` // other damage
 }
 
-// OfStore returns what a store says.
+// OfStore converts a store's statistics.
 func OfStore(s store.Stats) *Store {
 	scrub := Scrub{
 		Started: s.Scrub.Started, Took: s.Scrub.Took, Records: s.Scrub.Records, Bytes: s.Scrub.Bytes,
@@ -80,16 +79,16 @@ func OfStore(s store.Stats) *Store {
 	return &Store{Stats: s, Scrub: scrub}
 }
 
-// AloneNote is what a node without an address book says wherever it is asked: it may be for want of a file.
+// AloneNote is shown with the status of a node that has no address book, since the file may be missing by mistake.
 const AloneNote = "alone: there is no address book"
 
-// Memory is what the process takes of it, in bytes.
+// Memory is the memory use of the process, in bytes.
 type Memory struct {
 	Heap     int64 `json:"heap"`     // objects, those no longer needed included
 	Resident int64 `json:"resident"` // of the whole process; -1 where the system does not tell
 }
 
-// ReadMemory stops nothing for it, so that it may be asked often.
+// ReadMemory returns the memory use. It does not stop the world, so it can be called often.
 func ReadMemory() Memory {
 	sample := []rtmetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	rtmetrics.Read(sample)

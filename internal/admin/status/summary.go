@@ -23,7 +23,7 @@ const (
 	limitQueued      = "max-queued-bytes-total"
 )
 
-// Reading returns the part of the status that other nodes are told.
+// Reading returns the part of the status that is sent to other nodes.
 func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Reading {
 	b := &s.Broker
 	n := inspect.Node{
@@ -40,7 +40,7 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 	}
 }
 
-// SetLimits notes how much is used of the node's own limits and of the cluster's.
+// SetLimits fills in the use of the node's own limits and of the cluster's.
 func (s *Status) SetLimits(own Limits) {
 	used, most := &s.Node.Machine, &replica.DefaultLimits
 	replicated := func(name string, used, most int, bytes bool) inspect.Limit {
@@ -73,7 +73,7 @@ func (s *Status) use(name string) int {
 	return 0
 }
 
-// SeenAs returns how the node sees a member, zero if it does not say.
+// SeenAs returns this node's view of a member, or zero if the status has none.
 func (s *Status) SeenAs(member int) node.PeerStatus {
 	if i := slices.IndexFunc(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member }); i >= 0 {
 		return s.Node.Peers[i]

@@ -1,6 +1,6 @@
 package status
 
-// metrics are those of the node. Each limit that refuses something has its counter.
+// metrics are the metrics of the node. Every limit that can refuse something has a counter.
 var metrics = []metric{
 	{"Member", "member", "Number of this node in the address book."},
 	{"Ready", "ready", "Whether the node serves clients in full (1) or not (0)."},
@@ -181,7 +181,7 @@ var metrics = []metric{
 	{"History.LastErasure", "history_last_erasure_index", "Index at which a message was last erased; 0: none was."},
 }
 
-// peerMetrics are those of each peer, which bear its number in the address book as the label peer.
+// peerMetrics are gossip's metrics of each peer. The label "peer" has its member number.
 var peerMetrics = []metric{
 	{"Connected", "peer_connected", "Whether there is a connection to the peer."},
 	{"For", "peer_unchanged_seconds", "How long the peer has been connected, or not."},
@@ -205,7 +205,7 @@ var peerMetrics = []metric{
 	{"BytesServed", "peer_served_bytes_total", "Answers to requests of the peer, whole and broken off, and refusals."},
 }
 
-// nodePeerMetrics are those of each peer as the node sees it, with the same label.
+// nodePeerMetrics are the node's metrics of each peer. The label "peer" has its member number.
 var nodePeerMetrics = []metric{
 	{"Connected", "node_peer_connected", "Whether messages can be sent to the peer."},
 	{"Lag", "node_peer_lag_events", "Events of this node since the last one that the peer has answered with one of its own."},
@@ -221,7 +221,7 @@ var nodePeerMetrics = []metric{
 	{"ClockAhead", "node_peer_clock_ahead_seconds", "How far the peer's clock is ahead of this node's; missing if it does not say."},
 }
 
-// sourceMetrics are those of each user source, with its name as the label source.
+// sourceMetrics are the metrics of each user source. The label "source" has its name.
 var sourceMetrics = []metric{
 	{"Asking", "source_asking", "Logins that the user source is being asked about, or that wait for that."},
 	{"Granted", "source_granted_total", "Logins that the user source allowed."},
@@ -230,4 +230,30 @@ var sourceMetrics = []metric{
 	{"Unanswered", "source_unanswered_total", "Logins refused because the user source did not answer."},
 	{"Failing", "source_failing", "Whether the user source did not answer when it was last asked (1), or did (0)."},
 	{"Cached", "source_cached_total", "Logins that an earlier answer of the user source decided."},
+}
+
+// bridgeMetrics are the metrics of each bridge. The label "bridge" has its name.
+var bridgeMetrics = []metric{
+	{"Owned", "bridge_owned", "Whether any node owns the bridge (1), or none does (0)."},
+	{"Running", "bridge_running", "Whether this node owns the bridge (1), or not (0)."},
+	{"Unfit", "bridge_unfit", "Whether this node cannot take the bridge (1), for want of a secret or of the stream."},
+	{"Paused", "bridge_paused", "Whether an operator has paused the bridge (1), or not (0)."},
+	{"Failing", "bridge_failing", "Whether this node owns the bridge and has to retry (1), or not (0)."},
+	{"LagMessages", "bridge_lag_messages", "Messages and events that wait to be sent; 0 except on the owner."},
+	{"LagSeconds", "bridge_lag_seconds", "Age of the oldest message that waits to be sent; 0 except on the owner."},
+	{"Oldest", "bridge_oldest_index", "Index of the oldest message that waits to be sent; 0 except on the owner."},
+	{"Place", "bridge_place_index", "The first index that the bridge has not finished."},
+	{"Available", "bridge_available_index", "The first index from the bridge's place on that this node has."},
+	{"Bytes", "bridge_backlog_bytes", "Size of the stream on this node's disk from the bridge's place on."},
+	{"Limit", "bridge_limit_bytes", "Limit on the bridge's backlog."},
+	{"Refusing", "bridge_refusing", "Whether publishers are refused because the backlog is at its limit (1), or not (0)."},
+	{"Lost", "bridge_skipped_indexes_total", "Indexes that the bridge has skipped, at its limit or otherwise."},
+	{"LostFirst", "bridge_skipped_first_index", "First index of the range that the bridge has skipped last."},
+	{"LostLast", "bridge_skipped_last_index", "Last index of the range that the bridge has skipped last."},
+	{"Sent", "bridge_sent_total", "Messages and events that the other side has taken from this node."},
+	{"Received", "bridge_received_total", "Messages that this node has taken from the other side."},
+	{"Retried", "bridge_retried_total", "Messages that the other side has put off."},
+	{"Refused", "bridge_refused_total", "Messages that this node has set aside because they cannot pass."},
+	{"Expired", "bridge_expired_total", "Messages that were not sent because they had expired."},
+	{"Aside", "bridge_set_aside_messages", "Refused messages that are retained now; 0 except on the owner."},
 }

@@ -78,7 +78,7 @@ func write(path string, entries map[string]entry) error {
 	return files.Write(files.File{Path: path, Data: text, Mode: 0o600})
 }
 
-// List returns whom a file names, by name.
+// List returns the holders of the tokens in a file, sorted by name.
 func List(path string) (all []Caller, err error) {
 	entries, err := read(path)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
@@ -87,7 +87,7 @@ func List(path string) (all []Caller, err error) {
 	return all, err
 }
 
-// Add makes a token, adds its hash to a file, and returns it.
+// Add generates a token, adds its hash to a file, and returns the token.
 func Add(path string, c Caller) (string, error) {
 	entries, err := read(path)
 	if err != nil {

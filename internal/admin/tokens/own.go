@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A node that was given no token keeps one in its data directory, beside the address that it is for.
+// A node that was given no token keeps a generated one in its data directory, with the admin address that it is valid for.
 const (
 	OwnFile  = "admin-token"
 	addrFile = "admin-addr"
@@ -20,7 +20,7 @@ const (
 
 var validOwn = regexp.MustCompile(`^` + prefix + `[A-Z2-7]{26,}$`)
 
-// Own returns the token in a data directory, or a new one.
+// Own returns the token in a data directory, or a new token if there is no valid one.
 func Own(dir string) string {
 	if token, _ := readLine(filepath.Join(dir, OwnFile)); validOwn.MatchString(token) {
 		return token
@@ -42,17 +42,17 @@ func Keep(dir, token, addr string) error {
 	return errors.Join(errs...)
 }
 
-// Leave notes that the node no longer listens, so that whoever takes its address is not sent its token.
-func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // there may be none
+// Leave removes the address file when the node stops, so that commands do not send its token to whoever listens there next.
+func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
 
-// Find reads the file that the listener at an address has named as that of its token. Any user of the machine can listen and name a
-// file, so it must be a token's file, and of the node with that very address.
+// Find reads the token file that the listener at an address has named. Any user of the machine can listen and name any file, so Find
+// checks that the file holds a token, and belongs to the node with exactly that address.
 func Find(path, addr string) (string, error) {
 	wrong := fmt.Errorf("%q is not the token of the node at %s", path, addr)
 	if !filepath.IsAbs(path) || filepath.Base(path) != OwnFile || strings.HasPrefix(filepath.ToSlash(path), "//") {
 		return "", wrong
 	}
-	dir, err := os.OpenRoot(filepath.Dir(path)) // no link leads out of it, to another node's token
+	dir, err := os.OpenRoot(filepath.Dir(path)) // so that no symbolic link can lead to another node's token
 	if err != nil {
 		return "", err
 	}

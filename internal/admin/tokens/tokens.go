@@ -1,5 +1,5 @@
-// Package tokens knows who may use the admin listener, and in which role: the holder of the node's own token (own.go), and those whom
-// tokens.toml names (file.go).
+// Package tokens decides who may use the admin listener, and in which role: the holder of the node's own token (own.go), and the
+// holders of those in tokens.toml (file.go).
 //
 // # Concurrency
 //
@@ -25,7 +25,7 @@ type Role string
 // The roles.
 const (
 	Administrator Role = "administrator" // everything
-	Viewer        Role = "viewer"        // look, but not at payloads
+	Viewer        Role = "viewer"        // read everything except payloads
 	Publisher     Role = "publisher"     // publish, and nothing else
 )
 
@@ -46,13 +46,13 @@ type Caller struct {
 // Owner holds the node's own token.
 var Owner = Caller{Name: "admin", Role: Administrator}
 
-// prefix begins the tokens that are made here, so that they can be recognised where they do not belong.
+// prefix begins every generated token, so that a leaked one can be recognised.
 const prefix = "foxmq_"
 
 // New returns a new token.
 func New() string { return prefix + rand.Text() }
 
-// hash needs no salt and no cost, since tokens are random. Comparing hashes reveals nothing about a token through time.
+// hash returns a token's SHA-256. Tokens are random, so no salt or slow hash is needed. Comparing hashes leaks nothing through timing.
 func hash(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
@@ -60,7 +60,7 @@ func hash(token string) string {
 
 // Store has the tokens that are in force.
 type Store struct {
-	own     string // its hash
+	own     string // hash of the node's own token
 	file    *files.Content
 	watcher *files.Watcher
 	callers atomic.Pointer[map[string]Caller] // by hash
@@ -91,10 +91,10 @@ func (s *Store) Run(ctx context.Context) {
 	s.watcher.Run(ctx, func(force bool) { s.file.Refresh(force) })
 }
 
-// Reload has the file read now.
+// Reload makes Run read the file now.
 func (s *Store) Reload() { s.watcher.Reload() }
 
-// Identify returns who holds a token, if anybody does.
+// Identify returns the holder of a token, and whether the token is known.
 func (s *Store) Identify(token string) (c Caller, ok bool) {
 	if token == "" {
 		return c, false

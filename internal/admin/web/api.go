@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 )
 
-// link returns a path with a query of names and values. Of a name the last value counts, and an empty one is left out.
-// Client ids and topics travel in queries, because browsers rewrite ".." in a path and line ends in a form's field.
+// link returns a path with a query built from pairs of name and value. If a name repeats, its last value counts. Empty values are left
+// out. Client ids and topics are passed in queries, because browsers rewrite ".." in a path and line ends in a form field.
 func link(path string, pairs ...any) string {
 	query := url.Values{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -25,10 +25,10 @@ func link(path string, pairs ...any) string {
 	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
 }
 
-// segment makes any name one segment of an API's path.
+// segment escapes a name so that it is exactly one segment of an API path.
 func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }
 
-// request returns a request to the API on behalf of a browser's.
+// request returns a request to the API, made on behalf of the browser's request from.
 func request(from *http.Request, method, target string, body any) *http.Request {
 	var encoded []byte
 	if body != nil {
@@ -39,37 +39,37 @@ func request(from *http.Request, method, target string, body any) *http.Request 
 	return r
 }
 
-// answer takes what the API writes.
-type answer struct {
+// recorder is an http.ResponseWriter that keeps the API's response in memory.
+type recorder struct {
 	status int
 	body   bytes.Buffer
 }
 
-func (a *answer) Header() http.Header         { return http.Header{} }
-func (a *answer) WriteHeader(status int)      { a.status = status }
-func (a *answer) Write(p []byte) (int, error) { return a.body.Write(p) }
+func (a *recorder) Header() http.Header         { return http.Header{} }
+func (a *recorder) WriteHeader(status int)      { a.status = status }
+func (a *recorder) Write(p []byte) (int, error) { return a.body.Write(p) }
 
-// refusal returns the API's error, if it has answered with one.
-func (a *answer) refusal() error {
+// apiError returns the error that the API has answered with, or nil.
+func (a *recorder) apiError() error {
 	if a.status < http.StatusMultipleChoices {
 		return nil
 	}
 	err := &admin.Error{Status: max(a.status, http.StatusBadRequest), Message: "the link is incomplete"}
-	_ = json.Unmarshal(a.body.Bytes(), err) // what is not JSON is the redirect of a path with an empty segment
+	_ = json.Unmarshal(a.body.Bytes(), err) // a body that is not JSON is the redirect for a path with an empty segment
 	return err
 }
 
-func (v *visit) ask(method, target string, body any) *answer {
-	var a answer
+func (v *visit) ask(method, target string, body any) *recorder {
+	var a recorder
 	v.api.ServeHTTP(&a, request(v.r, method, target, body))
 	v.read.Add(int64(a.body.Len()))
 	return &a
 }
 
-// call asks the API, and decodes the answer unless into is nil.
+// call sends a request to the API, and decodes the response unless into is nil.
 func (v *visit) call(method, target string, body, into any) error {
 	a := v.ask(method, target, body)
-	if err := a.refusal(); err != nil || into == nil {
+	if err := a.apiError(); err != nil || into == nil {
 		return err
 	}
 	return json.Unmarshal(a.body.Bytes(), into)

@@ -5,15 +5,16 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 )
 
-// The box in which lines are drawn. The browser stretches it.
+// The size of the SVG view box of a chart. The browser stretches it to fit.
 const plotWidth, plotHeight = 1000, 1000
 
-// perMinute is how many points /v1/history has of a minute.
-const perMinute = 30
+// pointsPerMinute is how many points /v1/history returns for each minute.
+const pointsPerMinute = 30
 
-// series is a figure at those points, oldest first. NaN is a gap.
+// series holds the values of one line, oldest first. NaN is a gap.
 type series struct {
 	name   string
 	colour int
@@ -38,14 +39,14 @@ type line struct {
 	Name, Colour string
 	Stroke, Area string // SVG paths
 	Last         string
-	Values       string // all of them, separated by |
+	Values       string // the formatted values, separated by |
 }
 
-// newChart draws series over whole minutes.
+// newChart returns a chart of the series. Its time axis covers whole minutes.
 func newChart(title string, format func(any) string, all ...series) chart {
 	most, minutes := 0.0, 1
 	for _, s := range all {
-		most, minutes = max(most, s.most), max(minutes, (len(s.values)+perMinute-1)/perMinute)
+		most, minutes = max(most, s.most), max(minutes, (len(s.values)+pointsPerMinute-1)/pointsPerMinute)
 	}
 	const rows = 4
 	step := roundUp(most / rows)
@@ -58,13 +59,13 @@ func newChart(title string, format func(any) string, all ...series) chart {
 		c.Y = append(c.Y, format(float64(i)*step))
 	}
 	for _, s := range all {
-		s.values = append(slices.Repeat([]float64{math.NaN()}, minutes*perMinute-len(s.values)), s.values...)
+		s.values = append(slices.Repeat([]float64{math.NaN()}, minutes*pointsPerMinute-len(s.values)), s.values...)
 		c.Lines = append(c.Lines, s.draw(rows*step, format))
 	}
 	return c
 }
 
-// roundUp returns the next number that reads well on an axis.
+// roundUp rounds up to a number that is easy to read on an axis.
 func roundUp(f float64) float64 {
 	if f <= 0 {
 		return 1
@@ -91,7 +92,7 @@ func (s *series) draw(top float64, format func(any) string) line {
 		points = append(points, fmt.Sprint(x(i), int(plotHeight*(1-v/top))))
 		if i+1 == len(s.values) || math.IsNaN(s.values[i+1]) {
 			path := "M" + strings.Join(points, "L")
-			l.Stroke += path + "h0" // a single point is drawn too
+			l.Stroke += path + "h0" // a segment of length 0 makes a single point visible
 			l.Area += fmt.Sprintf("%sV%dH%dz", path, plotHeight, x(i+1-len(points)))
 			points = nil
 		}
@@ -99,3 +100,21 @@ func (s *series) draw(top float64, format func(any) string) line {
 	l.Last, l.Values = labels[len(labels)-1], strings.Join(labels, "|")
 	return l
 }
+
+const (
+	chosenColours = 12  // pages.css has the classes c0, c1, … for so many members
+	memberColours = 256 // members' numbers are below this
+)
+
+// colour returns the CSS class of a member's colour. Each member has a different one.
+func colour(member int) string { return fmt.Sprint("c", member) }
+
+// extraColours returns CSS for the member colours that pages.css lacks. Each hue is the golden angle away from the previous one, which
+// spreads them evenly. The lightness cycles through five values.
+var extraColours = sync.OnceValue(func() (css []byte) {
+	for n := chosenColours; n < memberColours; n++ {
+		hue, lightness := math.Mod(137.508*float64(n), 360), 44+6*(2*n%5)
+		css = fmt.Appendf(css, ".%s { --tone: light-dark(oklch(%d%% 0.13 %.1f), oklch(%d%% 0.11 %.1[3]f)); }\n", colour(n), lightness, hue, lightness+16)
+	}
+	return css
+})

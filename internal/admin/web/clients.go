@@ -2,19 +2,22 @@ package web
 
 import (
 	"net/http"
+	"slices"
+	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// list asks for a page of a list, with the filters that the query has.
+// list fetches a page of a list from the API, and passes on the named filters from the browser's query.
 func list[Row any](v *visit, path string, filters ...string) (any, error) {
 	if v.pageNumber() > 1 {
-		v.Every = byHand // later pages cost more
+		v.Every = noRefresh // later pages cost more
 	}
 	return get[inspect.List[Row]](v, path, append(v.parameters(filters...), "page", v.pageNumber(), "limit", pageRows)...)
 }
 
-// paginate cuts a page from a list that the API gives whole.
+// paginate returns the current page of a list that the API returns whole.
 func paginate[Row any](v *visit, all []Row, rows int) inspect.List[Row] {
 	n := v.pageNumber()
 	return inspect.List[Row]{
@@ -42,4 +45,25 @@ func disconnect(v *visit) (next, outcome string, err error) {
 		outcome = "Ended the session of " + short(id) + "."
 	}
 	return "/clients", outcome, v.call(http.MethodDelete, link("/v1/clients/"+segment(id), "session", v.Query.Has("session")), nil, nil)
+}
+
+func bans(v *visit) (any, error) {
+	all, err := get[admin.BanList](v, "/v1/bans")
+	found := slices.DeleteFunc(all.Bans, func(b admin.Ban) bool { return !strings.Contains(b.Value, v.Query.Get("like")) })
+	return paginate(v, found, pageRows), err
+}
+
+func addBan(v *visit) (next, outcome string, err error) {
+	seconds, err := v.number("seconds", 32)
+	if err != nil {
+		return "", "", err
+	}
+	form := v.r.PostForm
+	ban := admin.BanRequest{Kind: form.Get("kind"), Value: form.Get("value"), Seconds: uint32(seconds), Reason: form.Get("reason")}
+	return "/bans", "Banned " + short(ban.Value) + ".", v.call(http.MethodPost, "/v1/bans", ban, nil)
+}
+
+func liftBan(v *visit) (next, outcome string, err error) {
+	kind, value := v.Query.Get("kind"), v.Query.Get("value")
+	return "/bans", "Lifted the ban of " + short(value) + ".", v.call(http.MethodDelete, "/v1/bans/"+segment(kind)+"/"+segment(value), nil, nil)
 }

@@ -2,41 +2,42 @@ package web
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// Per cent of a limit from which on it is pointed out.
+// The use of a limit, in per cent, from which its meter shows a warning or an alarm.
 const nearLimit, atLimit = 80, 95
 
-// cluster joins how this node sees the members with what they say of themselves.
+// cluster combines this node's view of the members with their own reports.
 type cluster struct {
 	admin.MemberList
 	Nodes  []node
 	Self   inspect.Node
-	Ready  int     // nodes
+	Ready  int     // how many nodes are ready
 	Meters []meter // of the replicated state
 }
 
 type node struct {
 	admin.Member
 	Says    *inspect.Node // nil: it did not answer
-	Silence string        // why not
+	Silence string        // why it did not answer
 	Meters  []meter
 }
 
-// meter is the use of a limit.
+// meter shows how much of a limit is used.
 type meter struct {
 	inspect.Limit
 	Node int
 }
 
-// Percent is from 0 to 100.
+// Percent returns the use of the limit, from 0 to 100.
 func (m meter) Percent() float64 { return min(max(100*float64(m.Used)/float64(max(m.Max, 1)), 0), 100) }
 
-// Tone is the class that colours the meter.
+// Tone returns the CSS class that colours the meter.
 func (m meter) Tone() string {
 	switch {
 	case m.Percent() >= atLimit:
@@ -85,7 +86,7 @@ func join(list admin.MemberList, answers inspect.Nodes) *cluster {
 }
 
 func meters(n *inspect.Node, replicated bool) (all []meter) {
-	const most = 16 // a peer may lie
+	const most = 16 // a faulty peer could report any number of limits
 	for _, l := range n.Limits {
 		if l.Cluster == replicated && l.Max > 0 && len(all) < most {
 			all = append(all, meter{l, n.Node})
@@ -94,7 +95,7 @@ func meters(n *inspect.Node, replicated bool) (all []meter) {
 	return all
 }
 
-// Fullest returns the limits that are used most, each on the node that uses most of it.
+// Fullest returns the four limits that are nearest to being reached, each for the node that uses most of it.
 func (c *cluster) Fullest() (fullest []meter) {
 	const shown = 4
 	all := slices.Clone(c.Meters)
@@ -108,4 +109,18 @@ func (c *cluster) Fullest() (fullest []meter) {
 		}
 	}
 	return fullest
+}
+
+func history(v *visit) (any, error) {
+	kept, err := get[admin.Kept](v, "/v1/stream")
+	if err != nil {
+		return nil, err
+	}
+	c, err := askCluster(v)
+	return map[string]any{"Keep": kept.Keep, "Ranges": paginate(v, kept.Ranges, pageRows), "Cluster": c}, err
+}
+
+func erase(v *visit) (next, outcome string, err error) {
+	place := v.r.PostForm.Get("place")
+	return "/history", "Erased the payload at " + short(place) + ".", v.call(http.MethodDelete, "/v1/stream/"+segment(place), nil, nil)
 }

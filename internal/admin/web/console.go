@@ -37,14 +37,14 @@ func (s *site) watch(v *visit) {
 	v.w.Header().Set("X-Accel-Buffering", "no") // for nginx
 	f := &feed{site: s, visit: v}
 	v.api.ServeHTTP(f, request(v.r, http.MethodGet, link("/v1/messages", append(v.parameters("filter", "retained"), "rate", feedRate)...), nil))
-	if err := f.refusal(); err != nil {
+	if err := f.apiError(); err != nil {
 		f.send("refused", sentence(err.Error()))
 	}
 }
 
-// feed takes the API's events, and passes them on with each message rendered.
+// feed receives the API's server-sent events, and forwards them to the browser with each message rendered as HTML.
 type feed struct {
-	answer
+	recorder
 	site  *site
 	visit *visit
 }
@@ -55,12 +55,12 @@ func (f *feed) FlushError() error {
 		return errors.New("the session has ended")
 	}
 	control := http.NewResponseController(f.visit.w)
-	_ = control.SetWriteDeadline(time.Now().Add(feedTimeout)) // Flush fails if the connection has
+	_ = control.SetWriteDeadline(time.Now().Add(feedTimeout)) // if the connection is broken, Flush reports it
 	defer f.body.Reset()
 	for event := range bytes.SplitAfterSeq(f.body.Bytes(), []byte("\n\n")) {
 		data, isMessage := bytes.CutPrefix(event, []byte("data:"))
 		if !isMessage {
-			_, _ = f.visit.w.Write(event) // likewise
+			_, _ = f.visit.w.Write(event) // Flush reports a failure
 			continue
 		}
 		var m inspect.Message
@@ -73,7 +73,7 @@ func (f *feed) FlushError() error {
 	return control.Flush()
 }
 
-// send writes an event whose text is a JSON string, which has no line ends.
+// send writes an event. It encodes the text as a JSON string, since event data cannot contain line ends.
 func (f *feed) send(event, text string) {
 	data, _ := json.Marshal(text) // a string can be encoded
 	fmt.Fprintf(f.visit.w, "event: %s\ndata: %s\n\n", event, data)

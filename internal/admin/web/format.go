@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// float converts a number of any type, since templates do not.
+// float converts a number of any type to float64, since templates do not convert numbers.
 func float(number any) float64 {
 	return reflect.ValueOf(number).Convert(reflect.TypeFor[float64]()).Float()
 }
@@ -70,7 +70,7 @@ func millis(number any) string { return span(time.Duration(math.Round(float(numb
 
 func seconds(number any) string { return millis(float(number) * 1000) }
 
-// when tells a time by its distance from now, which needs no time zone.
+// when formats a time relative to now, so that no time zone is needed.
 func when(t time.Time) string {
 	switch d := time.Since(t).Round(time.Second); {
 	case t.IsZero():
@@ -86,7 +86,7 @@ func when(t time.Time) string {
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
 
-// formats are what templates may call. None returns markup: all that they return is escaped.
+// formats are the functions that templates may call. None returns markup, so all their results are escaped.
 var formats = template.FuncMap{
 	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
 	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,

@@ -1,20 +1,26 @@
 package web
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
 )
 
 const maxLogin = 8 << 10 // bytes of the form
 
-// ownPage matches where a login may lead. It must not be another site.
+// ownPage matches the URLs that a login may redirect to. It must never match another site.
 var ownPage = regexp.MustCompile(`^/[a-z]+(\?[\w%&=+.~/-]{0,1000})?$`)
 
-// cookieName has the port, since browsers send a cookie to all ports of a host.
+// cookieName returns a name that includes the port, since browsers send a cookie to all ports of a host.
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "foxmq-session" + port
@@ -23,11 +29,11 @@ func cookieName(r *http.Request) string {
 func setCookie(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName(r), Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // the latter behind a proxy
+		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // Origin shows TLS that ends at a proxy
 	})
 }
 
-// identify returns the session of a request and who holds it, or nil.
+// identify returns the login session of a request and its caller. The session is nil if there is no valid one.
 func (s *site) identify(r *http.Request) (*session, admin.Caller) {
 	if cookie, err := r.Cookie(cookieName(r)); err == nil {
 		if found := s.sessions.find(cookie.Value); found != nil {
@@ -40,7 +46,7 @@ func (s *site) identify(r *http.Request) (*session, admin.Caller) {
 	return nil, admin.Caller{}
 }
 
-// loggedIn serves requests that have a session, and sends the others to the form.
+// loggedIn serves requests that have a session, and redirects the others to the login form.
 func (s *site) loggedIn(serve func(*visit)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch session, caller := s.identify(r); {
@@ -82,15 +88,74 @@ func (s *site) logIn(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, nextPage(r), http.StatusSeeOther)
 }
 
-// reportRefusal has the API count and log a wrong token as it does its own.
+// reportRefusal sends the API a request with a wrong token, so that it counts and logs the failed login like any other.
 func (s *site) reportRefusal(r *http.Request) {
 	asked := request(r, http.MethodGet, "/v1/whoami", nil)
 	asked.Header.Set("Authorization", "Bearer")
-	s.api.As(admin.Caller{}).ServeHTTP(&answer{}, asked)
+	s.api.As(admin.Caller{}).ServeHTTP(&recorder{}, asked)
 }
 
 func (s *site) logOut(v *visit) {
 	s.sessions.end(v.session)
 	setCookie(v.w, v.r, "", -1)
 	v.redirect("/login")
+}
+
+// Limits on login sessions. At a limit the oldest session ends. The limit per token keeps one viewer from logging everybody else out.
+const (
+	sessionLife      = 8 * time.Hour
+	maxSessions      = 1024
+	maxTokenSessions = 64
+)
+
+// Sessions holds the logins. It is separate from the pages, so that logins survive an internal restart. The zero value is empty.
+type Sessions struct {
+	mu  sync.Mutex
+	all []*session // oldest first; guarded by mu
+}
+
+type session struct {
+	key     [sha256.Size]byte // hash of the cookie, so that comparing it leaks nothing through timing
+	token   string            // identified again for each request, since it may be revoked
+	ends    time.Time
+	outcome atomic.Pointer[string] // the result of the last form, until a page has shown it
+}
+
+// open begins a session and returns its cookie's value.
+func (s *Sessions) open(token string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var same []int
+	for i, other := range s.all {
+		if other.token == token {
+			same = append(same, i)
+		}
+	}
+	if len(same) == maxTokenSessions {
+		s.all = slices.Delete(s.all, same[0], same[0]+1)
+	} else if len(s.all) == maxSessions {
+		s.all = slices.Delete(s.all, 0, 1)
+	}
+	cookie := rand.Text()
+	s.all = append(s.all, &session{key: sha256.Sum256([]byte(cookie)), token: token, ends: time.Now().Add(sessionLife)})
+	return cookie
+}
+
+// find returns the session of a cookie, or nil.
+func (s *Sessions) find(cookie string) *session {
+	key := sha256.Sum256([]byte(cookie))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, found := range s.all {
+		if found.key == key && time.Now().Before(found.ends) {
+			return found
+		}
+	}
+	return nil
+}
+
+func (s *Sessions) end(which *session) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = slices.DeleteFunc(s.all, func(other *session) bool { return other == which })
 }

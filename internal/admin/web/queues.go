@@ -13,7 +13,7 @@ import (
 // queue is a row of the page.
 type queue struct{ admin.Queue }
 
-// Room returns the use of the limit that the queue is nearer to.
+// Room returns the meter for the number or the size of the queue's messages, whichever is nearer to its limit.
 func (q queue) Room() meter {
 	messages := meter{Limit: inspect.Limit{Name: "messages", Used: int64(q.Waiting + q.InFlight), Max: int64(q.MaxMessages), Cluster: true}}
 	bytes := meter{Limit: inspect.Limit{Name: "size", Used: int64(q.Bytes), Max: int64(q.MaxBytes), Bytes: true, Cluster: true}}

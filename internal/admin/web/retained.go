@@ -10,27 +10,29 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The tree shows so many levels, and only one below a long topic, which every link repeats.
+// The tree shows at most treeLevels levels. For a prefix of more than longTopic bytes it shows only one, since every link repeats the
+// prefix.
 const (
 	treeLevels = 8
 	longTopic  = 1024
 )
 
-// level is the branches below a prefix. A prefix is a topic and a slash, or "" for the top: a topic's first level may be empty.
+// level holds the branches below a prefix. A prefix is a topic followed by a slash, or "" for the root. The slash is needed because a
+// topic's first level may be empty.
 type level struct {
 	inspect.Scroll[inspect.Branch]
 	Prefix string
-	Open   *level // below one of the branches; nil: this is the chosen level
+	Open   *level // the expanded branch; nil if this is the selected level
 }
 
-// Up returns the prefix above.
+// Up returns the parent's prefix.
 func (l *level) Up() string { return above(l.Prefix) }
 
 func above(prefix string) string {
 	return prefix[:strings.LastIndex(strings.TrimSuffix(prefix, "/"), "/")+1]
 }
 
-// tree returns the levels on the way to a prefix.
+// tree returns the levels from the root down to a prefix.
 func tree(v *visit, prefix string) (top *level, err error) {
 	cursor := v.Query.Get("from")
 	for range treeLevels {
@@ -61,7 +63,7 @@ func retained(v *visit) (_ any, err error) {
 	if shown.Tree, err = tree(v, at); err != nil {
 		return nil, err
 	}
-	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil { // most have none
+	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil { // most prefixes have no message
 		shown.Own.Truncated = shown.Own.Size > longText
 	}
 	shown.Filter = cmp.Or(v.Query.Get("filter"), at+"#")
@@ -71,7 +73,7 @@ func retained(v *visit) (_ any, err error) {
 	}
 	shown.List.Data = slices.DeleteFunc(shown.List.Data, func(m inspect.Message) bool { return m.Topic+"/" == at })
 	if v.Query.Has("filter") {
-		v.Every = byHand // it may go through all topics
+		v.Every = noRefresh // a filter may scan all topics
 	}
 	return shown, err
 }

@@ -2,8 +2,10 @@ package web
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/trace"
 )
@@ -58,4 +60,69 @@ func stopTrace(v *visit) (next, outcome string, err error) {
 
 func deleteTrace(v *visit) (next, outcome string, err error) {
 	return "/traces", "Deleted the trace.", v.call(http.MethodDelete, tracePath(v), nil, nil)
+}
+
+// waterfall shows the steps of a message on one time axis, grouped by node.
+type waterfall struct {
+	trace.Message
+	Axis    []time.Duration
+	Nodes   []nodeSteps
+	Longest trace.Step
+}
+
+type nodeSteps struct {
+	trace.Clock
+	Bars []bar
+}
+
+// bar shows how long a step took. From and Width are in per cent of the axis.
+type bar struct {
+	trace.Step
+	From, Width float64
+}
+
+// lasted returns the time from a message's first step to its last.
+func lasted(m trace.Message) (d time.Duration) {
+	for _, s := range m.Steps {
+		d = max(d, s.At)
+	}
+	return d
+}
+
+func newWaterfall(m trace.Message) *waterfall {
+	const columns, thinnest = 4, 0.5
+	w := &waterfall{Message: m}
+	step := roundUp(float64(lasted(m)) / columns)
+	for i := range columns + 1 {
+		w.Axis = append(w.Axis, time.Duration(float64(i)*step))
+	}
+	percent := func(d time.Duration) float64 { return min(max(100*float64(d)/(columns*step), 0), 100-thinnest) }
+	for _, c := range m.Clocks {
+		n := nodeSteps{Clock: c}
+		for _, s := range m.Steps {
+			if s.Node == c.Node {
+				from := percent(s.At - s.Took)
+				n.Bars = append(n.Bars, bar{s, from, max(percent(s.At)-from, thinnest)})
+			}
+			if s.Took > w.Longest.Took {
+				w.Longest = s
+			}
+		}
+		w.Nodes = append(w.Nodes, n)
+	}
+	return w
+}
+
+// graphWindow is how many events the script gets at a time.
+const graphWindow = 240
+
+// graphEvents passes the API's graph on to the script, which draws it.
+func graphEvents(v *visit) {
+	v.w.Header().Set("Content-Type", "application/json")
+	a := v.ask(http.MethodGet, link("/v1/graph", "index", v.Query.Get("index"), "limit", graphWindow), nil)
+	if err := a.apiError(); err != nil {
+		_ = json.NewEncoder(v.w).Encode(map[string]string{"problem": sentence(err.Error())}) // fails only if the browser is gone
+		return
+	}
+	_, _ = a.body.WriteTo(v.w) // fails only if the browser is gone
 }

@@ -16,9 +16,9 @@ import (
 
 // Seconds between the refreshes of a page.
 const (
-	byHand = 0
-	often  = 3
-	rarely = 30 // the API goes through all clients or topics
+	noRefresh = 0
+	often     = 3
+	rarely    = 30 // for pages that make the API scan all clients or topics
 )
 
 const (
@@ -27,38 +27,38 @@ const (
 	pageRows = 25
 )
 
-// visit is a request of somebody who is logged in. Templates see its exported parts.
+// visit is a request from a logged-in user. Templates use its exported fields and methods.
 type visit struct {
 	w       http.ResponseWriter
 	r       *http.Request
 	api     http.Handler
 	session *session
-	read    atomic.Int64 // bytes from the API
+	read    atomic.Int64 // bytes read from the API
 
 	Caller  admin.Caller
 	Query   url.Values
-	Section string // of the navigation
+	Section string // the entry of the navigation to highlight
 	Every   int64  // seconds until the next refresh
-	Data    any    // of the view
+	Data    any    // the result of the page's view function
 	Problem string
 }
 
-// Changes reports whether to show the controls that change something. The API decides whether they do.
-func (v *visit) Changes() bool { return v.Caller.Role == tokens.Administrator }
+// MayChange reports whether to show the controls that change something. The API checks the permission again.
+func (v *visit) MayChange() bool { return v.Caller.Role == tokens.Administrator }
 
-// Looks reports whether the caller may see the cluster.
-func (v *visit) Looks() bool { return v.Caller.Role != tokens.Publisher }
+// MayView reports whether the caller may see the cluster.
+func (v *visit) MayView() bool { return v.Caller.Role != tokens.Publisher }
 
-// Publishes reports whether the caller may publish.
-func (v *visit) Publishes() bool { return v.Caller.Role != tokens.Viewer }
+// MayPublish reports whether the caller may publish.
+func (v *visit) MayPublish() bool { return v.Caller.Role != tokens.Viewer }
 
 // With returns a link to this page with some parameters changed.
 func (v *visit) With(pairs ...any) string {
 	return link(v.r.URL.Path, append(v.parameters(slices.Collect(maps.Keys(v.Query))...), pairs...)...)
 }
 
-// Turn returns a link that goes so many pages further in a list.
-func (v *visit) Turn(by int) string { return v.With("page", v.pageNumber()+by) }
+// PageLink returns a link to another page of the list: 1 is the next page, -1 the previous one.
+func (v *visit) PageLink(by int) string { return v.With("page", v.pageNumber()+by) }
 
 // Unready returns why this node is not ready, or "".
 func (v *visit) Unready() string {
@@ -70,7 +70,7 @@ func (v *visit) Unready() string {
 	return reason
 }
 
-// Outcome returns once what the last form did, or nil. A refresh, maybe of another tab, does not get it.
+// Outcome returns the result of the last form once, and then nil. An automatic refresh, which may come from another tab, gets nil.
 func (v *visit) Outcome() *string {
 	if v.r.Header.Get("Foxmq-Refresh") != "" {
 		return nil
@@ -78,7 +78,7 @@ func (v *visit) Outcome() *string {
 	return v.session.outcome.Swap(nil)
 }
 
-// parameters returns names with their values in the query.
+// parameters returns pairs of each name and its value in the query.
 func (v *visit) parameters(names ...string) (pairs []any) {
 	for _, name := range names {
 		pairs = append(pairs, name, v.Query.Get(name))
@@ -87,7 +87,7 @@ func (v *visit) parameters(names ...string) (pairs []any) {
 }
 
 func (v *visit) pageNumber() int {
-	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // the nearest valid one
+	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // an error gives 0 or the maximum, and both will do
 	return max(int(n), 1)
 }
 
@@ -106,8 +106,8 @@ func (v *visit) show(status int, template string) { render(v.w, status, template
 
 func (v *visit) redirect(to string) { http.Redirect(v.w, v.r, to, http.StatusSeeOther) }
 
-// explain has the page say an error, if there is one, and returns the status to answer with.
-func (v *visit) explain(err error) int {
+// setError puts an error, if there is one, on the page, and returns the HTTP status for it.
+func (v *visit) setError(err error) int {
 	if err == nil {
 		return http.StatusOK
 	}
@@ -125,17 +125,17 @@ type page struct {
 }
 
 func (p page) serve(v *visit) {
-	if !v.Looks() && p.template != "console" {
+	if !v.MayView() && p.template != "console" {
 		v.redirect("/console")
 		return
 	}
 	v.Section, v.Every = p.section, p.every
 	data, err := p.view(v)
-	if v.Data = data; v.Every != byHand {
+	if v.Data = data; v.Every != noRefresh {
 		v.Every = max(v.Every, v.read.Load()/readRate)
 	}
-	status := v.explain(err)
-	if status > http.StatusBadRequest || err != nil && data == nil { // a mistyped filter keeps its form
+	status := v.setError(err)
+	if status > http.StatusBadRequest || err != nil && data == nil { // after a mistyped filter, show the page with its form
 		p.template = "failure"
 	}
 	v.show(status, p.template)
@@ -143,18 +143,18 @@ func (p page) serve(v *visit) {
 
 func nothing(*visit) (any, error) { return nil, nil }
 
-// action does what a form asks for. It returns the page to go to, and what to say there unless it has failed.
+// action handles a submitted form. It returns the page to redirect to, and the confirmation to show there.
 type action func(*visit) (next, outcome string, err error)
 
 func (act action) serve(v *visit) {
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
 	if v.r.ParseForm() != nil {
-		v.show(v.explain(badForm("the form is malformed or larger than "+size(maxForm))), "failure")
+		v.show(v.setError(badForm("the form is malformed or larger than "+size(maxForm))), "failure")
 		return
 	}
 	next, outcome, err := act(v)
 	if err != nil {
-		v.show(v.explain(err), "failure")
+		v.show(v.setError(err), "failure")
 		return
 	}
 	v.session.outcome.Store(&outcome)

@@ -1,7 +1,8 @@
 // Package web serves the web pages of the admin listener (docs/pages.md).
 //
-// Pages know nothing themselves. They call the API in process as the holder of their session's token (api.go), so that roles and
-// the log of changes are in one place. A page is a view, which gathers data, and the template of its name. A form is an action.
+// The pages have no data of their own. They call the API within the process, with the rights of the logged-in token (api.go), so that
+// only the API checks roles and logs changes. A page consists of a view function, which gathers data, and a template. A form is
+// handled by an action.
 //
 // # Concurrency
 //
@@ -9,8 +10,14 @@
 package web
 
 import (
+	"bytes"
 	"embed"
+	"html/template"
 	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
 )
@@ -18,7 +25,7 @@ import (
 //go:embed static templates
 var files embed.FS
 
-// policy allows nothing inline and nothing from another host.
+// policy is the Content-Security-Policy. It allows nothing inline and nothing from another host.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
@@ -42,14 +49,14 @@ func New(api API, sessions *Sessions) http.Handler {
 	mux.HandleFunc("POST /login", s.logIn)
 	for pattern, serve := range map[string]func(*visit){
 		"GET /{$}":           page{"overview", "Overview", often, overview}.serve,
-		"GET /graph":         page{"graph", "Graph", byHand, members}.serve,
+		"GET /graph":         page{"graph", "Graph", noRefresh, members}.serve,
 		"GET /nodes":         page{"nodes", "Nodes", often, nodes}.serve,
 		"GET /members":       page{"members", "Members", often, members}.serve,
 		"GET /clients":       page{"clients", "Clients", rarely, clients}.serve,
 		"GET /client":        page{"client", "Clients", often, client}.serve,
 		"GET /subscriptions": page{"subscriptions", "Subscriptions", rarely, subscriptions}.serve,
 		"GET /retained":      page{"retained", "Retained", rarely, retained}.serve,
-		"GET /console":       page{"console", "Console", byHand, nothing}.serve,
+		"GET /console":       page{"console", "Console", noRefresh, nothing}.serve,
 		"GET /traces":        page{"traces", "Traces", often, traces}.serve,
 		"GET /trace":         page{"trace", "Traces", often, oneTrace}.serve,
 		"GET /bans":          page{"bans", "Bans", often, bans}.serve,
@@ -60,7 +67,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
 		"GET /refused":       page{"refused", "Bridges", rarely, refused}.serve,
 
-		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // an empty frame
+		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // only the frame of a page, for its refresh
 		"GET /graph/events":     graphEvents,
 		"GET /console/messages": s.watch,
 
@@ -95,4 +102,47 @@ func New(api API, sessions *Sessions) http.Handler {
 		h.Set("Cache-Control", "no-store")
 		mux.ServeHTTP(w, r)
 	})
+}
+
+// templates returns each page's template by name, combined with the shared ones. They are parsed on first use.
+var templates = sync.OnceValue(func() map[string]*template.Template {
+	shared := template.Must(template.New("").Funcs(formats).ParseFS(files, "templates/shared/*"))
+	entries, _ := files.ReadDir("templates") // embedded files can always be read
+	all := map[string]*template.Template{}
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), ".html"); ok {
+			all[name] = template.Must(template.Must(shared.Clone()).ParseFS(files, "templates/"+e.Name()))
+		}
+	}
+	return all
+})
+
+func render(w http.ResponseWriter, status int, name string, data any) {
+	var b bytes.Buffer
+	if err := templates()[name].ExecuteTemplate(&b, "page", data); err != nil {
+		http.Error(w, "cannot render the page: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = b.WriteTo(w) // fails only if the browser is gone
+}
+
+// mediaTypes is used instead of the system's table of media types, which may be wrong.
+var mediaTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript", ".svg": "image/svg+xml"}
+
+func serveStatic(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("file")
+	content, err := files.ReadFile("static/" + name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	if name == "pages.css" {
+		content = append(content, extraColours()...)
+	}
+	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
+	w.Header().Set("Cache-Control", "no-cache")
+	w.Header().Set("ETag", `"`+digest(string(content))+`"`)
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }

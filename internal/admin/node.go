@@ -3,16 +3,18 @@ package admin
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
 )
 
 // Settings has the limits that can be changed while the node runs. Its methods must be safe for concurrent use.
 type Settings interface {
-	// List returns them by name.
+	// List returns the settings by name.
 	List() map[string]config.Live
-	// Change changes some, or none if any value is wrong.
+	// Change applies all the values, or none if any is wrong.
 	Change(values map[string]string) error
 }
 
@@ -23,7 +25,7 @@ type SettingList struct {
 }
 
 func (s *Server) settingRoutes() []route {
-	return when(s.cfg.Settings != nil,
+	return routesIf(s.cfg.Settings != nil,
 		operation("GET /v1/settings", tokens.Viewer, "The limits of this node that can be changed while it runs", s.listSettings),
 		operation("PATCH /v1/settings", tokens.Administrator, "Change such limits: the body has names and values as foxmq.toml does", s.changeSettings),
 	)
@@ -45,6 +47,26 @@ func (s *Server) changeSettings(ctx context.Context, in *struct{ Body map[string
 	if err := s.cfg.Settings.Change(values); err != nil {
 		return SettingList{}, badRequest("%v", err)
 	}
-	note(ctx, "settings", values) // only now: what was refused may be a secret
+	addLogField(ctx, "settings", values) // log only accepted values: a refused one may be a secret
 	return s.listSettings(ctx, nil)
+}
+
+type drainQuery struct {
+	Rate int `query:"rate" default:"100" from:"1" to:"1000000" jsonschema:"clients that are disconnected in a second"`
+	Wait int `query:"wait" default:"5" to:"3600" jsonschema:"seconds in which only /readyz changes, so that load balancers move on first"`
+}
+
+func (s *Server) drainRoutes() []route {
+	o := s.cfg.Offloader
+	return routesIf(o != nil,
+		operation("GET /v1/drain", tokens.Viewer, "Whether this node drains, and how far it is",
+			func(context.Context, *none) (drain.Progress, error) { return o.Progress(), nil }),
+		operation("POST /v1/drain", tokens.Administrator, "Send this node's clients elsewhere",
+			func(_ context.Context, q *drainQuery) (drain.Progress, error) {
+				o.Drain(q.Rate, time.Duration(q.Wait)*time.Second)
+				return o.Progress(), nil
+			}),
+		operation("DELETE /v1/drain", tokens.Administrator, "Take clients again",
+			func(context.Context, *none) (none, error) { o.Undo(); return none{}, nil }),
+	)
 }

@@ -1,0 +1,147 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+)
+
+// MemberList is the answer to GET /v1/members.
+type MemberList struct {
+	Members []Member `json:"members"`
+	Faulty  int      `json:"f" jsonschema:"how many may fail"`
+	Quorum  int      `json:"q" jsonschema:"how many it takes to order"`
+	Index   uint64   `json:"index" jsonschema:"of the last transaction that this node has applied"`
+
+	List membership.Status `json:"list" jsonschema:"its number, and the changes that are under way"`
+}
+
+// Member is a member of the cluster as this node sees it.
+type Member struct {
+	Node       int     `json:"node" jsonschema:"its number"`
+	Key        string  `json:"key" jsonschema:"the fingerprint of its public key"`
+	Address    string  `json:"address" jsonschema:"where the other members reach it"`
+	Self       bool    `json:"self" jsonschema:"it is the node that answers"`
+	Connected  bool    `json:"connected"`
+	Seconds    int64   `json:"seconds" jsonschema:"for how long it has been connected, or not"`
+	RTT        float64 `json:"rtt_ms" jsonschema:"the round-trip time; 0: unknown"`
+	Lag        uint64  `json:"lag" jsonschema:"events of this node that it has not built on yet"`
+	Speaks     uint64  `json:"speaks" jsonschema:"the highest machine level of its program; 0: unknown"`
+	ClockAhead float64 `json:"clock_ahead_ms" jsonschema:"how far its clock is ahead of this node's"`
+	Forks      uint64  `json:"forks" jsonschema:"branches in its chain of events: a correct member has none"`
+
+	Unresponsive bool `json:"unresponsive" jsonschema:"it is connected, but does not take part, such as with a full disk"`
+}
+
+func (s *Server) nodeRoutes() []route {
+	return routesIf(s.cfg.Cluster != nil,
+		operation("GET /v1/members", tokens.Viewer, "The members, as this node sees them",
+			func(context.Context, *none) (MemberList, error) { return s.cfg.Members(), nil }),
+		operation("GET /v1/nodes", tokens.Viewer, "What each node says of itself, with its rates of the last 10 s", s.cfg.Cluster.Nodes),
+		operation("GET /v1/history", tokens.Viewer, "The cluster's rates and latencies of the last five minutes", s.cfg.Cluster.History),
+		operation("GET /v1/problems", tokens.Viewer, "What is wrong on any node, with cause and remedy", s.cfg.Cluster.Problems),
+	)
+}
+
+// Changes records the operator's approval of the next list of members. Its methods must be safe for concurrent use.
+type Changes interface {
+	Book() (Book, error)
+	// Approve and Withdraw return when the change is ordered.
+	Approve(ctx context.Context, book string, lasts time.Duration) error
+	Withdraw(ctx context.Context) error
+}
+
+// Errors of Changes. It may also return ErrLevel.
+var (
+	ErrBadList  = badRequest("invalid list of members")
+	ErrNoChange = conflict("refused")
+)
+
+// Book is the answer to GET /v1/members/book.
+type Book struct {
+	Text     string `json:"address_book" jsonschema:"address-book.toml with the present members"`
+	Founding string `json:"founding_book" jsonschema:"what the table [cluster] of a later book has as founding-book"`
+	Alone    bool   `json:"alone" jsonschema:"the node has no address book, and the address in this one means nothing"`
+	Level    uint64 `json:"level" jsonschema:"of the machine; members can change from 5 on"`
+}
+
+// Approval is the body of PUT /v1/members/approval.
+type Approval struct {
+	Text    string `json:"address_book" jsonschema:"address-book.toml with the next list, as foxmq members writes it"`
+	Seconds uint32 `json:"seconds" jsonschema:"how long the approval holds, a week at most"`
+}
+
+// LongestApproval is the longest time for which an approval can be valid.
+const LongestApproval = 7 * 24 * time.Hour
+
+func (s *Server) memberRoutes() []route {
+	return routesIf(s.cfg.Changes != nil,
+		operation("GET /v1/members/book", tokens.Viewer, "The address book of the present members",
+			func(context.Context, *none) (Book, error) { return s.cfg.Changes.Book() }),
+		operation("PUT /v1/members/approval", tokens.Administrator, "Approve the next list of members, for this member", ordered(s.approve)),
+		operation("DELETE /v1/members/approval", tokens.Administrator, "Withdraw this member's approval",
+			ordered(func(ctx context.Context, _ *none) (none, error) { return none{}, s.cfg.Changes.Withdraw(ctx) })),
+	)
+}
+
+type approvalRequest struct {
+	Body Approval `to:"524288"`
+}
+
+func (s *Server) approve(ctx context.Context, in *approvalRequest) (none, error) {
+	lasts := time.Duration(in.Body.Seconds) * time.Second
+	if lasts == 0 || lasts > LongestApproval {
+		return none{}, badRequest("seconds: want a number from 1 to %d", LongestApproval/time.Second)
+	}
+	addLogField(ctx, "seconds", in.Body.Seconds)
+	return none{}, s.cfg.Changes.Approve(ctx, in.Body.Text, lasts)
+}
+
+// Level manages the upgrade of the state machine to its next level. Its methods must be safe for concurrent use.
+type Level interface {
+	// Status returns the state of the upgrade for JSON.
+	Status() any
+	// LeaveOut records that the operator agrees to upgrade without these members. An error says which cannot be left
+	// out.
+	LeaveOut(members []int) error
+}
+
+// LevelRequest is the body of POST /v1/level.
+type LevelRequest struct {
+	Without []int `json:"without" jsonschema:"members by number; none revokes an earlier agreement"`
+}
+
+func (s *Server) levelRoutes() []route {
+	return routesIf(s.cfg.Level != nil,
+		operation("GET /v1/level", tokens.Viewer, "The machine level, and what its next rise waits for",
+			func(context.Context, *none) (any, error) { return s.cfg.Level.Status(), nil }),
+		operation("POST /v1/level", tokens.Administrator, "Agree that the level rises without some members", s.leaveOut),
+	)
+}
+
+func (s *Server) leaveOut(ctx context.Context, in *struct{ Body LevelRequest }) (any, error) {
+	addLogField(ctx, "without", in.Body.Without)
+	if err := s.cfg.Level.LeaveOut(in.Body.Without); err != nil {
+		return nil, badRequest("%v", err)
+	}
+	return s.cfg.Level.Status(), nil
+}
+
+// Founded is the answer to POST /v1/found.
+type Founded struct {
+	Without []int `json:"without" jsonschema:"members that the cluster is founded without"`
+}
+
+func (s *Server) foundRoutes() []route {
+	return routesIf(s.cfg.Found != nil, operation("POST /v1/found", tokens.Administrator, "Found the cluster without the missing members", s.found))
+}
+
+func (s *Server) found(context.Context, *none) (Founded, error) {
+	without, err := s.cfg.Found()
+	if err != nil {
+		return Founded{}, conflict("%v", err)
+	}
+	return Founded{Without: append([]int{}, without...)}, nil
+}
