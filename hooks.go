@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -93,86 +94,42 @@ type SubscribeRequest struct {
 }
 
 // brokerHooks combines several sets of hooks into one for the broker. A hook that no set has stays nil, so the broker skips it.
-func brokerHooks(all []Hooks) broker.Hooks {
-	var h Hooks
-	for i := range all {
-		h = h.chain(&all[i])
-	}
-	to := broker.Hooks{Timeout: HookTimeout}
-	if h.Authenticate != nil {
-		to.Authenticate = h.authenticate
-	}
-	if h.Publish != nil {
-		to.Publish = h.publish
-	}
-	if h.Subscribe != nil {
-		to.Subscribe = h.subscribe
-	}
-	if h.Connected != nil {
-		to.Connected = func(ctx context.Context, c *broker.ClientInfo) { h.Connected(ctx, (*ClientInfo)(c)) }
-	}
-	if h.Disconnected != nil {
-		to.Disconnected = func(ctx context.Context, c *broker.ClientInfo, why error) {
-			h.Disconnected(ctx, (*ClientInfo)(c), fromBrokerError(why))
+func brokerHooks(sets []Hooks) broker.Hooks {
+	all, to := hookList(slices.Clone(sets)), broker.Hooks{Timeout: HookTimeout}
+	for _, h := range all {
+		if h.Authenticate != nil {
+			to.Authenticate = all.authenticate
 		}
-	}
-	if h.Delivered != nil {
-		to.Delivered = h.delivered
+		if h.Publish != nil {
+			to.Publish = all.publish
+		}
+		if h.Subscribe != nil {
+			to.Subscribe = all.subscribe
+		}
+		if h.Connected != nil {
+			to.Connected = all.connected
+		}
+		if h.Disconnected != nil {
+			to.Disconnected = all.disconnected
+		}
+		if h.Delivered != nil {
+			to.Delivered = all.delivered
+		}
 	}
 	return to
 }
 
-// chain returns hooks that call those of h, and then those of next.
-func (h Hooks) chain(next *Hooks) Hooks {
-	first := h
-	h.Authenticate = choose(first.Authenticate, next.Authenticate, func(ctx context.Context, l *Login) (*Grant, error) {
-		if g, err := first.Authenticate(ctx, l); !errors.Is(err, ErrPass) {
-			return g, err
-		}
-		return next.Authenticate(ctx, l)
-	})
-	h.Publish = choose(first.Publish, next.Publish, func(ctx context.Context, c *ClientInfo, m *Message) error {
-		if err := first.Publish(ctx, c, m); err != nil {
-			return err
-		}
-		return next.Publish(ctx, c, m)
-	})
-	h.Subscribe = choose(first.Subscribe, next.Subscribe, func(ctx context.Context, c *ClientInfo, s *SubscribeRequest) error {
-		if err := first.Subscribe(ctx, c, s); err != nil {
-			return err
-		}
-		return next.Subscribe(ctx, c, s)
-	})
-	h.Connected = choose(first.Connected, next.Connected, func(ctx context.Context, c *ClientInfo) {
-		first.Connected(ctx, c)
-		next.Connected(ctx, c)
-	})
-	h.Disconnected = choose(first.Disconnected, next.Disconnected, func(ctx context.Context, c *ClientInfo, why error) {
-		first.Disconnected(ctx, c, why)
-		next.Disconnected(ctx, c, why)
-	})
-	h.Delivered = choose(first.Delivered, next.Delivered, func(ctx context.Context, c *ClientInfo, m *Message) {
-		first.Delivered(ctx, c, m)
-		next.Delivered(ctx, c, m)
-	})
-	return h
-}
+// hookList holds several sets of hooks, which are called in order. Its methods convert between the broker's types and those of the API.
+type hookList []Hooks
 
-// choose returns both if neither first nor next is nil. Otherwise it returns the one that is set, or nil.
-func choose[F func(context.Context, *Login) (*Grant, error) | func(context.Context, *ClientInfo, *Message) error |
-	func(context.Context, *ClientInfo, *SubscribeRequest) error | func(context.Context, *ClientInfo) |
-	func(context.Context, *ClientInfo, error) | func(context.Context, *ClientInfo, *Message)](first, next, both F) F {
-	switch {
-	case first == nil:
-		return next
-	case next == nil:
-		return first
+func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	login := &Login{ClientInfo: ClientInfo(a.ClientInfo), Certified: a.Certified, Password: a.Password}
+	g, err := (*Grant)(nil), ErrPass
+	for _, h := range all {
+		if h.Authenticate != nil && errors.Is(err, ErrPass) {
+			g, err = h.Authenticate(ctx, login)
+		}
 	}
-	return both
-}
-
-func (h *Hooks) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	g, err := h.Authenticate(ctx, &Login{ClientInfo: ClientInfo(a.ClientInfo), Certified: a.Certified, Password: a.Password})
 	if errors.Is(err, ErrPass) {
 		return nil, broker.ErrPass
 	}
@@ -197,7 +154,7 @@ func (h *Hooks) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Gr
 // messages saves publish an allocation for each message.
 var messages = sync.Pool{New: func() any { return new(Message) }}
 
-func (h *Hooks) publish(ctx context.Context, from *broker.ClientInfo, r *replica.Message) error {
+func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *replica.Message) error {
 	var before Message // the original properties and expiry; most messages have none
 	if len(r.Properties) > 0 || r.HasExpiry {
 		before, _ = messageOf(&mqtt.Publish{HasExpiry: r.HasExpiry, Expiry: r.Expiry, Forward: r.Properties})
@@ -206,8 +163,12 @@ func (h *Hooks) publish(ctx context.Context, from *broker.ClientInfo, r *replica
 	defer messages.Put(m)
 	*m = before
 	m.Topic, m.Payload, m.QoS, m.Retain = r.Topic, r.Payload, r.QoS, r.Retain
-	if err := h.Publish(ctx, (*ClientInfo)(from), m); err != nil {
-		return toBrokerError(err)
+	for i := range all {
+		if hook := all[i].Publish; hook != nil {
+			if err := hook(ctx, (*ClientInfo)(from), m); err != nil {
+				return toBrokerError(err)
+			}
+		}
 	}
 	r.Payload, r.Topic, r.Retain = m.Payload, m.Topic, m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {
@@ -230,18 +191,44 @@ func (m *Message) sameProperties(other *Message) bool {
 // sameSlice reports whether two slices have the same length and the same memory.
 func sameSlice[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-func (h *Hooks) subscribe(ctx context.Context, from *broker.ClientInfo, s *mqtt.Subscription) error {
+func (all hookList) subscribe(ctx context.Context, from *broker.ClientInfo, s *mqtt.Subscription) error {
 	request := SubscribeRequest{Filter: s.Filter, QoS: s.QoS}
-	err := h.Subscribe(ctx, (*ClientInfo)(from), &request)
+	var err error
+	for _, h := range all {
+		if h.Subscribe != nil && err == nil {
+			err = h.Subscribe(ctx, (*ClientInfo)(from), &request)
+		}
+	}
 	s.Filter, s.QoS = request.Filter, request.QoS
 	return toBrokerError(err)
 }
 
-func (h *Hooks) delivered(ctx context.Context, to *broker.ClientInfo, d broker.Delivered) {
+func (all hookList) delivered(ctx context.Context, to *broker.ClientInfo, d broker.Delivered) {
 	m, _ := messageOf(&mqtt.Publish{
 		Topic: d.Topic(), Payload: d.Payload(), QoS: d.QoS, Retain: d.Retain, Forward: d.Properties(),
 	})
-	h.Delivered(ctx, (*ClientInfo)(to), &m)
+	for _, h := range all {
+		if h.Delivered != nil {
+			h.Delivered(ctx, (*ClientInfo)(to), &m)
+		}
+	}
+}
+
+func (all hookList) connected(ctx context.Context, c *broker.ClientInfo) {
+	for _, h := range all {
+		if h.Connected != nil {
+			h.Connected(ctx, (*ClientInfo)(c))
+		}
+	}
+}
+
+func (all hookList) disconnected(ctx context.Context, c *broker.ClientInfo, why error) {
+	why = fromBrokerError(why)
+	for _, h := range all {
+		if h.Disconnected != nil {
+			h.Disconnected(ctx, (*ClientInfo)(c), why)
+		}
+	}
 }
 
 // toBrokerError converts a hook's *ReasonError to the broker's type. Other errors pass unchanged.

@@ -69,7 +69,7 @@ func TestHooksSeeAndChangeMessages(t *testing.T) {
 func TestOnlyOpenAloneMakesASuperuser(t *testing.T) {
 	for _, g := range []Grant{{Open: true}, {Open: true, Rules: []Rule{}}, {Open: true, Rules: []Rule{{Publish: true, Filter: "a"}}}} {
 		h := Hooks{Authenticate: func(context.Context, *Login) (*Grant, error) { return &g, nil }}
-		granted, err := h.authenticate(t.Context(), &broker.Attempt{})
+		granted, err := brokerHooks([]Hooks{h}).Authenticate(t.Context(), &broker.Attempt{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,5 +77,32 @@ func TestOnlyOpenAloneMakesASuperuser(t *testing.T) {
 		if err != nil || rules.MayAddress("u", "c", "$to/other", 1, false) != (g.Rules == nil) || !rules.MayPublish("u", "c", "b", 1, false) {
 			t.Errorf("%+v becomes %+v, %v", g, granted, err)
 		}
+	}
+}
+
+func TestSetsOfHooksAreCalledInOrder(t *testing.T) {
+	var calls []string
+	set := func(name string, result error) Hooks {
+		called := func() error { calls = append(calls, name); return result }
+		return Hooks{
+			Authenticate: func(context.Context, *Login) (*Grant, error) { return &Grant{User: name}, called() },
+			Subscribe:    func(context.Context, *ClientInfo, *SubscribeRequest) error { return called() },
+			Connected:    func(context.Context, *ClientInfo) { _ = called() },
+		}
+	}
+	ctx, c := t.Context(), &broker.ClientInfo{}
+	hooks := brokerHooks([]Hooks{set("a", ErrPass), {}, set("b", nil), set("c", nil)})
+	if g, err := hooks.Authenticate(ctx, &broker.Attempt{}); err != nil || g.User != "b" {
+		t.Errorf("the grant is %+v, %v", g, err)
+	}
+	if hooks.Subscribe(ctx, c, &mqtt.Subscription{}) == nil {
+		t.Error("the first set's refusal is lost")
+	}
+	hooks.Connected(ctx, c)
+	if want := []string{"a", "b", "a", "a", "b", "c"}; !reflect.DeepEqual(calls, want) {
+		t.Errorf("the calls are %v, want %v", calls, want)
+	}
+	if hooks.Publish != nil || hooks.Delivered != nil || hooks.Disconnected != nil {
+		t.Error("a hook that no set has is not nil")
 	}
 }

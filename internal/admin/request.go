@@ -44,7 +44,7 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 //	path, query  the parameter's name
 //	default      its value if the request has none
 //	from, to     the bounds of a number
-//	of           the texts that it may be, between commas
+//	of           the allowed values, separated by commas
 //	jsonschema   its description
 //
 // A field named Body gets the JSON body; its tag "to" limits the size. If the struct has a method Check, that is called last.

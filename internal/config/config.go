@@ -3,14 +3,14 @@
 // A setting is a struct field with a tag such as `flag:"max-inflight"`. Further tags describe it:
 //
 //	short    the flag's one-letter form
-//	default  its value if nobody says otherwise
-//	zero     what it is in a program that leaves the field zero, if that is another value than the default
+//	default  the default value
+//	zero     the value for a program that leaves the field zero, if it differs from the default
 //	from, to the bounds of a number, a size or a time
-//	is       what kind of text it is: see kinds
-//	of       the texts that it may be
-//	like     a value for the example of foxmq.toml, where there is no default
-//	live     it can be changed while the node runs, for "all" connections or for "new" ones
-//	help     what the command line says about it
+//	is       the kind of text, which selects its parser in kinds
+//	of       the allowed values, separated by commas
+//	like     a sample value for the example foxmq.toml, if there is no default
+//	live     the setting can change while the node runs; that affects "all" connections or "new" ones
+//	help     the flag's help text
 //
 // The zero value of a field means its default. To get the value 0 where the default is not 0, a program sets the field to Off.
 package config
