@@ -101,11 +101,11 @@ func parsePort(s string) (uint16, error) {
 	return uint16(port), nil
 }
 
-// bookOutput is where an address book goes.
+// bookOutput holds the flags that say where and how an address book is written.
 type bookOutput struct {
 	dir        string
 	force      bool
-	publicKeys []string // files; none: the keys are made here
+	publicKeys []string // paths; if empty, the keys are generated here
 }
 
 func (o *bookOutput) bind(cmd *cobra.Command) {

@@ -20,33 +20,49 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// adminClient asks the admin listener of a node.
+// adminClient sends requests to the admin listener of a node.
 type adminClient struct {
 	adminAccess
 	addr    string
-	local   bool // addr is the one that the node on this machine is configured with
+	local   bool // addr comes from the configuration of the node on this machine
 	timeout time.Duration
 
 	found    atomic.Value // the token in the node's data directory, once the node has asked for it
-	localTLS atomic.Bool  // the node on this machine has turned out to speak TLS
-	warned   atomic.Bool  // that the token goes in clear text
+	localTLS atomic.Bool  // the node on this machine turned out to require TLS
+	warned   atomic.Bool  // the warning about a token in clear text was printed
 }
 
-// requestsAtATime is how many requests a command sends to a node at once, if it has very many.
+// requestsAtATime limits how many requests a bulk command has in flight.
 const requestsAtATime = 32
 
-// maxAdminAnswer bounds an answer in bytes. The longest there is, the list of as many bans as there may be, is shorter.
+// maxAdminAnswer limits an answer, in bytes. The longest answer, a full list of bans, is shorter.
 const maxAdminAnswer = 64 << 20
 
-// ask sends a request, with a body of JSON if that is not nil, and returns the body of the answer.
+// ask sends a request and returns the body of the answer. A body that is not nil is sent as JSON.
 func (c *adminClient) ask(ctx context.Context, method, path string, body any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	answer, err := c.exchange(ctx, method, path, body)
-	return answer, c.failed(err)
+	return answer, c.withAddr(err)
 }
 
-// exchange is ask without a time limit, and without the node's address in its errors.
+// call sends a request, and decodes the JSON of the answer unless into is nil.
+func (c *adminClient) call(ctx context.Context, method, path string, body, into any) error {
+	answer, err := c.ask(ctx, method, path, body)
+	if err != nil || into == nil {
+		return err
+	}
+	return decodeAnswer(answer, into)
+}
+
+func decodeAnswer(answer []byte, into any) error {
+	if err := json.Unmarshal(answer, into); err != nil {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	return nil
+}
+
+// exchange sends a request and reads the answer. It sets no timeout, and its errors do not name the node.
 func (c *adminClient) exchange(ctx context.Context, method, path string, body any) ([]byte, error) {
 	answer, err := c.send(ctx, method, path, body)
 	if err != nil {
@@ -56,7 +72,7 @@ func (c *adminClient) exchange(ctx context.Context, method, path string, body an
 	return io.ReadAll(io.LimitReader(answer, maxAdminAnswer))
 }
 
-// stream sends a GET request and returns the body of the answer, which has to begin in time and may then take as long as it likes.
+// stream sends a GET request and returns the body of the answer. The timeout applies only until the answer begins.
 func (c *adminClient) stream(ctx context.Context, path string) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	late := time.AfterFunc(c.timeout, func() { cancel(fmt.Errorf("no answer within %v", c.timeout)) })
@@ -66,13 +82,13 @@ func (c *adminClient) stream(ctx context.Context, path string) (io.ReadCloser, e
 	}
 	if err != nil {
 		cancel(nil)
-		return nil, c.failed(err)
+		return nil, c.withAddr(err)
 	}
 	return answer, nil
 }
 
-// failed adds the address of the node to an error of a request.
-func (c *adminClient) failed(err error) error {
+// withAddr adds the address of the node to an error of a request.
+func (c *adminClient) withAddr(err error) error {
 	if err != nil {
 		err = fmt.Errorf("ask %s: %w", c.addr, err)
 	}
@@ -88,11 +104,11 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 			return nil, err
 		}
 	}
-	var peer string // the very address that answers, whatever name it was asked by
+	var peer string // the IP address and port that answered, even if addr is a host name
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { peer = i.Conn.RemoteAddr().String() }})
 	token := c.bearer()
 	resp, err := c.do(traced, method, path, encoded, token)
-	if u, ok := errors.AsType[*url.Error](err); ok { // without the address, which is said already
+	if u, ok := errors.AsType[*url.Error](err); ok { // drop the URL; the caller adds the address
 		return nil, hint.With(u.Err, "start the node, or give the address of its admin listener: %s, unless --admin-addr says otherwise", admin.DefaultAddr)
 	}
 	if err != nil {
@@ -102,7 +118,7 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	refused := refusal(resp)
+	refused := decodeError(resp)
 	if resp.StatusCode != http.StatusUnauthorized {
 		return nil, refused
 	}
@@ -123,8 +139,8 @@ func (c *adminClient) bearer() string {
 	return cmp.Or(c.token, found)
 }
 
-// adminURL returns the URL of an admin listener from what people type: host:port, a host alone, or a URL. An address to listen on
-// will do, since every address of the machine includes loopback.
+// adminURL returns the URL of an admin listener from what people type: host:port, a host alone, or a URL. A wildcard address such as
+// 0.0.0.0 becomes loopback.
 func adminURL(addr string) string {
 	scheme, rest, found := strings.Cut(addr, "://")
 	if !found {
@@ -132,7 +148,7 @@ func adminURL(addr string) string {
 	}
 	rest, _, _ = strings.Cut(rest, "/")
 	if scheme != "http" {
-		return scheme + "://" + rest // a proxy, at its own port
+		return scheme + "://" + rest // probably a proxy, so the default admin port is not added
 	}
 	host, port, err := net.SplitHostPort(rest)
 	if err != nil {
@@ -148,10 +164,13 @@ func adminURL(addr string) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// refusal returns the error that a node answered with.
-func refusal(resp *http.Response) *admin.Error {
+// decodeError returns the error that a node answered with.
+func decodeError(resp *http.Response) *admin.Error {
 	said := &admin.Error{Status: resp.StatusCode}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(said) // then the status has to do
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(said) // without JSON, the HTTP status is the message
 	said.Message = cmp.Or(said.Message, said.Released, resp.Status)
 	return said
 }
+
+// pathSegment escapes one segment of a URL path. It escapes dots too, because . and .. are special there.
+func pathSegment(s string) string { return strings.ReplaceAll(url.PathEscape(s), ".", "%2E") }

@@ -21,7 +21,7 @@ func TestNodesAreAskedWithoutAProxy(t *testing.T) {
 	usual := http.DefaultTransport
 	http.DefaultTransport = proxied{t}
 	defer func() { http.DefaultTransport = usual }()
-	if direct.Transport.(*http.Transport).Proxy != nil {
+	if plainClient.Transport.(*http.Transport).Proxy != nil {
 		t.Error("the client has a proxy")
 	}
 	asked := 0

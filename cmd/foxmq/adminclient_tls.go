@@ -18,19 +18,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// direct asks nodes without a proxy, whatever HTTP_PROXY says: a proxy would read the token.
-var direct = newHTTPClient(nil)
+// plainClient is an HTTP client that ignores HTTP_PROXY, because a proxy could read the token.
+var plainClient = newHTTPClient(nil)
 
-// unverified is for the node on this machine's loopback, whose certificate is made for the names by which other machines know it.
-// Nobody is between the two, so this is as safe as the plain HTTP that is spoken there by default.
-var unverified = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
+// unverifiedClient does not check certificates. It is only used on loopback, since a node's certificate has the names that other machines use.
+// Nobody can intercept loopback, so this is as safe as the default of plain HTTP.
+var unverifiedClient = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
 
 func newHTTPClient(config *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: requestsAtATime, TLSClientConfig: config}}
 }
 
-// trusting returns a client that trusts the certificates in a file, and no others.
-func trusting(file string) (*http.Client, error) {
+// newTrustingClient returns a client that trusts the certificates in a file, and no others.
+func newTrustingClient(file string) (*http.Client, error) {
 	data, err := files.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("--admin-ca-file: %w", err)
@@ -43,22 +43,22 @@ func trusting(file string) (*http.Client, error) {
 }
 
 var (
-	errSpeaksTLS = hint.With(errors.New("the admin listener speaks TLS, and was asked in plain HTTP"),
+	errNeedsTLS = hint.With(errors.New("the admin listener speaks TLS, and was asked in plain HTTP"),
 		"give --admin-ca-file FILE or FOXMQ_ADMIN_CA_FILE, or write https://HOST:PORT if the system trusts its certificate")
-	errSpeaksNoTLS = hint.With(errors.New("the admin listener speaks no TLS"),
+	errNoTLS = hint.With(errors.New("the admin listener speaks no TLS"),
 		"start the node with --admin-tls, or write its address as http://HOST:PORT")
 )
 
-// route returns the URL of the listener, and the client to ask it with.
+// route returns the base URL of the listener, and the HTTP client to use.
 func (c *adminClient) route() (string, *http.Client) {
 	base := adminURL(c.addr)
 	switch secured := strings.Replace(base, "http://", "https://", 1); {
 	case c.localTLS.Load():
-		return secured, unverified
+		return secured, unverifiedClient
 	case c.secure != nil && !strings.Contains(c.addr, "://"):
 		return secured, c.secure
 	}
-	return base, cmp.Or(c.secure, direct)
+	return base, cmp.Or(c.secure, plainClient)
 }
 
 // do sends a request, with the token if there is one, and returns the answer whatever its status is.
@@ -70,7 +70,7 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 	}
 	req.Header.Set("Content-Type", "application/json")
 	if token != "" {
-		if err := c.mindClearText(ctx, req.URL); err != nil {
+		if err := c.warnOfClearText(ctx, req.URL); err != nil {
 			return nil, err
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -84,15 +84,15 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 	}
 	_ = resp.Body.Close()
 	if !c.local || !isLoopback(req.URL) || strings.Contains(c.addr, "://") {
-		return nil, errSpeaksTLS
+		return nil, errNeedsTLS
 	}
 	c.localTLS.Store(true)
 	return c.do(ctx, method, path, body, token)
 }
 
-// mindClearText warns before a token first leaves this machine in plain HTTP. It asks without the token first, so that a
-// forgotten flag does not give the token away where the listener speaks TLS.
-func (c *adminClient) mindClearText(ctx context.Context, to *url.URL) error {
+// warnOfClearText warns once before the token leaves this machine in plain HTTP. It first sends a request without the token, so that a
+// user who forgot to enable TLS does not leak the token to the network when the listener requires TLS.
+func (c *adminClient) warnOfClearText(ctx context.Context, to *url.URL) error {
 	if to.Scheme != "http" || isLoopback(to) || c.warned.Load() {
 		return nil
 	}
@@ -111,7 +111,7 @@ func isLoopback(u *url.URL) bool {
 	return err == nil && ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")
 }
 
-// wantsTLS reports whether an answer is the one that Go's and nginx's TLS listeners give to plain HTTP. The body stays readable.
+// wantsTLS reports whether resp is the error with which Go's and nginx's TLS listeners answer plain HTTP. The body stays readable.
 func wantsTLS(resp *http.Response) bool {
 	if resp.StatusCode != http.StatusBadRequest || resp.Header.Get("Content-Type") == "application/json" {
 		return false
@@ -122,10 +122,10 @@ func wantsTLS(resp *http.Response) bool {
 	return bytes.Contains(start, []byte("HTTPS"))
 }
 
-// explainTLS returns the error of a request with its remedy, if it is about TLS.
+// explainTLS adds a hint to a TLS error, and returns other errors unchanged.
 func explainTLS(err error) error {
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		return errSpeaksNoTLS
+		return errNoTLS
 	}
 	invalid, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {

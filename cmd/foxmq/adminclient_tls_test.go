@@ -64,7 +64,7 @@ func TestCommandsAskByTLS(t *testing.T) {
 	}
 
 	_, token := typed(t, "token show")
-	client := http.Client{Transport: unverified.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := http.Client{Transport: unverifiedClient.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := client.PostForm("https://"+addr+"/login", url.Values{"token": {token}})
 	if err != nil {
 		t.Fatal(err)
@@ -121,9 +121,9 @@ func TestTokenForAnotherMachine(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	var sent strings.Builder // to the listener with TLS
-	usual := direct
-	defer func() { direct = usual }()
-	direct = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+	usual := plainClient
+	defer func() { plainClient = usual }()
+	plainClient = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != "secure.example:9883" {
 			return new(net.Dialer).DialContext(ctx, network, plain.Listener.Addr().String())
 		}

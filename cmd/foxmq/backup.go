@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
@@ -26,7 +28,7 @@ Keep the configuration directory of each node as well: its key, users.toml, secr
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
-// backupTimeout is longer than a node takes to say that it cannot write a backup.
+// backupTimeout is longer than a node takes to report that it cannot write a backup.
 const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
@@ -42,7 +44,7 @@ func newBackup() *cobra.Command {
 		if args[0] != "-" {
 			return writeNew(args[0], write)
 		}
-		if terminal(out) {
+		if isTerminal(out) {
 			return usagef("standard output is a terminal: name a file, or redirect it")
 		}
 		said = cmd.ErrOrStderr()
@@ -51,11 +53,11 @@ func newBackup() *cobra.Command {
 	cmd.Flags().BoolVar(&history, "history", false, "include the history that the node keeps")
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = backupTimeout.String()
-	_ = timeout.Value.Set(timeout.DefValue) // it is a duration
+	_ = timeout.Value.Set(timeout.DefValue) // cannot fail: the value is a valid duration
 	return cmd
 }
 
-// writeNew writes a file, and replaces one that is there, but nothing else: not /dev/null.
+// writeNew creates or replaces a regular file. It refuses to replace anything else, such as /dev/null.
 func writeNew(path string, write func(to io.Writer) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return usagef("%s is not a regular file; foxmq backup - writes to standard output", path)
@@ -63,7 +65,7 @@ func writeNew(path string, write func(to io.Writer) error) error {
 	return files.WriteStream(path, 0o600, write)
 }
 
-// saveBackup writes the backup that a node answers with, and says what it is.
+// saveBackup downloads a backup from a node into to, and describes it on said.
 func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
@@ -80,14 +82,14 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io
 			return err
 		}
 		defer answer.Close()
-		// It is read here, too: only then is it known to be whole.
+		// The backup is parsed while it is written, to verify that it is complete.
 		b, err := backup.Open(bufio.NewReaderSize(io.TeeReader(answer, to), 256<<10))
 		if err == nil {
 			reading.Store(b)
 			err = b.Skip()
 		}
 		if err != nil {
-			return fmt.Errorf("the backup is incomplete: %w", from.failed(err))
+			return fmt.Errorf("the backup is incomplete: %w", from.withAddr(err))
 		}
 		return nil
 	})
@@ -101,4 +103,75 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io
 		fmt.Fprintln(notes, "the node runs an earlier release, whose backups hold neither backlog nor history: upgrade it")
 	}
 	return nil
+}
+
+// describeBackup summarizes a backup in one line.
+func describeBackup(b *backup.File) string {
+	return fmt.Sprintf("%d records, index %d, of %s", b.Records, b.Index, b.Time.UTC().Format(time.RFC3339))
+}
+
+// describeSaved prints what a backup holds beside the state, and what it leaves out.
+func describeSaved(w io.Writer, c *history.Contents) {
+	describeBacklogs(w, c, "")
+	if c.Whole {
+		describeHistory(w, c)
+	} else {
+		fmt.Fprintln(w, "left out: the history, if the node keeps one; foxmq backup --history includes it")
+	}
+	fmt.Fprintln(w, "left out: keys, users.toml, secrets and settings; keep the configuration directories")
+}
+
+// describeRestored prints which history a restored data directory has, and which it lacks.
+func describeRestored(w io.Writer, c *history.Contents) {
+	describeBacklogs(w, c, "; it is skipped unless another member has it")
+	describeHistory(w, c)
+	if len(c.Dropped) > 0 {
+		fmt.Fprintf(w, "left out: history on the disk that is later or not provably of this stream, indexes %s\n", listRanges(c.Dropped))
+	}
+	if len(c.Erased) > 0 {
+		fmt.Fprintf(w, "left out: payloads erased on this disk, at indexes %s; repeat foxmq history erase for them\n", listSome(c.Erased))
+	}
+}
+
+func describeHistory(w io.Writer, c *history.Contents) {
+	if len(c.Ranges) == 0 {
+		fmt.Fprintln(w, "history: none")
+	} else {
+		fmt.Fprintln(w, "history: indexes", listRanges(c.Ranges))
+	}
+}
+
+// describeBacklogs prints for each bridge whether the history has its backlog. If not, consequence is appended to the line.
+func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
+	for _, b := range c.Bridges.All {
+		if !b.Sends || b.Place > c.Index {
+			continue
+		}
+		backlog := history.Range{First: b.Place, Last: c.Index}
+		if missing := c.Missing(backlog); len(missing) > 0 {
+			fmt.Fprintf(w, "left out: backlog of bridge %s, indexes %s%s\n", b.Name, listRanges(missing), consequence)
+		} else {
+			fmt.Fprintf(w, "backlog of bridge %s: indexes %s\n", b.Name, listRanges([]history.Range{backlog}))
+		}
+	}
+}
+
+func listRanges(ranges []history.Range) string {
+	texts := make([]string, len(ranges))
+	for i, r := range ranges {
+		texts[i] = fmt.Sprintf("%d to %d", r.First, r.Last)
+	}
+	return listSome(texts)
+}
+
+// listSome lists the first twenty items, and counts the others.
+func listSome[T any](items []T) string {
+	var texts []string
+	for _, item := range items[:min(len(items), 20)] {
+		texts = append(texts, fmt.Sprint(item))
+	}
+	if more := len(items) - len(texts); more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(texts, ", ")
 }

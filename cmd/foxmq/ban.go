@@ -1,14 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
 	"strconv"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,32 +25,6 @@ func newBan() *cobra.Command {
 	return group
 }
 
-// banTimeout is longer than a node takes to say that it could not have a ban ordered.
-const banTimeout = 10 * time.Second
-
-// asking is the body of a command that sends a request to a node's admin listener.
-type asking func(cmd *cobra.Command, node *adminClient, args []string) error
-
-// newAdminCommand completes a command that does such work.
-func newAdminCommand(cmd *cobra.Command, run asking) *cobra.Command {
-	flags := newTokenFlags(cmd)
-	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
-	timeout := cmd.Flags().Duration("timeout", banTimeout, "how long to wait for the answer")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		access, err := flags.access(cmd)
-		if err != nil {
-			return err
-		}
-		node := access.client(*addr)
-		if !cmd.Flags().Changed("admin-addr") {
-			node = access.localClient(config.DefaultDir)
-		}
-		node.timeout = *timeout
-		return run(cmd, node, args)
-	}
-	return cmd
-}
-
 func newBanAdd() *cobra.Command {
 	var o struct {
 		For time.Duration `flag:"for" from:"0" to:"4294967295s" help:"how long the ban lasts, such as 90s, 1h30m or 7d; 0: until removed"`
@@ -74,15 +43,11 @@ func newBanAdd() *cobra.Command {
 			return usagef("--for %v: want whole seconds", o.For)
 		}
 		request := admin.BanRequest{Kind: args[0], Value: args[1], Seconds: uint32(o.For / time.Second), Reason: reason}
-		answer, err := node.ask(cmd.Context(), http.MethodPost, "/v1/bans", request)
-		if err != nil {
+		var ban admin.Ban
+		if err := node.call(cmd.Context(), http.MethodPost, "/v1/bans", request, &ban); err != nil {
 			return err
 		}
-		var ban admin.Ban
-		if err := json.Unmarshal(answer, &ban); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n", ban.Kind, printable(ban.Value), end(&ban, "lifted"))
+		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n", ban.Kind, printable(ban.Value), banEnd(&ban, "lifted"))
 		return nil
 	})
 	config.Bind(cmd.Flags(), &o)
@@ -101,61 +66,43 @@ func newBanRemove() *cobra.Command {
 		if replica.ParseBanKind(args[0]) == 0 {
 			return usagef("KIND %q: want client, user or address", args[0])
 		}
-		_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/bans/"+args[0]+"/"+pathSegment(args[1]), nil)
-		return err
+		return node.call(cmd.Context(), http.MethodDelete, "/v1/bans/"+args[0]+"/"+pathSegment(args[1]), nil, nil)
 	})
 }
-
-// pathSegment escapes what is to be one segment of a path. A dot is escaped too, since . and .. mean something there.
-func pathSegment(s string) string { return strings.ReplaceAll(url.PathEscape(s), ".", "%2E") }
 
 func newBanList() *cobra.Command {
-	var asJSON bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "list",
-		Short: "List the active bans",
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/bans", nil)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			_, err := cmd.OutOrStdout().Write(answer)
-			return err
-		}
-		var list admin.BanList
-		if err := json.Unmarshal(answer, &list); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
-		}
-		return writeBans(cmd.OutOrStdout(), list.Bans)
-	})
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
-	return cmd
+	return newListCommand(&cobra.Command{Use: "list", Short: "List the active bans", Args: arguments(0, 0)}, "/v1/bans", "show them as JSON", writeBans)
 }
 
-func writeBans(w io.Writer, all []admin.Ban) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "KIND\tVALUE\tUNTIL\tNODE\tREASON")
-	for i := range all {
-		b := &all[i]
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", b.Kind, printable(b.Value), end(b, "forever"), b.Node, printable(b.Reason))
+func writeBans(cmd *cobra.Command, list *admin.BanList) error {
+	t := newTable(cmd.OutOrStdout(), "KIND\tVALUE\tUNTIL\tNODE\tREASON")
+	for _, b := range list.Bans {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", b.Kind, printable(b.Value), banEnd(&b, "forever"), b.Node, printable(b.Reason))
 	}
 	return t.Flush()
 }
 
-// end tells when a ban is over, or says never.
-func end(b *admin.Ban, never string) string {
+// banEnd returns the time at which a ban ends, or the text never if the ban is permanent.
+func banEnd(b *admin.Ban, never string) string {
 	if b.Until.IsZero() {
 		return never
 	}
 	return b.Until.Format(time.RFC3339)
 }
 
-// printable returns a text as it is, or quoted if it would upset a terminal.
-func printable(s string) string {
-	if quoted := strconv.Quote(s); quoted[1:len(quoted)-1] != s {
-		return quoted
-	}
-	return s
+func newDisconnect() *cobra.Command {
+	var session bool
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "disconnect CLIENT_ID",
+		Short: "Close a client's connection, whichever node it is connected to",
+		Long: `Close a client's connection, whichever node it is connected to. Its will is published, its session waits, and it may connect
+again: foxmq ban keeps it out.
+
+--admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`,
+		Args: arguments(1, 1),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(session), nil, nil)
+	})
+	cmd.Flags().BoolVar(&session, "session", false, "end its session too, connected or not, with subscriptions and queue")
+	return cmd
 }

@@ -25,7 +25,7 @@ publishers connect to the first half of the addresses and subscribers to the res
 The table goes to standard output, progress to standard error. The exit code is 0 if everything could be measured,
 whatever the figures are.`
 
-// benchmark is what the command line asks to be measured.
+// benchmark holds the flags of foxmq bench.
 type benchmark struct {
 	exe       string // the binary that each node runs
 	workloads []string
@@ -92,7 +92,7 @@ func (b *benchmark) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	runtime.LockOSThread() // a child may be bound to the thread that starts it
+	runtime.LockOSThread() // Linux kills a child when the thread that started it ends
 	defer runtime.UnlockOSThread()
 	fmt.Fprintf(b.out, "foxmq %s, %s/%s, %d processors; %d rounds of %v\n\n",
 		version, runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), b.rounds, b.duration)
@@ -107,7 +107,7 @@ func (b *benchmark) run(ctx context.Context) error {
 	return errors.Join(err, report.Write(b.out, b.markdown))
 }
 
-// measureIdle watches a cluster without clients, if one is among the targets.
+// measureIdle measures the cluster of four without clients, if it is among the targets.
 func (b *benchmark) measureIdle(ctx context.Context, targets []bench.Target, report *bench.Report) error {
 	i := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Name == targetFour })
 	if i < 0 || b.idle == 0 {
@@ -135,7 +135,7 @@ func (b *benchmark) chooseWorkloads() ([]bench.Workload, error) {
 	return chosen, nil
 }
 
-// chooseTargets returns what to measure. Mosquitto may be missing unless it was asked for.
+// chooseTargets returns the brokers to measure. A missing Mosquitto is an error only if --target names it.
 func (b *benchmark) chooseTargets() ([]bench.Target, error) {
 	if len(b.addrs) > 0 {
 		return []bench.Target{runningTarget(b.addrs)}, nil

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -24,16 +24,9 @@ func newBridge() *cobra.Command {
 	)
 }
 
-// askBridges sends a request to a path below that of the bridges, and decodes the answer unless into is nil.
+// askBridges sends a request to a path below /v1/bridges, and decodes the answer unless into is nil.
 func askBridges(cmd *cobra.Command, node *adminClient, method, path string, body, into any) error {
-	answer, err := node.ask(cmd.Context(), method, "/v1/bridges"+path, body)
-	if err != nil || into == nil {
-		return err
-	}
-	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
-	}
-	return nil
+	return node.call(cmd.Context(), method, "/v1/bridges"+path, body, into)
 }
 
 func newBridgeApply() *cobra.Command {
@@ -50,7 +43,7 @@ func newBridgeApply() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		plans, err := spec.Parse(file, text) // the node would not know the file's name
+		plans, err := spec.Parse(file, text) // parsed here too, so that errors name the file
 		if err != nil {
 			return err
 		}
@@ -127,4 +120,57 @@ func newBridgeSkip() *cobra.Command {
 	cmd.Flags().BoolVar(&all, "all", false, "skip everything that waits")
 	cmd.Flags().BoolVar(&refused, "refused", false, "remove the messages that were refused and set aside")
 	return cmd
+}
+
+func newBridgeList() *cobra.Command {
+	var asJSON bool
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "list",
+		Short: "List the bridges with their owners and lags",
+		Args:  arguments(0, 0),
+	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+		var list bridge.Overview
+		if err := askBridges(cmd, node, http.MethodGet, "", nil, &list); err != nil {
+			return err
+		}
+		if !asJSON {
+			return writeBridges(cmd.OutOrStdout(), &list)
+		}
+		return writeIndented(cmd.OutOrStdout(), list)
+	})
+	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
+	return cmd
+}
+
+func writeBridges(w io.Writer, list *bridge.Overview) error {
+	t := newTable(w, "NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED")
+	for _, b := range list.Bridges {
+		owner, lag := "-", "-\t-"
+		if b.Owner != nil {
+			owner, lag = strconv.Itoa(*b.Owner), fmt.Sprintf("%d\t%.1fs", b.LagMessages, b.LagSeconds)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%d/%d MiB\t%d\t%d\t%d\n",
+			b.Name, b.Kind, b.State, owner, b.Place, lag, b.Bytes>>20, b.Limit>>20, b.Sent, b.Received, b.Refused)
+	}
+	for _, b := range list.Bridges {
+		if b.Problem != "" {
+			fmt.Fprintf(t, "%s: %s\n", b.Name, b.Problem)
+		}
+		if b.LastRefusal != "" {
+			fmt.Fprintf(t, "%s: last set aside: %s\n", b.Name, b.LastRefusal)
+		}
+		if b.Refusing {
+			fmt.Fprintf(t, "%s: the backlog is at its limit, so publishers are refused\n", b.Name)
+		}
+		for _, u := range b.Unfit {
+			fmt.Fprintf(t, "%s: node %d cannot take it: %s\n", b.Name, u.Node, u.Reason)
+		}
+		for _, l := range b.Skipped {
+			fmt.Fprintf(t, "%s: skipped the indexes %d to %d (%s)\n", b.Name, l.First, l.Last, l.Cause)
+		}
+	}
+	for _, s := range list.Silent {
+		fmt.Fprintf(t, "node %d did not answer: %s\n", s.Node, printable(s.Reason))
+	}
+	return t.Flush()
 }

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,7 +33,8 @@ func newBridgeRefused() *cobra.Command {
 		}))
 }
 
-// newRefusedChange returns a command about one message or all. Its body gets name and ID as parts of a path, and no ID for all.
+// newRefusedChange returns a command that acts on one refused message or on all. run gets name and id as escaped path segments with a
+// leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
 	var all bool
 	cmd := newAdminCommand(&cobra.Command{Use: verb + " NAME [ID]", Short: short, Args: arguments(1, 2)},
@@ -68,12 +67,9 @@ func newRefusedList() *cobra.Command {
 			all, query["cursor"], more = append(all, page.Data...), []string{page.Cursor}, page.Cursor != ""
 		}
 		if asJSON {
-			out := json.NewEncoder(cmd.OutOrStdout())
-			out.SetIndent("", "  ")
-			return out.Encode(all)
+			return writeIndented(cmd.OutOrStdout(), all)
 		}
-		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "BRIDGE\tID\tTIME\tTOPIC\tREASON")
+		t := newTable(cmd.OutOrStdout(), "BRIDGE\tID\tTIME\tTOPIC\tREASON")
 		for _, r := range all {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", printable(r.Bridge), printable(r.ID), r.Time.Format(time.RFC3339), printable(r.Topic), r.Reason)
 		}

@@ -5,16 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
@@ -24,8 +29,7 @@ const lookupTimeout = 5 * time.Second
 
 func newCheck() *cobra.Command {
 	var o foxmq.Options
-	settings := pflag.NewFlagSet("check", pflag.ContinueOnError)
-	config.Bind(settings, &o)
+	settings := bindSettings(&o)
 	cmd := &cobra.Command{
 		Use:   "check [CONFIG_DIR]",
 		Short: "Say all that is wrong or suspicious in a configuration",
@@ -35,10 +39,10 @@ is changed, and a running node is not disturbed.
 The exit code is 1 if the node would not start, and 0 otherwise, also if there are warnings.`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			warnings := &warner{w: cmd.ErrOrStderr()}
+			warnings := &warningHandler{w: cmd.ErrOrStderr()}
 			err := configure(&o, settings, args)
-			for _, err := range unread(settings) {
-				warnings.say(err.Error(), hint.Of(err))
+			for _, err := range unusedVariables(settings) {
+				warnings.print(err.Error(), hint.Of(err))
 			}
 			_, levelErr := logging.FromEnvironment(os.Getenv)
 			o.Logger = slog.New(warnings)
@@ -56,10 +60,10 @@ The exit code is 1 if the node would not start, and 0 otherwise, also if there a
 	return cmd
 }
 
-// warner shows warnings of a log as a command's own. It implements slog.Handler.
-type warner struct{ w io.Writer }
+// warningHandler is a slog.Handler that prints logged warnings in the format of a command's warnings.
+type warningHandler struct{ w io.Writer }
 
-func (w *warner) say(text, remedy string) {
+func (w *warningHandler) print(text, remedy string) {
 	warn(w.w, text)
 	if remedy != "" {
 		fmt.Fprintln(w.w, "foxmq: hint:", remedy)
@@ -67,17 +71,19 @@ func (w *warner) say(text, remedy string) {
 }
 
 // Enabled implements slog.Handler.
-func (w *warner) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (w *warningHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
 
-// Handle implements slog.Handler. The place comes first, and what else is known behind the message.
-func (w *warner) Handle(_ context.Context, r slog.Record) error {
-	var place, remedy, cause string
+// Handle implements slog.Handler. It prints the file first, then the message, the error and the other attributes.
+func (w *warningHandler) Handle(_ context.Context, r slog.Record) error {
+	var file, remedy, cause string
 	var details []string
 	r.Attrs(func(a slog.Attr) bool {
 		switch a.Key {
 		case "target":
 		case "file":
-			place = a.Value.String() + ": "
+			file = a.Value.String() + ": "
 		case "hint":
 			remedy = a.Value.String()
 		case "error":
@@ -91,16 +97,52 @@ func (w *warner) Handle(_ context.Context, r slog.Record) error {
 		}
 		return true
 	})
-	text := place + r.Message + cause
+	text := file + r.Message + cause
 	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}
-	w.say(text, remedy)
+	w.print(text, remedy)
 	return nil
 }
 
-// WithAttrs implements slog.Handler. Nobody calls it: package logging gives all with each record.
-func (w *warner) WithAttrs([]slog.Attr) slog.Handler { return w }
+// WithAttrs implements slog.Handler. It is never called, because package logging passes all attributes with each record.
+func (w *warningHandler) WithAttrs([]slog.Attr) slog.Handler { return w }
 
 // WithGroup implements slog.Handler.
-func (w *warner) WithGroup(string) slog.Handler { return w }
+func (w *warningHandler) WithGroup(string) slog.Handler { return w }
+
+// checkAccess returns the errors in the node's identity and users. It logs a warning if the configuration lets no client log in.
+func checkAccess(o *foxmq.Options, log *zap.Logger) error {
+	id, err := loadIdentity(o, true) // errors in the identity are reported first
+	if err != nil {
+		return err
+	}
+	if certified := o.TLSUsernameFromCert && (o.MQTTS || o.QUIC); o.AllowAnonymousLogin || certified {
+		return nil
+	}
+	path := filepath.Join(o.Dir, config.UsersFile)
+	store, err := users.Open(users.Config{UsersFile: path})
+	if err != nil || store.Users() > 0 || store.AllowAnonymous() {
+		return err
+	}
+	others, err := sources.Load(o.SourcesFile, zap.NewNop())
+	if err != nil || others.Len() > 0 {
+		others.Close()
+		return err
+	}
+	if _, err := os.Stat(path); id.Alone && errors.Is(err, fs.ErrNotExist) {
+		log.Warn("nobody can connect yet: add a user, or restart with --allow-anonymous-login",
+			zap.String("add_user", "foxmq user add -O "+path+" NAME"), zap.String("or_set", "FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"))
+		return nil
+	}
+	log.Warn("only users of the whole cluster can connect: users.toml has none, and anonymous login is off",
+		zap.String("hint", "foxmq user add --cluster adds one; --allow-anonymous-login lets everyone in"))
+	return nil
+}
+
+// loadIdentity loads the identity of the node with these options. With lookOnly it creates no files.
+func loadIdentity(o *foxmq.Options, lookOnly bool) (*identity.Identity, error) {
+	return identity.Load(&identity.Config{
+		Dir: o.Dir, DataDir: o.DataDir, SecretKeyFile: o.SecretKeyFile, SecretKey: o.SecretKey, LookOnly: lookOnly,
+	})
+}

@@ -15,15 +15,9 @@ import (
 // stopWithin is how long a child may take to stop before it is killed.
 const stopWithin = 10 * time.Second
 
-// child is a process that was started here.
-type child struct {
-	pid  int
-	wait func() error // returns when the process has ended
-}
-
-// startChild starts a process of exe, a foxmq. It is told to stop by the end of its standard input: when ctx ends,
-// and also when this process is gone, so that no child outlives it. Env are variables besides those that it inherits.
-func startChild(ctx context.Context, output io.Writer, env []string, exe string, args ...string) (*child, error) {
+// startChild starts a foxmq process that stops when its standard input ends. That happens when ctx ends and also when this process dies,
+// so no child outlives it. env is added to the inherited variables.
+func startChild(ctx context.Context, output io.Writer, env []string, exe string, args ...string) (*exec.Cmd, error) {
 	cmd := childCommand(ctx, output, exe, args...)
 	cmd.Env = append(cmd.Env, env...)
 	stdin, err := cmd.StdinPipe()
@@ -31,22 +25,10 @@ func startChild(ctx context.Context, output io.Writer, env []string, exe string,
 		return nil, err
 	}
 	cmd.Cancel = stdin.Close
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	return &child{cmd.Process.Pid, cmd.Wait}, nil
+	return cmd, cmd.Start()
 }
 
-// startForeign starts a process of another program, which is killed when ctx ends. That it ends with this process if
-// this one is killed, only Linux sees to.
-func startForeign(ctx context.Context, output io.Writer, exe string, args ...string) (*child, error) {
-	cmd := childCommand(ctx, output, exe, args...)
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	return &child{cmd.Process.Pid, cmd.Wait}, nil
-}
-
+// childCommand prepares a process that is killed when ctx ends. Only Linux also kills it if this process is killed.
 func childCommand(ctx context.Context, output io.Writer, exe string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, exe, args...)
 	cmd.Env = childEnvironment(os.Environ())
@@ -56,7 +38,7 @@ func childCommand(ctx context.Context, output io.Writer, exe string, args ...str
 	return cmd
 }
 
-// childEnvironment leaves out what would change a child's settings behind our back; the log's level may.
+// childEnvironment removes the variables that would change a child's settings, except for the log level.
 func childEnvironment(env []string) []string {
 	var kept []string
 	for _, e := range env {
@@ -71,7 +53,7 @@ func childEnvironment(env []string) []string {
 // sharedWriter lets several goroutines write, one at a time.
 type sharedWriter struct {
 	mu sync.Mutex
-	w  io.Writer // mu
+	w  io.Writer // guarded by mu
 }
 
 func (s *sharedWriter) Write(b []byte) (int, error) {
@@ -80,14 +62,14 @@ func (s *sharedWriter) Write(b []byte) (int, error) {
 	return s.w.Write(b)
 }
 
-// maxLine bounds what a prefixer keeps, in bytes. A longer line is broken.
+// maxLine limits the line that a prefixer buffers, in bytes. A longer line is split.
 const maxLine = 64 << 10
 
-// prefixer writes each line to out at once, with a prefix. It is used by one goroutine.
+// prefixer writes each line to out in a single write, with a prefix. It is not safe for concurrent use.
 type prefixer struct {
 	out    io.Writer
 	prefix string
-	line   []byte // what came since the last end of a line
+	line   []byte // the incomplete last line
 }
 
 func (p *prefixer) Write(b []byte) (int, error) {

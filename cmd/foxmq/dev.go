@@ -16,15 +16,16 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// readyWithin is how long the nodes may take to be ready, and askEvery how often they are asked.
+// readyWithin is how long the nodes may take to become ready. askEvery is how often they are polled.
 const (
 	readyWithin = time.Minute
 	askEvery    = 50 * time.Millisecond
 )
 
-// maxDevNodes is what one machine can be asked to run.
+// maxDevNodes limits --nodes.
 const maxDevNodes = 32
 
 // dev is a temporary cluster on loopback. Its data is removed when it stops.
@@ -42,7 +43,7 @@ type dev struct {
 	out, err                         io.Writer
 }
 
-// devNode is where one node listens.
+// devNode holds the addresses of one node.
 type devNode struct {
 	name                 string
 	mqtt, admin, cluster string
@@ -89,7 +90,7 @@ func newDev() *cobra.Command {
 	return cmd
 }
 
-// run runs the cluster until ctx ends, which is no error, or a node stops.
+// run runs the cluster until ctx ends or a node stops. Only the latter is an error.
 func (d *dev) run(ctx context.Context) (err error) {
 	nodes, err := d.plan()
 	if err != nil {
@@ -103,7 +104,7 @@ func (d *dev) run(ctx context.Context) (err error) {
 	if err := writeDevBook(dir, nodes); err != nil {
 		return err
 	}
-	runtime.LockOSThread() // a child may be bound to the thread that starts it
+	runtime.LockOSThread() // Linux kills a child when the thread that started it ends
 	defer runtime.UnlockOSThread()
 	group, groupCtx := errgroup.WithContext(ctx)
 	if err := d.start(groupCtx, group, dir, nodes); err != nil {
@@ -136,10 +137,10 @@ func writeDevBook(dir string, nodes []devNode) error {
 	return addressbook.Write(dir, book, keys, false)
 }
 
-// start starts the nodes. Those that could be started are the group's, also after an error.
+// start starts the nodes. group waits for all that were started, even if start fails.
 func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, nodes []devNode) error {
 	log := &sharedWriter{w: d.err}
-	// Settings are passed as variables, since other users can see a command line. Of two with one name the last counts.
+	// Settings are passed as variables, since other users can see a command line. If a name repeats, the last value counts.
 	env := append([]string{"FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"}, d.settings...)
 	if !d.verbose && os.Getenv("FOXMQ_LOG") == "" && os.Getenv("RUST_LOG") == "" {
 		env = append(env, "FOXMQ_LOG=warn")
@@ -157,9 +158,9 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 		if err != nil {
 			return fmt.Errorf("start %s: %w", n.name, err)
 		}
-		n.pid = process.pid
+		n.pid = process.Process.Pid
 		group.Go(func() error {
-			err := process.wait()
+			err := process.Wait()
 			if err == nil {
 				err = errors.New("exit status 0")
 			}
@@ -173,22 +174,16 @@ func waitReady(ctx context.Context, nodes []devNode) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for _, n := range nodes {
-		for {
-			_, err := askReady(ctx, n.admin)
-			if err == nil {
-				break
-			}
-			select {
-			case <-ctx.Done():
+		for _, err := askReady(ctx, n.admin); err != nil; _, err = askReady(ctx, n.admin) {
+			if !pace.Sleep(ctx, askEvery) {
 				return fmt.Errorf("%s did not get ready: %w", n.name, err)
-			case <-time.After(askEvery):
 			}
 		}
 	}
 	return nil
 }
 
-// pages returns the URL of a node's pages.
+// pages returns the URL of a node's web pages.
 func (d *dev) pages(n devNode) string {
 	if d.adminTLS {
 		return strings.Replace(adminURL(n.admin), "http:", "https:", 1)
@@ -196,7 +191,7 @@ func (d *dev) pages(n devNode) string {
 	return adminURL(n.admin)
 }
 
-// welcome says how to use the cluster, whose configuration directory is dir.
+// welcome prints how to use the cluster. dir is its configuration directory.
 func (d *dev) welcome(dir string, nodes []devNode) {
 	var b strings.Builder
 	audience := "anyone on this machine"
@@ -221,7 +216,7 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	switch {
 	case d.hasToken:
 		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", d.pages(nodes[0]))
-	case d.adminTLS: // with --admin-addr the command would want a certificate to trust
+	case d.adminTLS: // with --admin-addr, token show would need --admin-ca-file too
 		fmt.Fprintf(&b, "Watch them at %s, with the token of: FOXMQ_ADMIN_ADDR=%s %s token show\n", d.pages(nodes[0]), nodes[0].admin, os.Args[0])
 	default:
 		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", d.pages(nodes[0]), os.Args[0], nodes[0].admin)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // devDefaults are the defaults of foxmq dev that differ from those of foxmq run. Besides, all addresses are on loopback.
@@ -34,7 +37,7 @@ var forOneNode = []string{"unix-socket", "server-reference"}
 // portFlags are the flags of foxmq dev that set only the port of a listener.
 var portFlags = map[string]string{"mqtt": "port", "admin": "admin-port"}
 
-// devSettings are the settings of foxmq run as foxmq dev takes them.
+// devSettings holds the settings of foxmq run that foxmq dev accepts.
 type devSettings struct {
 	options foxmq.Options
 	flags   *pflag.FlagSet
@@ -53,13 +56,13 @@ func newDevSettings() *devSettings {
 	return s
 }
 
-// apply completes the settings from the environment and gives them to d. Typed has all flags of the command line.
+// apply completes the settings from the environment and stores them in d. typed has all flags of the command line.
 func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
-	ignored, err := s.refuse(d, typed)
+	ignored, err := s.rejectUnsupported(d, typed)
 	if err != nil {
 		return err
 	}
-	for _, err := range unread(s.flags) {
+	for _, err := range unusedVariables(s.flags) {
 		fmt.Fprintln(d.err, "foxmq: warning:", err)
 	}
 	getenv := func(name string) string {
@@ -95,9 +98,9 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	return nil
 }
 
-// refuse returns an error for a flag that does not apply to the cluster, and the variables that are to be ignored. Such a variable is
-// no error, since it may be meant for a foxmq run in the same shell.
-func (s *devSettings) refuse(d *dev, typed *pflag.FlagSet) (ignored []string, err error) {
+// rejectUnsupported returns an error if a flag was given that foxmq dev cannot take. If such a setting is a variable, it only warns and returns the
+// name, since the variable may be meant for a foxmq run in the same shell.
+func (s *devSettings) rejectUnsupported(d *dev, typed *pflag.FlagSet) (ignored []string, err error) {
 	reasons := maps.Clone(notForDev)
 	for _, flag := range forOneNode {
 		if d.nodes > 1 {
@@ -121,11 +124,101 @@ func (s *devSettings) refuse(d *dev, typed *pflag.FlagSet) (ignored []string, er
 	return ignored, nil
 }
 
-// listener returns where the first node listens, by the setting NAME-addr.
+// listener returns the first node's address from the setting NAME-addr.
 func (s *devSettings) listener(name, network string) devListener {
 	l := devListener{name: name, network: network}
 	host, port, _ := net.SplitHostPort(s.flags.Lookup(l.flag()).Value.String()) // the flag has checked both
 	l.host = cmp.Or(host, "0.0.0.0")
 	l.port, _ = strconv.Atoi(port)
 	return l
+}
+
+const (
+	loopbackHost = "127.0.0.1"
+	highestPort  = 65535
+)
+
+// devListener is a listener that all nodes have, on consecutive ports.
+type devListener struct {
+	name    string // as in its flag: mqtts for --mqtts-addr
+	network string // tcp or udp
+	host    string
+	port    int // of the first node
+}
+
+func (l devListener) flag() string { return l.name + "-addr" }
+
+// plan chooses the ports. Users expect the listeners at the given ports, so it is an error if one is in use. The ports between the nodes
+// can be any free ones.
+func (d *dev) plan() ([]devNode, error) {
+	all := append([]devListener{
+		{"mqtt", "tcp", cmp.Or(d.mqttHost, loopbackHost), d.mqttPort},
+		{"admin", "tcp", cmp.Or(d.adminHost, loopbackHost), d.adminPort},
+	}, d.listeners...)
+	if err := checkRanges(all, d.nodes); err != nil {
+		return nil, err
+	}
+	nodes := make([]devNode, d.nodes)
+	for i := range nodes {
+		addrs := make([]string, len(all))
+		for j, l := range all {
+			addrs[j] = net.JoinHostPort(l.host, strconv.Itoa(l.port+i))
+			held, err := listen(l.network, addrs[j])
+			if err != nil {
+				return nil, l.notFree(l.port+i, err)
+			}
+			defer held.Close() // held until the cluster ports are chosen, so that none of them is this port
+		}
+		nodes[i] = devNode{name: "node" + strconv.Itoa(i), mqtt: addrs[0], admin: addrs[1], listeners: addrs[2:]}
+	}
+	var err error
+	for i, udp := 0, d.clusterPort; i < len(nodes) && err == nil; i++ {
+		nodes[i].cluster, udp, err = freePort("udp", udp)
+	}
+	return nodes, err
+}
+
+// checkRanges checks that each listener has a port for every node, and shares none with another listener.
+func checkRanges(all []devListener, nodes int) error {
+	for i, l := range all {
+		if last := highestPort + 1 - nodes; l.port < 1 || l.port > last {
+			return usagef("%s port %d: want 1 to %d, since each node takes the next port", l.name, l.port, last)
+		}
+		for _, other := range all[:i] {
+			if l.network == other.network && l.port < other.port+nodes && other.port < l.port+nodes {
+				return usagef("%s port %d and %s port %d are too close: each needs %d in a row", other.name, other.port, l.name, l.port, nodes)
+			}
+		}
+	}
+	return nil
+}
+
+// notFree explains why one of the listener's ports cannot be used.
+func (l devListener) notFree(port int, err error) error {
+	other := strconv.Itoa(20000 + port%10000)
+	choice := "--" + l.flag() + " " + net.JoinHostPort(l.host, other)
+	if short, ok := portFlags[l.name]; ok && l.host == loopbackHost {
+		choice = "--" + short + " " + other
+	}
+	return hint.With(fmt.Errorf("port %d is not free: %w", port, err),
+		"stop %s, or choose where the ports begin: foxmq dev %s", listener.PortHolder(err), choice)
+}
+
+func listen(network, addr string) (io.Closer, error) {
+	if network == "udp" {
+		return net.ListenPacket(network, addr)
+	}
+	return net.Listen(network, addr)
+}
+
+func loopback(port int) string { return net.JoinHostPort(loopbackHost, strconv.Itoa(port)) }
+
+// freePort returns the first free loopback address from port on, and the port at which the next search starts.
+func freePort(network string, port int) (addr string, next int, err error) {
+	for ; port <= highestPort; port++ {
+		if l, err := listen(network, loopback(port)); err == nil {
+			return loopback(port), port + 1, l.Close()
+		}
+	}
+	return "", 0, fmt.Errorf("no %s port is free", strings.ToUpper(network))
 }

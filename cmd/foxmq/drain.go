@@ -36,8 +36,7 @@ func newDrain() *cobra.Command {
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		if o.Undo {
-			_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/drain", nil)
-			return err
+			return node.call(cmd.Context(), http.MethodDelete, "/v1/drain", nil, nil)
 		}
 		wait := (max(o.Wait, 0) + time.Second - 1) / time.Second
 		if _, err := node.ask(cmd.Context(), http.MethodPost, fmt.Sprintf("/v1/drain?rate=%d&wait=%d", o.Rate, wait), nil); err != nil {
@@ -50,35 +49,35 @@ func newDrain() *cobra.Command {
 	return cmd
 }
 
-// drainPatience is how long a node without clients may fail to tell the cluster.
-const drainPatience = 5 * time.Second
+// drainReportTimeout is how long the command waits for a drained node that cannot report to the cluster.
+const drainReportTimeout = 5 * time.Second
 
 func awaitDrained(cmd *cobra.Command, node *adminClient) error {
-	well := time.Now() // when the node last had no problem
-	for told := 0; ; time.Sleep(250 * time.Millisecond) {
+	lastHealthy := time.Now() // when the node last had no problem
+	for printed := 0; ; time.Sleep(250 * time.Millisecond) {
 		var p drain.Progress
 		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/drain", nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &p)
 		}
 		if p.Problem == "" {
-			well = time.Now()
+			lastHealthy = time.Now()
 		}
 		switch {
 		case err != nil:
 			return err
 		case !p.Draining:
 			return errors.New("the node takes clients again: the drain was undone, or the node restarted")
-		case time.Since(well) > drainPatience:
+		case time.Since(lastHealthy) > drainReportTimeout:
 			return hint.With(fmt.Errorf("the clients are gone, but the node cannot tell the cluster: %s", p.Problem),
 				"it can be stopped; the other members hand its clients' work on after --node-timeout, if they have a quorum")
 		case p.Clients == nil, p.Problem != "":
 		case *p.Clients == 0:
 			fmt.Fprintln(cmd.OutOrStdout(), "drained; foxmq drain --undo lets clients in again")
 			return nil
-		case *p.Clients != told:
-			told = *p.Clients
-			fmt.Fprintf(cmd.OutOrStdout(), "clients left: %d\n", told)
+		case *p.Clients != printed:
+			printed = *p.Clients
+			fmt.Fprintf(cmd.OutOrStdout(), "clients left: %d\n", printed)
 		}
 	}
 }

@@ -17,11 +17,6 @@ type usageError struct{ error }
 
 func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
-// uncheckedError is why a check could not be made.
-type uncheckedError struct{ error }
-
-func (e *uncheckedError) Unwrap() error { return e.error }
-
 // exitError ends a command with an exit code of its own.
 type exitError struct {
 	error
@@ -30,7 +25,10 @@ type exitError struct {
 
 func (e *exitError) Unwrap() error { return e.error }
 
-// arguments is about a command with least to most arguments.
+// unchecked marks the reason why a check could not be made.
+func unchecked(err error) error { return &exitError{err, exitUnchecked} }
+
+// arguments returns a check that a command has between least and most arguments.
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {
@@ -40,7 +38,7 @@ func arguments(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// unknownCommand is about a command that a group does not have.
+// unknownCommand returns the error for an unknown subcommand, with a hint if it looks like a typo.
 func unknownCommand(group *cobra.Command, name string) error {
 	var names []string
 	for _, c := range group.Commands() {
@@ -49,7 +47,7 @@ func unknownCommand(group *cobra.Command, name string) error {
 	return hint.OnTypo(usagef("unknown command %q for %q", name, group.CommandPath()), group.CommandPath()+" ", name, names)
 }
 
-// wrongFlag explains an error of parsing flags. That of a group is about its command, which does not exist.
+// wrongFlag explains an error from parsing flags. In a group of commands, the real cause is usually a mistyped subcommand.
 func wrongFlag(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		return unknownCommand(cmd, args[0])
@@ -63,11 +61,10 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	return hint.OnTypo(err, "--", unknown.GetSpecifiedName(), names)
 }
 
-// report writes an error as a person reads it, each of its lines, and the hint behind it. Errors that were joined have a hint each, and
-// one that two readers of a file have found is written once.
-func report(w io.Writer, err error) {
+// printError prints an error line by line, followed by its hint. Joined errors are printed one by one, without duplicates.
+func printError(w io.Writer, err error) {
 	said := map[string]bool{}
-	for _, one := range apart(err) {
+	for _, one := range splitErrors(err) {
 		if said[one.Error()] {
 			continue
 		}
@@ -81,14 +78,14 @@ func report(w io.Writer, err error) {
 	}
 }
 
-// apart returns the errors that errors.Join has put together.
-func apart(err error) (all []error) {
+// splitErrors splits the result of errors.Join into its errors, recursively.
+func splitErrors(err error) (all []error) {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok || errors.Join(joined.Unwrap()...).Error() != err.Error() {
 		return []error{err}
 	}
 	for _, one := range joined.Unwrap() {
-		all = append(all, apart(one)...)
+		all = append(all, splitErrors(one)...)
 	}
 	return all
 }

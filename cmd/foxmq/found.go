@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -37,13 +36,9 @@ func newFound() *cobra.Command {
 		Long:  foundLong,
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		answer, err := node.ask(cmd.Context(), http.MethodPost, "/v1/found", nil)
-		if err != nil {
-			return err
-		}
 		var founded admin.Founded
-		if err := json.Unmarshal(answer, &founded); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
+		if err := node.call(cmd.Context(), http.MethodPost, "/v1/found", nil, &founded); err != nil {
+			return err
 		}
 		if len(founded.Without) == 0 {
 			fmt.Fprintln(cmd.OutOrStdout(), "starting empty")

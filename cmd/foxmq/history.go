@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -25,13 +24,9 @@ func newHistoryShow() *cobra.Command {
 		Short: "Show the ranges of indexes that a node has",
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/stream", nil)
-		if err != nil {
-			return err
-		}
 		var kept admin.Kept
-		if err := json.Unmarshal(answer, &kept); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
+		if err := node.call(cmd.Context(), http.MethodGet, "/v1/stream", nil, &kept); err != nil {
+			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "keep-stream %s, %.1f MiB in use\n", cmp.Or(kept.Keep, "off"), float64(kept.Bytes)/(1<<20))
 		for _, r := range kept.Ranges {
@@ -54,8 +49,7 @@ A copy that is retained or queued is not erased: clear or consume it, then erase
 keep their copies. Receipts of other messages stay valid.`,
 		Args: arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil)
-		return err
+		return node.call(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil, nil)
 	})
 }
 

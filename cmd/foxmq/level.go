@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
@@ -33,13 +32,9 @@ func newLevel() *cobra.Command {
 		if cmd.Flags().Changed("without") {
 			method, body = http.MethodPost, admin.LevelRequest{Without: without}
 		}
-		answer, err := asked.ask(cmd.Context(), method, "/v1/level", body)
-		if err != nil {
-			return err
-		}
 		var s node.LevelStatus
-		if err := json.Unmarshal(answer, &s); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
+		if err := asked.call(cmd.Context(), method, "/v1/level", body, &s); err != nil {
+			return err
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), describeLevel(&s))
 		return nil
@@ -48,7 +43,7 @@ func newLevel() *cobra.Command {
 	return cmd
 }
 
-// describeLevel says in a line at which level a node is, and what comes next.
+// describeLevel returns one line with a node's level, and what the next level waits for.
 func describeLevel(s *node.LevelStatus) string {
 	text := fmt.Sprintf("machine level %d", s.Level)
 	switch {
@@ -57,7 +52,7 @@ func describeLevel(s *node.LevelStatus) string {
 	case s.Next > s.Level:
 		text += fmt.Sprintf(", rises to %d in %v", s.Next, s.RisesIn.Round(time.Second))
 	case len(s.WaitsFor) > 0:
-		text += fmt.Sprintf(", %d when %s too", s.Level+1, speak(s.WaitsFor))
+		text += fmt.Sprintf(", %d when %s too", s.Level+1, supportClause(s.WaitsFor))
 	}
 	if len(s.Without) > 0 {
 		text += ", without " + membership.Name(s.Without)
@@ -65,7 +60,7 @@ func describeLevel(s *node.LevelStatus) string {
 	return text
 }
 
-func speak(members []int) string {
+func supportClause(members []int) string {
 	if len(members) == 1 {
 		return membership.Name(members) + " speaks it"
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -31,7 +30,7 @@ not a data directory, a running node uses it, or it needs a newer foxmq.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			report, err := store.Verify(args[0])
 			if err != nil {
-				return &uncheckedError{err}
+				return unchecked(err)
 			}
 			return errors.Join(writeReport(cmd.OutOrStdout(), &report), problems(&report))
 		},
@@ -64,13 +63,12 @@ A node with peers needs no repair: it fetches what is missing from them.`,
 	}
 }
 
-// writeReport writes what is there.
+// writeReport prints the files of a data directory, and where the next start begins.
 func writeReport(w io.Writer, r *store.Report) error {
 	if r.Pending {
 		fmt.Fprintln(w, "a fetched checkpoint waits for the next start to put it in place; it is what was checked")
 	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "FILE\tRECORDS\tBYTES")
+	t := newTable(w, "FILE\tRECORDS\tBYTES")
 	for _, f := range r.Log {
 		fmt.Fprintf(t, "log/%s\t%d\t%d\n", f.Name, f.Records, f.Bytes)
 	}
@@ -92,10 +90,10 @@ func writeReport(w io.Writer, r *store.Report) error {
 	return nil
 }
 
-// shownKeys is of how many damaged records the keys are shown.
+// shownKeys limits how many keys of damaged records are printed.
 const shownKeys = 10
 
-// problems returns an error that says all that is wrong.
+// problems returns all damage in the report as one error, or nil.
 func problems(r *store.Report) error {
 	var errs []error
 	for _, f := range r.Log {

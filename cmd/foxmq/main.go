@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -14,18 +15,18 @@ import (
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
-// version is set by the linker. Without that the version is the module's.
+// version is set by the linker. If it is empty, the module's version is used.
 var version string
 
 // The exit codes.
 const (
 	exitOK        = 0 // done, or stopped as asked
-	exitFailed    = 1 // could not do it
+	exitFailed    = 1 // the command failed
 	exitUsage     = 2 // wrong usage
-	exitUnchecked = 3 // could not check what was to be checked
+	exitUnchecked = 3 // a check could not be made
 
 	exitRemoved = 4  // the node is no member any more, so a supervisor need not start it again
-	exitTimeout = 27 // nothing more came in time, as Mosquitto's clients say it
+	exitTimeout = 27 // timed out; Mosquitto's clients use the same code
 )
 
 func main() {
@@ -48,14 +49,11 @@ func run(ctx context.Context, args []string, std stdio) int {
 		return exitOK
 	}
 	if cmd == root || !cmd.SilenceErrors {
-		report(std.err, err)
+		printError(std.err, err)
 	}
 	if _, usage := errors.AsType[*usageError](err); usage || !*started {
 		fmt.Fprintf(std.err, "foxmq: hint: see %s --help\n", cmd.CommandPath())
 		return exitUsage
-	}
-	if _, unchecked := errors.AsType[*uncheckedError](err); unchecked {
-		return exitUnchecked
 	}
 	if errors.Is(err, foxmq.ErrRemoved) {
 		return exitRemoved
@@ -66,43 +64,19 @@ func run(ctx context.Context, args []string, std stdio) int {
 	return exitFailed
 }
 
-// newRoot makes the tree of commands. Started is set when a command's arguments were found to be right and its
-// work begins: an error before that is one of usage.
+// newRoot builds the tree of commands. started becomes true once a command's arguments are accepted, so any earlier error is a usage
+// error.
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
-		newAddressBook(),
-		newUser(),
-		newBan(),
-		newBridge(),
-		newDisconnect(),
-		newHistory(),
-		newRetained(),
-		newDrain(),
-		newQueue(),
-		newQuota(),
-		newToken(),
-		newFound(),
-		newBackup(),
-		newRestore(),
-		newRun(),
-		newCheck(),
-		newDev(),
-		newPub(),
-		newSub(),
-		newRequest(),
-		newReply(),
-		newReceipt(),
-		newHealth(),
-		newStatus(),
-		newMembers(),
-		newTrace(),
-		newLevel(),
-		newLog(),
-		newBench(),
-		newVersion(),
+		newRun(), newCheck(), newDev(), newAddressBook(), newVersion(),
+		newPub(), newSub(), newRequest(), newReply(), newReceipt(), newBench(),
+		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
+		newQueue(), newRetained(), newHistory(), newBridge(),
+		newHealth(), newStatus(), newTrace(),
+		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog(),
 	)
-	root.Args = cobra.ArbitraryArgs // so that the group says what is wrong with them, and not cobra
+	root.Args = cobra.ArbitraryArgs // so that unknownCommand reports a wrong command, and not cobra
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentPreRun = func(*cobra.Command, []string) { *started = true }
 	root.SetFlagErrorFunc(wrongFlag)
@@ -128,4 +102,20 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	}
 	group.AddCommand(commands...)
 	return group
+}
+
+func newVersion() *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		Args:  arguments(0, 0),
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprintln(cmd.OutOrStdout(), versionLine())
+		},
+	}
+}
+
+// versionLine returns what foxmq version and --version print.
+func versionLine() string {
+	return fmt.Sprintf("foxmq %s %s/%s %s", buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -67,7 +66,7 @@ func newMembersBook() *cobra.Command {
 func newMembersWithdraw() *cobra.Command {
 	return newMembersCommand(&cobra.Command{Use: "withdraw", Short: "Withdraw the approval of a list that is not decided yet", Args: arguments(0, 0)},
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
-			err := nodes.tell(cmd.Context(), http.MethodDelete, nil)
+			err := nodes.sendApproval(cmd.Context(), http.MethodDelete, nil)
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), "withdrawn")
 			}
@@ -75,10 +74,10 @@ func newMembersWithdraw() *cobra.Command {
 		})
 }
 
-// admins are the admin listeners of several members.
+// admins holds the clients for the admin listeners of several members.
 type admins []*adminClient
 
-// newMembersCommand is newAdminCommand for several nodes.
+// newMembersCommand completes a command that sends requests to several nodes, which --admin names.
 func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
 	addrs := cmd.Flags().StringSlice("admin", nil, "admin listeners of several members in place of --admin-addr, as `A,B,C`")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
@@ -104,22 +103,22 @@ func (a admins) each(f func(i int, node *adminClient) error) []error {
 	return errs
 }
 
-// tell sets or withdraws the approval of all nodes.
-func (a admins) tell(ctx context.Context, method string, body any) error {
+// sendApproval sets or withdraws the approval of all nodes.
+func (a admins) sendApproval(ctx context.Context, method string, body any) error {
 	return errors.Join(a.each(func(_ int, node *adminClient) error {
-		_, err := node.ask(ctx, method, "/v1/members/approval", body)
-		return err
+		return node.call(ctx, method, "/v1/members/approval", body, nil)
 	})...)
 }
 
-// gather returns the answers of all nodes, or nil and the reason for those that give none. It fails if none does.
+// gather gets path from all nodes. For a node that fails, the answer is nil and failures has the reason. It returns an error only if all
+// nodes fail.
 func gather[T any](ctx context.Context, a admins, path string) (answers []*T, failures []error, _ error) {
 	answers = make([]*T, len(a))
 	failures = a.each(func(i int, node *adminClient) error {
 		var answer T
 		b, err := node.ask(ctx, http.MethodGet, path, nil)
 		if err == nil {
-			err = node.failed(json.Unmarshal(b, &answer))
+			err = node.withAddr(json.Unmarshal(b, &answer))
 		}
 		if err == nil {
 			answers[i] = &answer
@@ -132,7 +131,7 @@ func gather[T any](ctx context.Context, a admins, path string) (answers []*T, fa
 	return nil, nil, errors.Join(failures...)
 }
 
-// members returns the members as the node sees them that has come furthest.
+// members returns the member list of the most up-to-date node.
 func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ error) {
 	answers, _, err := gather[admin.MemberList](ctx, a, "/v1/members")
 	for _, list := range answers {
@@ -143,12 +142,12 @@ func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ erro
 	return furthest, err
 }
 
-// presentList is the list that a change begins with.
+// presentList is the member list in force, from which a change starts.
 type presentList struct {
 	admin.Book
 	*membership.List
 	founding *addressbook.Book
-	known    admins  // the nodes that have this list. Only they are told: else a liar could have a list of its own approved
+	known    admins  // the nodes that report this list; only they approve, so that a lying node cannot get its own list approved
 	failures []error // for each node that was asked, why it gave no answer
 }
 
@@ -161,7 +160,7 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 			continue
 		}
 		book, err := addressbook.Parse("the answer of "+a[i].addr, []byte(answer.Text))
-		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // Decode refuses a part
+		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // Decode rejects the partial result of an error
 		founding, foundingErr := addressbook.Decode(encoded)
 		if err := cmp.Or(err, foundingErr); err != nil {
 			return nil, err
@@ -182,8 +181,7 @@ func sameMember(a, b membership.Member) bool { return a.Number == b.Number && a.
 
 func writeList(w io.Writer, list *admin.MemberList) error {
 	fmt.Fprintln(w, describeSize(list.List.Number, event.Members(len(list.Members))))
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tSTATE")
+	t := newTable(w, "NODE\tADDRESS\tKEY\tSTATE")
 	for _, m := range list.Members {
 		state := "missing"
 		switch {
@@ -226,7 +224,7 @@ func writeChanges(w io.Writer, s *membership.Status) {
 	}
 }
 
-// writeLists writes how the list stands by the node that has come furthest, unless it is the founding one and stays so.
+// writeLists prints the member list and open changes of the most up-to-date node. It omits an unchanged founding list.
 func writeLists(w io.Writer, answers []answer) {
 	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {

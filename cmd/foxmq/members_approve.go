@@ -27,9 +27,9 @@ const (
 	membersEvery = 50 * time.Millisecond
 )
 
-// watch asks the nodes for their members until look returns "", or the time is over. Else look returns what it waits for, which a
-// terminal shows. The result is the last answer.
-func (a admins) watch(cmd *cobra.Command, within time.Duration, look func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
+// poll polls the nodes' member list until pending returns "" or the time is over, and returns the last list. Any other result of
+// pending says what it waits for, and is shown on a terminal.
+func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
 	var shown atomic.Value
 	shown.Store("")
 	ctx, cancel := context.WithTimeout(cmd.Context(), within)
@@ -39,7 +39,7 @@ func (a admins) watch(cmd *cobra.Command, within time.Duration, look func(*admin
 			if seen, err = a.members(cmd.Context()); err != nil {
 				return err
 			}
-			waitsFor := look(seen)
+			waitsFor := pending(seen)
 			if waitsFor == "" {
 				break
 			}
@@ -51,9 +51,9 @@ func (a admins) watch(cmd *cobra.Command, within time.Duration, look func(*admin
 	return seen, err
 }
 
-// callRoll corrects who counts as connected by who answers one of the nodes now: a member that has just crashed or hangs keeps its
-// connections for some seconds. If no node can tell, the list stays as it is.
-func (a admins) callRoll(ctx context.Context, seen *admin.MemberList) {
+// refreshConnected marks as connected only the members that answer one of the nodes now. A member that has just crashed or hung still looks
+// connected for some seconds. If no node answers, seen stays as it is.
+func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	type nodes struct{ Data []struct{ Node int } }
 	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
 	answering := map[int]bool{}
@@ -74,7 +74,7 @@ func (a admins) callRoll(ctx context.Context, seen *admin.MemberList) {
 }
 
 // review shows a change, refuses it if it would lose the quorum, and on a terminal asks before keys are erased.
-func (c *change) review(cmd *cobra.Command, present *presentList, next *membership.List) (*outlook, error) {
+func (c *change) review(cmd *cobra.Command, present *presentList, next *membership.List) (*quorumForecast, error) {
 	if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil {
 		return nil, err
 	}
@@ -90,23 +90,23 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 		warn(cmd.ErrOrStderr(), warning)
 	}
 	leaving := membership.Numbers(present.Without(next))
-	if len(leaving) == 0 || c.dryRun || c.yes || !terminal(cmd.InOrStdin()) || !terminal(cmd.ErrOrStderr()) {
+	if len(leaving) == 0 || c.dryRun || c.yes || !isTerminal(cmd.InOrStdin()) || !isTerminal(cmd.ErrOrStderr()) {
 		return o, nil
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ", membership.Name(leaving))
-	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // no answer is no
+	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // end of input counts as no
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return nil, hint.With(errors.New("not confirmed; nothing was changed"), "answer y, or give --yes")
 	}
 	return c.check(cmd, present, next) // the answer may have taken long
 }
 
-// check returns the outlook of a change. Its refusal is an error, unless the change is forced or only shown.
-func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *outlook, _ error) {
+// check assesses a change. It fails if the change would lose the quorum, except with --force or --dry-run.
+func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *quorumForecast, _ error) {
 	var refused error
-	_, err := present.known.watch(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
-		present.known.callRoll(cmd.Context(), seen)
-		o, refused = newOutlook(present.List, next, seen), nil
+	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
+		present.known.refreshConnected(cmd.Context(), seen)
+		o, refused = newQuorumForecast(present.List, next, seen), nil
 		if p, _ := seen.List.Proposal(next.ID()); !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
 			refused = o.refusal()
 		}
@@ -118,8 +118,8 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 	return o, cmp.Or(err, refused)
 }
 
-// approve has the nodes approve the book in a file, and says what has come of it. Without --wait it waits only for what needs nobody's
-// help: a script starts the newcomers after this command.
+// approve has the nodes approve an address book, and prints the result. Without --wait it waits only for a change that is already
+// decided, because a script may start the newcomers after this command.
 func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
 	text, err := book.Text()
 	if err != nil {
@@ -127,12 +127,12 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	}
 	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
 	refused := withProgress(cmd.ErrOrStderr(), func() string { return "waiting for the approvals to be ordered" }, func() error {
-		return nodes.tell(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.lasts.Seconds())})
+		return nodes.sendApproval(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.approvalTTL.Seconds())})
 	})
 	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
 		defer fmt.Fprintf(out, "after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n", membership.Name(leaving))
 	}
-	seen, err := nodes.watch(cmd, cmp.Or(c.wait, nodes[0].timeout), func(seen *admin.MemberList) string {
+	seen, err := nodes.poll(cmd, cmp.Or(c.wait, nodes[0].timeout), func(seen *admin.MemberList) string {
 		if p, open := seen.List.Proposal(next.ID()); p.Decided || open && c.wait > 0 {
 			return seen.List.WaitsFor(&p)
 		}
@@ -159,7 +159,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	case c.wait > 0:
 		return cmp.Or(refused, fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won", next.Number))
 	case refused != nil && len(p.Approved) >= seen.Quorum: // the change goes on without those nodes
-		for _, err := range apart(refused) {
+		for _, err := range splitErrors(refused) {
 			warn(cmd.ErrOrStderr(), err.Error())
 		}
 		return nil

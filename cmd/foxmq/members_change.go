@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -34,13 +34,13 @@ const joinLong = `
 Let each newcomer make its own key with foxmq address-book new-key, and give the public keys with --public-key, in the order of the
 arguments. Then a newcomer needs only the address book. Otherwise the private keys are made here, and you have to copy them.`
 
-// change is what the operator wants of the next list.
+// change holds the arguments and flags of a command that changes the members.
 type change struct {
 	leave []int
 	join  []membership.Member // without keys; with a negative number if they replace nobody
 
 	dryRun, force, yes bool
-	lasts, wait        time.Duration
+	approvalTTL, wait  time.Duration
 	dir                string
 	ownAddr            string
 	publicKeys         []string
@@ -119,7 +119,7 @@ func parseMember(text string) (int, error) {
 	return int(number), nil
 }
 
-// command returns a command that takes each argument into the change, and then makes it.
+// command returns a command that calls take with each argument, and then proposes the change.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
 		func(cmd *cobra.Command, nodes admins, args []string) error {
@@ -142,7 +142,7 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 
 func (c *change) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show what would change")
-	cmd.Flags().DurationVar(&c.lasts, "for", time.Hour, "how long the approval holds")
+	cmd.Flags().DurationVar(&c.approvalTTL, "for", time.Hour, "how long the approval holds")
 	cmd.Flags().DurationVar(&c.wait, "wait", 0, "wait so long for further approvals and for newcomers, and fail unless the list is in force then")
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask before a key is erased")
 	cmd.Flags().BoolVar(&c.force, "force", false, "approve even if too few members take part to keep the quorum")
@@ -150,9 +150,9 @@ func (c *change) bind(cmd *cobra.Command) {
 
 var errEarlierList = errors.New("it has an earlier list")
 
-// begin returns the list that is to change.
+// begin checks the flags and returns the member list in force.
 func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
-	if c.lasts < time.Second || c.lasts > admin.LongestApproval {
+	if c.approvalTTL < time.Second || c.approvalTTL > admin.LongestApproval {
 		return nil, usagef("--for: want 1s to %.0fh", admin.LongestApproval.Hours())
 	}
 	if c.wait < 0 {
@@ -167,7 +167,7 @@ func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: %v\n", asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
 		}
 	}
-	if present.Level < membership.Level {
+	if present.Level < level.Queues {
 		return nil, node.ErrLevel
 	}
 	return present, nil
@@ -223,8 +223,8 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 	}
 	for i := range c.join {
 		m := &c.join[i]
-		if place := present.Place(m.Number); m.Addr == "" && place >= 0 {
-			m.Addr = present.Members[place].Addr
+		if slot := present.Place(m.Number); m.Addr == "" && slot >= 0 {
+			m.Addr = present.Members[slot].Addr
 		}
 		if len(c.publicKeys) > 0 {
 			m.Key, err = addressbook.LoadPublicKey(c.publicKeys[i])
@@ -255,8 +255,7 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 // writeChange shows how two lists differ.
 func writeChange(w io.Writer, present, next *membership.List) error {
 	fmt.Fprintf(w, "%s\n%s\n", describeSize(present.Number, present.Size()), describeSize(next.Number, next.Size()))
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tADDRESS\tKEY\tCHANGE")
+	t := newTable(w, "NODE\tADDRESS\tKEY\tCHANGE")
 	all := slices.Concat(present.Without(next), next.Members)
 	slices.SortStableFunc(all, func(a, b membership.Member) int { return a.Number - b.Number })
 	for _, m := range all {

@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/backup"
@@ -32,8 +30,7 @@ What only the missing members had is lost. Should they come back, they cannot co
 
 func newMembersRecover() *cobra.Command {
 	var o foxmq.Options
-	settings := pflag.NewFlagSet("recover", pflag.ContinueOnError)
-	config.Bind(settings, &o)
+	settings := bindSettings(&o)
 	var dryRun bool
 	var dir string
 	cmd := &cobra.Command{
@@ -45,7 +42,7 @@ func newMembersRecover() *cobra.Command {
 			if err := configure(&o, settings, args); err != nil {
 				return err
 			}
-			id, err := whoIs(&o, true)
+			id, err := loadIdentity(&o, true)
 			if err != nil {
 				return err
 			}
@@ -56,7 +53,7 @@ func newMembersRecover() *cobra.Command {
 				_, err = salvage(cmd, id, nil)
 				return err
 			}
-			kept, err := settle(cmd, id, dir)
+			kept, err := writeRecovered(cmd, id, dir)
 			if err != nil {
 				return err
 			}
@@ -74,7 +71,7 @@ func newMembersRecover() *cobra.Command {
 	return cmd
 }
 
-// salvage reads the data of a stopped node, and says how far it has come. The history, if there is one, gets what the log yields.
+// salvage reads the data of a stopped node and prints its last index. If h is not nil, the replayed log is written to it.
 func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
 	if errors.Is(err, store.ErrInUse) {
@@ -93,8 +90,8 @@ func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node
 	return s, err
 }
 
-// settle makes the directory of a node that is alone with the survivor's state and history. After an error there is none.
-func settle(cmd *cobra.Command, survivor *identity.Identity, dir string) (_ *history.Contents, err error) {
+// writeRecovered writes the directory of a new single node with the survivor's state and history. It removes the directory on an error.
+func writeRecovered(cmd *cobra.Command, survivor *identity.Identity, dir string) (_ *history.Contents, err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, hint.With(err, "--output-dir names a directory that does not exist yet")
 	}

@@ -1,44 +1,93 @@
 package main
 
 import (
+	"context"
 	"math"
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
 	// runtimeSpace is the address space that Go's runtime and the program take before there is a heap, on 64-bit Linux.
 	runtimeSpace = 1200 << 20
-	// ampleSpace has room for that, and for full queues at the default settings.
-	ampleSpace = 4 << 30
+	// enoughSpace is enough address space for the runtime and for full queues at the default settings.
+	enoughSpace = 4 << 30
 )
 
-// keepMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is collected before the process is
+// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is collected before the process is
 // killed. GOMEMLIMIT overrides it.
-func keepMemoryLimit(log *zap.Logger) {
+func setMemoryLimit(log *zap.Logger) {
 	switch limit, err := memlimit.Set(); {
 	case err != nil: // there are no control groups
 		log.Debug("no memory limit found", zap.Error(err))
 	case limit < math.MaxInt64:
 		log.Info("memory limit set", zap.Int64("bytes", limit))
 	}
-	keepAddressLimit(store.AddressSpace(), log)
+	fitAddressLimit(store.AddressSpace(), log)
 }
 
-// keepAddressLimit does the same for a limit of address space. It warns of a small one, because Go's runtime ends a process that
-// reaches it with nothing but "out of memory".
-func keepAddressLimit(space uint64, log *zap.Logger) {
-	if space < ampleSpace {
+// fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit is small, because Go's runtime ends
+// a process that reaches it with nothing but "out of memory".
+func fitAddressLimit(space uint64, log *zap.Logger) {
+	if space < enoughSpace {
 		log.Warn("address space is limited; under load the node may end with \"out of memory\"", zap.Uint64("bytes", space),
 			zap.String("hint", "raise ulimit -v or LimitAS= to 4 GiB or more, or limit memory instead, as MemoryMax= does"))
 	}
 	if space > runtimeSpace && space < math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
 		heap := int64(space-runtimeSpace) / 3 * 2 // the rest is for the state file, and for gaps in the heap
 		debug.SetMemoryLimit(min(heap, debug.SetMemoryLimit(-1)))
+	}
+}
+
+// By default Go lets the heap grow to twice the live data, and keeps the garbage of a burst for minutes. Checkpoints add copies of all
+// changed records. Without tuning, a node would use three or four times the memory that its limits count.
+const (
+	allowedGarbage  = 384 << 20 // bytes of garbage that are always allowed
+	minGCPercent    = 30        // lowest GOGC; less would make the collector run too often
+	idleBytes       = 8 << 20   // a process that allocates less between two checks counts as idle
+	gcCheckInterval = time.Second
+)
+
+// gcTuner decides how much garbage the heap may have.
+type gcTuner struct {
+	allocated uint64 // total bytes allocated, at the last check
+	released  uint64 // total bytes allocated when memory was last returned to the system
+}
+
+// check returns the value for GOGC, and whether to return memory to the system now. That happens once after each burst.
+func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
+	quiet := allocated-w.allocated < idleBytes
+	w.allocated = allocated
+	if release = quiet && live > allowedGarbage && allocated-w.released > allowedGarbage; release {
+		w.released = allocated
+	}
+	return int(min(max(100*allowedGarbage/max(live, 1), minGCPercent), 100)), release
+}
+
+// limitGarbage keeps a large heap close to the size of the live data, until ctx ends. It does nothing if GOGC is set.
+func limitGarbage(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	var watch gcTuner
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	for present := 100; pace.Sleep(ctx, gcCheckInterval); {
+		metrics.Read(samples)
+		percent, release := watch.check(samples[0].Value.Uint64(), samples[1].Value.Uint64())
+		if percent != present { // setting it stops the world
+			present = percent
+			debug.SetGCPercent(percent)
+		}
+		if release {
+			debug.FreeOSMemory()
+		}
 	}
 }

@@ -24,9 +24,31 @@ func TestTheHeapStaysWithinTheAddressSpace(t *testing.T) {
 	} {
 		core, logged := observer.New(zap.WarnLevel)
 		debug.SetMemoryLimit(c.before)
-		keepAddressLimit(c.space, zap.New(core))
+		fitAddressLimit(c.space, zap.New(core))
 		if got := debug.SetMemoryLimit(-1); got != c.want || logged.Len() != c.warnings {
 			t.Errorf("%+v: limit %d, log %v", c, got, logged.All())
+		}
+	}
+}
+
+func TestALargeHeapKeepsLittleGarbage(t *testing.T) {
+	var w gcTuner
+	for _, step := range []struct {
+		what            string
+		live, allocated uint64 // MiB
+		percent         int
+		release         bool
+	}{
+		{"no collection so far", 0, 1, 100, false},
+		{"a small heap under load", 100, 5000, 100, false},
+		{"a small heap at rest", 100, 5001, 100, false},
+		{"a large heap under load", 768, 9000, 50, false},
+		{"a huge heap under load", 4000, 20_000, 30, false},
+		{"the end of the burst", 4000, 20_001, 30, true},
+		{"at rest", 900, 20_002, 42, false},
+	} {
+		if percent, release := w.check(step.live<<20, step.allocated<<20); percent != step.percent || release != step.release {
+			t.Errorf("%s: GOGC=%d, release %t; want %d, %t", step.what, percent, release, step.percent, step.release)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// withConnection makes an MQTT client of a command that has its other flags. Work gets the arguments without the properties that
-// stand among them. That it is interrupted, or that nobody reads its output any more, is no error.
+// withConnection adds the connection flags of an MQTT client to cmd, and makes it call work. work gets the arguments without those that
+// belong to property options. An interruption or a closed output pipe is not an error.
 func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -41,7 +41,7 @@ func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Con
 	return cmd
 }
 
-// link returns how to connect; see mqttcli.Connection.
+// link returns the connection settings from the flags; see cli.Connection.Link.
 func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, error) {
 	l, err := c.Link(resume, func(what string) { warn(cmd.ErrOrStderr(), what) })
 	if err != nil {
@@ -50,9 +50,7 @@ func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, erro
 	return l, err
 }
 
-func warn(w io.Writer, what string) { fmt.Fprintln(w, "foxmq: warning:", what) }
-
-// checkTopic refuses what no message can be published to.
+// checkTopic returns a usage error if name is not a valid topic to publish to.
 func checkTopic(name string) error {
 	if !topic.ValidName(name) {
 		return usagef("topic %q: want at least one character, and neither + nor #", name)
@@ -64,8 +62,8 @@ func errFilter(filter string) error {
 	return usagef("topic filter %q: + must be a whole level, and # the last one", filter)
 }
 
-// within returns a context that ends after a time, unless that is 0, with an error that says so and has an exit code of its own.
-func within(ctx context.Context, d time.Duration, what string) (context.Context, context.CancelFunc) {
+// withTimeout returns a context that times out after d, or never if d is 0. Its cause is an error with the exit code exitTimeout.
+func withTimeout(ctx context.Context, d time.Duration, what string) (context.Context, context.CancelFunc) {
 	if d == 0 {
 		return context.WithCancel(ctx)
 	}

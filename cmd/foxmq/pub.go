@@ -31,7 +31,7 @@ acknowledged them.
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
-// publication is what the command line asks for.
+// publication holds the flags of foxmq pub.
 type publication struct {
 	connection cli.Connection
 	publicationSettings
@@ -80,7 +80,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	publisher := client.NewPublisher(link)
 	work := func(r *rates) error {
 		done := make(chan error, 1)
-		go func() { done <- p.publish(ctx, cmd, publisher, messages, r) }() // it may be reading from a terminal when it is interrupted
+		go func() { done <- p.publish(ctx, cmd, publisher, messages, r) }() // in a goroutine, because Ctrl-C cannot interrupt a read from the terminal
 		select {
 		case err := <-done:
 			return err
@@ -91,7 +91,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	switch {
 	case p.Rate:
 		err = showRates(cmd.ErrOrStderr(), work)
-	case p.Lines && !terminal(cmd.InOrStdin()):
+	case p.Lines && !isTerminal(cmd.InOrStdin()):
 		r := newRates()
 		err = withProgress(cmd.ErrOrStderr(), r.line, func() error { return work(r) })
 	default:
@@ -134,7 +134,7 @@ func (p *publication) send(
 	return to.Flush(ctx)
 }
 
-// await waits for the ends of messages, and returns why the first one failed that did.
+// await waits for the result of each message, and returns the first error.
 func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first error) {
 	all, failed := 0, 0
 	for s := range sent {
@@ -149,7 +149,7 @@ func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first
 		case p.Order && at.Index == 0:
 			fmt.Fprintln(cmd.OutOrStdout(), "- -")
 		case p.Order:
-			fmt.Fprintln(cmd.OutOrStdout(), at, at.Time.UTC().Format(placeTime))
+			fmt.Fprintln(cmd.OutOrStdout(), at, at.Time.UTC().Format(timeLayout))
 		}
 	}
 	if failed > 0 && all > 1 {
@@ -158,7 +158,7 @@ func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first
 	return first
 }
 
-// messages returns what to publish. What is no line of standard input is read before there is a connection.
+// messages returns the payloads to publish. Except with --stdin-line, it reads them at once, before the client connects.
 func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]byte, error], error) {
 	message := cmd.Flags().Changed("message")
 	p.Topic = cmp.Or(p.Topic, p.connection.Topic)
@@ -210,7 +210,7 @@ func readMessage(in io.Reader, path string) ([]byte, error) {
 	return data, err
 }
 
-// repeated returns a message as often as it is to be published.
+// repeated yields the message --repeat times.
 func (p *publication) repeated(message []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for i := range p.Repeat {
@@ -224,7 +224,7 @@ func (p *publication) repeated(message []byte) iter.Seq2[[]byte, error] {
 	}
 }
 
-// maxMessage is the longest message of MQTT.
+// maxMessage is the largest message that MQTT allows.
 const maxMessage = 256 << 20
 
 // lines returns the lines of a text, without a byte-order mark. A line is valid until the next one.

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,54 +21,33 @@ func newQueue() *cobra.Command {
 }
 
 func newQueueList() *cobra.Command {
-	var asJSON bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "list",
-		Short: "List the queues with their members and messages",
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/queues", nil)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			_, err := cmd.OutOrStdout().Write(answer)
-			return err
-		}
-		var list admin.QueueList
-		if err := json.Unmarshal(answer, &list); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
-		}
-		return writeQueues(cmd.OutOrStdout(), list.Queues)
-	})
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON, with all settings")
-	return cmd
+	return newListCommand(&cobra.Command{Use: "list", Short: "List the queues with their members and messages", Args: arguments(0, 0)},
+		"/v1/queues", "show them as JSON, with all settings",
+		func(cmd *cobra.Command, list *admin.QueueList) error {
+			return writeQueues(cmd.OutOrStdout(), list.Queues)
+		})
 }
 
 // writeQueues writes a table. It has the column AT LIMIT only if some queue is set to refuse.
 func writeQueues(w io.Writer, list []admin.Queue) error {
 	someRefuse := slices.ContainsFunc(list, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	endRow := func(atLimit string) {
+	lastCell := func(atLimit string) string {
 		if someRefuse {
-			fmt.Fprint(t, "\t", atLimit)
+			return "\t" + atLimit
 		}
-		fmt.Fprintln(t)
+		return ""
 	}
-	fmt.Fprint(t, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES")
-	endRow("AT LIMIT")
+	t := newTable(w, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+lastCell("AT LIMIT"))
 	for _, q := range list {
 		expires := "-"
 		if !q.ExpiresAt.IsZero() {
 			expires = q.ExpiresAt.Format(time.RFC3339)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s",
-			printable(q.Name), printable(q.Filter), q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires)
 		if q.Refusing {
-			endRow("refusing now")
-		} else {
-			endRow(printable(q.AtLimit))
+			q.AtLimit = "refusing now"
 		}
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s\n", printable(q.Name), printable(q.Filter),
+			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires, lastCell(printable(q.AtLimit)))
 	}
 	return t.Flush()
 }
@@ -124,7 +101,6 @@ func newQueueRemove() *cobra.Command {
 		Short: "Remove a queue with its messages, or with NAME.dead only its dead letters",
 		Args:  arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil)
-		return err
+		return node.call(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil, nil)
 	})
 }

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -21,45 +18,26 @@ func newQuota() *cobra.Command {
 }
 
 func newQuotaList() *cobra.Command {
-	var asJSON bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "list [USER]",
-		Short: "List what users hold, the largest first, with their quotas",
-		Args:  arguments(0, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/quotas?"+url.Values{"user": args}.Encode(), nil)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			_, err := cmd.OutOrStdout().Write(answer)
-			return err
-		}
-		var list admin.AccountList
-		if err := json.Unmarshal(answer, &list); err != nil {
-			return fmt.Errorf("read the answer: %w", err)
-		}
-		if !list.Enforced {
-			cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
-		}
-		if more := list.Count - len(list.Accounts); more > 0 {
-			cmd.PrintErrf("%d smaller users are left out; name one to see it.\n", more)
-		}
-		return writeAccounts(cmd.OutOrStdout(), &list)
-	})
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
-	return cmd
+	return newListCommand(&cobra.Command{Use: "list [USER]", Short: "List what users hold, the largest first, with their quotas", Args: arguments(0, 1)},
+		"/v1/quotas?user=", "show them as JSON", func(cmd *cobra.Command, list *admin.AccountList) error {
+			if !list.Enforced {
+				cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
+			}
+			if more := list.Count - len(list.Accounts); more > 0 {
+				cmd.PrintErrf("%d smaller users are left out; name one to see it.\n", more)
+			}
+			return writeAccounts(cmd.OutOrStdout(), list)
+		})
 }
 
 // writeAccounts writes a row for each pool of which a user holds something or has a quota.
 func writeAccounts(w io.Writer, list *admin.AccountList) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
+	t := newTable(w, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
 		for _, p := range slices.Concat(list.Pools, list.NodePools) {
 			show := func(n int64) string { return strconv.FormatInt(n, 10) }
 			if p.Bytes {
-				show = size
+				show = formatSize
 			}
 			quota := "-"
 			if limit, ok := a.Quota[p.Name]; ok {
@@ -106,7 +84,7 @@ func newQuotaRemove() *cobra.Command {
 	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
 }
 
-// newQuotaChange returns a command that changes each quota for which wanted has a value.
+// newQuotaChange returns a command that sets the quota of each pool for which wanted returns a value.
 func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newAdminCommand(&cobra.Command{
@@ -127,8 +105,7 @@ func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) 
 		if len(change.Quota) == 0 {
 			return usagef("give at least one quota, such as --sessions 100")
 		}
-		_, err = node.ask(cmd.Context(), http.MethodPut, "/v1/quotas", change)
-		return err
+		return node.call(cmd.Context(), http.MethodPut, "/v1/quotas", change, nil)
 	})
 	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false, "instead of a user: all anonymous clients together")
 	return cmd

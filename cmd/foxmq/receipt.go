@@ -50,14 +50,14 @@ func newReceiptGet() *cobra.Command {
 		if err != nil {
 			return usagef("want one place as foxmq sub --order prints it, such as 4711 or 4711.2")
 		}
-		if o.Output == "" && terminal(cmd.OutOrStdout()) {
+		if o.Output == "" && isTerminal(cmd.OutOrStdout()) {
 			return usagef("a receipt is binary: name a file with --output")
 		}
 		link, err := link(cmd, &connection, false)
 		if err != nil {
 			return err
 		}
-		ctx, cancel := within(ctx, o.Timeout, "no receipt within")
+		ctx, cancel := withTimeout(ctx, o.Timeout, "no receipt within")
 		defer cancel()
 		q.Detached = o.Detached
 		encoded, err := client.Fetch(ctx, link, q.Topic())
@@ -106,10 +106,10 @@ func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, 
 	if err != nil {
 		return nil, err
 	}
-	encoded, err := readEvidence(stdin, path)
+	encoded, err := readReceiptInput(stdin, path)
 	var payload []byte
 	if err == nil && o.Payload != "" {
-		payload, err = readEvidence(stdin, o.Payload)
+		payload, err = readReceiptInput(stdin, o.Payload)
 	}
 	if err != nil {
 		return nil, err
@@ -121,23 +121,20 @@ func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, 
 	return p, err
 }
 
-// readEvidence reads a receipt or a payload. It stops where neither can be valid any more.
-func readEvidence(in io.Reader, path string) ([]byte, error) {
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+// readReceiptInput reads a receipt or a payload, up to one byte more than a valid one can have.
+func readReceiptInput(stdin io.Reader, path string) ([]byte, error) {
+	in, err := openInput(stdin, path)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
 	return io.ReadAll(io.LimitReader(in, receipt.MaxSize+1))
 }
 
-// placeTime is the layout of a message's consensus time.
-const placeTime = "2006-01-02T15:04:05.000000000Z"
+// timeLayout is the layout of a message's consensus time.
+const timeLayout = "2006-01-02T15:04:05.000000000Z"
 
-// provenText quotes what clients chose, so that it cannot pass for further lines.
+// provenText is the output of receipt verify. It quotes what clients chose, so that they cannot forge further lines.
 const provenText = `valid: signed by members %v of the %d in list %d
 index:    %d, number %d
 time:     %s
@@ -147,7 +144,7 @@ payload:  %.1024q (%d bytes)
 `
 
 func (o *verifySettings) print(w io.Writer, p *receipt.Proven) error {
-	m, at := p.Message(), time.Unix(0, p.Entry.Time).UTC().Format(placeTime)
+	m, at := p.Message(), time.Unix(0, p.Entry.Time).UTC().Format(timeLayout)
 	if o.JSON {
 		return json.NewEncoder(w).Encode(map[string]any{
 			"index": p.Index, "number": m.Number, "time": at, "event": hex.EncodeToString(p.Entry.Event[:]), "topic": m.Topic,

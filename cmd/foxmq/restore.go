@@ -6,16 +6,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -36,16 +33,15 @@ FILE on each of them before the first one starts. Clients keep their sessions.`
 
 func newRestore() *cobra.Command {
 	var o foxmq.Options
-	settings := pflag.NewFlagSet("restore", pflag.ContinueOnError)
-	config.Bind(settings, &o)
-	var check, anew bool
+	settings := bindSettings(&o)
+	var check, newCluster bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE [CONFIG_DIR]",
 		Short: "Restore a backup on a stopped node",
 		Long:  restoreLong,
 		Args:  arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := openInput(cmd, args[0])
+			in, err := openInput(cmd.InOrStdin(), args[0])
 			if err != nil {
 				return err
 			}
@@ -59,7 +55,7 @@ func newRestore() *cobra.Command {
 				if err := configure(&o, settings, args[1:]); err != nil {
 					return err
 				}
-				err = restore(cmd, &o, b, anew)
+				err = restore(cmd, &o, b, newCluster)
 			}
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], err)
@@ -71,19 +67,19 @@ func newRestore() *cobra.Command {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it is of")
-	cmd.Flags().BoolVar(&anew, "new-cluster", false, "restore the backup of another cluster on the nodes of this address book")
+	cmd.Flags().BoolVar(&newCluster, "new-cluster", false, "restore the backup of another cluster on the nodes of this address book")
 	return cmd
 }
 
-// openInput opens a file, or standard input if it is called -.
-func openInput(cmd *cobra.Command, path string) (io.ReadCloser, error) {
+// openInput opens a file, or returns stdin for the path "-".
+func openInput(stdin io.Reader, path string) (io.ReadCloser, error) {
 	if path == "-" {
-		return io.NopCloser(cmd.InOrStdin()), nil
+		return io.NopCloser(stdin), nil
 	}
 	return os.Open(path)
 }
 
-// checkBackup reads a backup to its end and says what it is of.
+// checkBackup verifies a whole backup, and prints the members of its cluster.
 func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	if err := whileReading(cmd, b, b.Check); err != nil {
 		return err
@@ -91,10 +87,9 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	out := cmd.OutOrStdout()
 	fmt.Fprintln(out, "valid:", describeBackup(b))
 	describeSaved(cmd.ErrOrStderr(), b.History)
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tADDRESS\tKEY")
+	t := newTable(out, "NODE\tADDRESS\tKEY")
 	list := b.List
-	if list.Number == 1 { // which has no addresses
+	if list.Number == 1 { // the first list has no addresses, but the founding book has
 		list = identity.ListOf(b.Founding)
 	}
 	for _, m := range list.Members {
@@ -103,18 +98,18 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	return t.Flush()
 }
 
-// whileReading does what reads a backup, and shows how far that has come.
+// whileReading calls read, and meanwhile shows how much of the backup has been read.
 func whileReading(cmd *cobra.Command, b *backup.File, read func() error) error {
 	return withProgress(cmd.ErrOrStderr(), func() string { return "reading, " + b.Progress() }, read)
 }
 
-// restore puts a backup in the place of what the node has stored.
-func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) error {
-	id, err := whoIs(o, false)
+// restore replaces the node's stored data with a backup.
+func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bool) error {
+	id, err := loadIdentity(o, false)
 	if err != nil {
 		return err
 	}
-	if anew, err = begins(id, b, anew); err != nil {
+	if newCluster, err = startsNewCluster(id, b, newCluster); err != nil {
 		return err
 	}
 	r, err := store.Replace(id.DataDir)
@@ -125,7 +120,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) er
 		return err
 	}
 	var aside string
-	err = whileReading(cmd, b, func() (err error) { aside, err = refill(r, id, b, anew); return err })
+	err = whileReading(cmd, b, func() (err error) { aside, err = installBackup(r, id, b, newCluster); return err })
 	if err := errors.Join(err, r.Close()); err != nil {
 		return err
 	}
@@ -139,9 +134,9 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, anew bool) er
 	return nil
 }
 
-// begins tells whether the node's cluster begins with the backup, being another one than that which the backup is of. It has to be
-// asked for, unless both are single nodes without a cluster.
-func begins(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
+// startsNewCluster reports whether the backup comes from another cluster, so that this node starts a new cluster from it. That requires
+// --new-cluster (asked), unless both are single nodes.
+func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
 	same := id.Founding.Hash() == b.Founding.Hash() || !id.Alone && id.Learn(b.Founding) == nil
 	switch present, _ := id.Expected(); {
 	case present.Number > 1 && (!same || b.List.Number < present.Number):
@@ -161,15 +156,15 @@ func begins(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
 		"foxmq restore --check shows of which; --new-cluster has the nodes of this address book go on from it")
 }
 
-// refill makes the new contents of the data directory, and returns where the old ones are then.
-func refill(r *store.Replacement, id *identity.Identity, b *backup.File, anew bool) (aside string, err error) {
+// installBackup writes the new contents of the data directory, and returns where the old ones were moved.
+func installBackup(r *store.Replacement, id *identity.Identity, b *backup.File, newCluster bool) (aside string, err error) {
 	install := b.Install
-	if anew {
+	if newCluster {
 		install = func(s *store.Store) error { return b.InstallAnew(s, len(id.Founding.Members)) }
 	}
 	for _, fill := range []func(*store.Store) error{
 		install,
-		func(*store.Store) error { return id.SaveIn(r.Dir()) }, // the next opening finishes what was installed
+		func(*store.Store) error { return id.SaveIn(r.Dir()) }, // opening the store again completes the installation
 	} {
 		s, err := store.Open(store.Config{Dir: r.Dir(), Level: level.Highest})
 		if err != nil {

@@ -49,10 +49,10 @@ func TestWhoTakesABackup(t *testing.T) {
 		{"a member, its own cluster's, which was founded at other addresses", member, moved, false, true, false},
 	} {
 		b := &backup.File{Founding: c.of}
-		if anew, err := begins(c.id, b, false); (err == nil) != c.takes || anew != c.begins {
+		if anew, err := startsNewCluster(c.id, b, false); (err == nil) != c.takes || anew != c.begins {
 			t.Errorf("%s: %v, %v", c.what, anew, err)
 		}
-		if anew, err := begins(c.id, b, true); (err == nil) != c.asked || anew != c.asked {
+		if anew, err := startsNewCluster(c.id, b, true); (err == nil) != c.asked || anew != c.asked {
 			t.Errorf("%s, asked for: %v, %v", c.what, anew, err)
 		}
 	}

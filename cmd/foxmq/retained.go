@@ -14,8 +14,7 @@ func newRetained() *cobra.Command {
 		newAdminCommand(&cobra.Command{Use: "list FILTER", Short: "List the topics that retain a message", Args: arguments(1, 1)}, listRetained),
 		newAdminCommand(&cobra.Command{Use: "delete TOPIC", Short: "Delete a retained message; subscribers get an empty one", Args: arguments(1, 1)},
 			func(cmd *cobra.Command, node *adminClient, args []string) error {
-				_, err := node.ask(cmd.Context(), http.MethodDelete, "/v1/retained/"+pathSegment(args[0]), nil)
-				return err
+				return node.call(cmd.Context(), http.MethodDelete, "/v1/retained/"+pathSegment(args[0]), nil, nil)
 			}),
 	)
 }

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	redislog "github.com/redis/go-redis/v9/logging"
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
@@ -34,8 +34,7 @@ The first Ctrl-C stops the node cleanly, the second at once.`
 
 func newRun() *cobra.Command {
 	var o foxmq.Options
-	settings := pflag.NewFlagSet("run", pflag.ContinueOnError)
-	config.Bind(settings, &o)
+	settings := bindSettings(&o)
 	untilEOF := false
 	cmd := &cobra.Command{
 		Use:   "run [CONFIG_DIR]",
@@ -50,16 +49,15 @@ func newRun() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, err := range unread(settings) {
+			for _, err := range unusedVariables(settings) {
 				log.Warn(err.Error(), zap.String("hint", hint.Of(err)))
 			}
 			if err := checkAccess(&o, log); err != nil {
 				return err
 			}
 			o.Logger = logging.Slog(log)
-			signal.Ignore(syscall.SIGPIPE) // whoever reads the log may go away
-			redislog.Disable()             // the log of user sources has the same errors
-			keepMemoryLimit(log)
+			signal.Ignore(syscall.SIGPIPE) // the node keeps running if the reader of its log exits
+			setMemoryLimit(log)
 			ctx, stop := interruptible(cmd.Context())
 			defer stop()
 			if untilEOF {
@@ -70,7 +68,7 @@ func newRun() *cobra.Command {
 				return err
 			}
 			defer reloadOnHangup(server)()
-			go tellSystemd(ctx, server, log)
+			go notifySystemd(ctx, server, log)
 			go limitGarbage(ctx)
 			return hintOnAccess(server.Run(ctx))
 		},
@@ -78,13 +76,18 @@ func newRun() *cobra.Command {
 	cmd.Flags().SortFlags = false
 	cmd.Flags().AddFlagSet(settings)
 	cmd.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when standard input ends")
-	if err := cmd.Flags().MarkHidden("until-eof"); err != nil {
-		panic(err) // the flag is defined one line above
-	}
+	cmd.Flags().Lookup("until-eof").Hidden = true
 	return cmd
 }
 
-// configure completes the options, whose flags have been parsed.
+// bindSettings returns the settings of a node as flags that write to o.
+func bindSettings(o *foxmq.Options) *pflag.FlagSet {
+	settings := pflag.NewFlagSet("settings", pflag.ContinueOnError)
+	config.Bind(settings, o)
+	return settings
+}
+
+// configure completes the parsed flags from the environment and foxmq.toml, and validates the options.
 func configure(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 	o.Dir = append(args, config.DefaultDir)[0]
 	o.SourcesFile = filepath.Join(o.Dir, config.SettingsFile)
@@ -93,12 +96,12 @@ func configure(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 	return errors.Join(err, o.Validate())
 }
 
-// unread returns an error for each variable FOXMQ_… that no command reads.
-func unread(settings *pflag.FlagSet) []error {
+// unusedVariables returns an error for each variable FOXMQ_… that no command reads.
+func unusedVariables(settings *pflag.FlagSet) []error {
 	return config.Unread(settings, os.Environ(), "server", "username", "password", "cafile", "timeout", "live", "admin-ca-file")
 }
 
-// hintOnAccess says what to do about a file or directory that the node may not use.
+// hintOnAccess adds a hint to an error about a file or directory that the node may not use.
 func hintOnAccess(err error) error {
 	at, ok := errors.AsType[*fs.PathError](err)
 	if ok && (errors.Is(at, fs.ErrPermission) || errors.Is(at, syscall.EROFS)) && hint.Of(err) == "" {
@@ -113,7 +116,7 @@ func newLogger(format string, w io.Writer) (*zap.Logger, error) {
 	if err != nil {
 		return nil, err
 	}
-	colour := terminal(w) && os.Getenv("NO_COLOR") == ""
+	colour := isTerminal(w) && os.Getenv("NO_COLOR") == ""
 	return logging.New(logging.Config{Format: format, Filter: filter, Out: w, Colour: colour}), nil
 }
 
@@ -140,8 +143,8 @@ func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// untilEnd returns a context that ends with r, or with ctx. A node started by `foxmq dev` stops with it, however
-// that one ended: the pipe closes. The goroutine lives as long as r, here as long as the process.
+// untilEnd returns a context that is cancelled when r ends. A node of foxmq dev stops this way, because its input pipe closes however
+// the parent ends. The goroutine runs until r ends.
 func untilEnd(ctx context.Context, r io.Reader) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -149,4 +152,15 @@ func untilEnd(ctx context.Context, r io.Reader) context.Context {
 		cancel()
 	}()
 	return ctx
+}
+
+// notifySystemd notifies systemd once the node listens, so that `systemctl start` returns. It does not wait until the node is ready,
+// because the other nodes may be started only after this one.
+func notifySystemd(ctx context.Context, server *foxmq.Server, log *zap.Logger) {
+	if server.Listening(ctx) != nil {
+		return // Run returns the error
+	}
+	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
+		log.Warn("cannot tell systemd that the node has started", zap.Error(err))
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,7 +61,7 @@ and DELAY how long the node thinks that a message takes to it.`,
 			return show(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	flags = newTokenFlags(cmd)
+	flags = newAccessFlags(cmd, tokenSettings...)
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show each node's peers too")
 	cmd.Flags().BoolVarP(&again, "watch", "w", false, "show it again every second, until Ctrl-C")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "show all that the nodes say, as JSON")
@@ -70,11 +69,11 @@ and DELAY how long the node thinks that a message takes to it.`,
 	return cmd
 }
 
-// answer is what one node said.
+// answer is one node's response to GET /status.
 type answer struct {
 	addr   string
 	body   json.RawMessage // as the node sent it
-	status status.Status   // what of it this version knows
+	status status.Status   // the fields that this version knows
 	err    error           // not nil: there is no answer
 }
 
@@ -83,11 +82,10 @@ func askAll(ctx context.Context, nodes []*adminClient, timeout time.Duration) []
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers := make([]answer, len(nodes))
-	var all sync.WaitGroup
-	for i, node := range nodes {
-		all.Go(func() { answers[i] = askStatus(ctx, node) })
-	}
-	all.Wait()
+	admins(nodes).each(func(i int, node *adminClient) error {
+		answers[i] = askStatus(ctx, node)
+		return nil
+	})
 	return answers
 }
 
@@ -111,7 +109,7 @@ func failures(answers []answer) error {
 	return errors.Join(errs...)
 }
 
-// writeJSON writes what each node said, newer fields than this version knows included.
+// writeJSON prints each node's status unchanged, including fields that this version does not know.
 func writeJSON(w io.Writer, answers []answer) error {
 	type entry struct {
 		Addr   string          `json:"addr"`
@@ -126,7 +124,5 @@ func writeJSON(w io.Writer, answers []answer) error {
 			all[i].Status = a.body
 		}
 	}
-	out := json.NewEncoder(w)
-	out.SetIndent("", "  ")
-	return out.Encode(all)
+	return writeIndented(w, all)
 }

@@ -3,35 +3,35 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/status"
+	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
 // writeTable writes a line for each node that answered, and if verbose, one for each of its peers.
 func writeTable(w io.Writer, answers []answer, verbose bool) error {
-	indexes := map[int]uint64{} // of those who answered, by member
-	var first uint64
+	indexes := map[int]uint64{} // of the nodes that answered, by member number
+	var highest uint64
 	for _, a := range answers {
 		if a.err == nil {
 			indexes[a.status.Member] = a.status.Node.Index
-			first = max(first, a.status.Node.Index)
+			highest = max(highest, a.status.Node.Index)
 		}
 	}
 	if len(indexes) == 0 {
 		return nil
 	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL")
+	t := newTable(w, "NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL")
 	for _, a := range answers {
 		if a.err == nil {
-			writeNode(t, &a.status, first-a.status.Node.Index)
+			writeNode(t, &a.status, highest-a.status.Node.Index)
 		}
 	}
 	if err := t.Flush(); err != nil {
@@ -47,13 +47,13 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	if verbose && slices.ContainsFunc(answers, func(a answer) bool { return len(a.status.Peers) > 0 }) {
 		fmt.Fprintln(t, "\nNODE\tPEER\tADDR\tCONNECTED\tLAG\tUNANSWERED\tDELAY\tROUND TRIP")
 		for _, a := range answers {
-			writePeers(t, &a.status, first, indexes)
+			writePeers(t, &a.status, highest, indexes)
 		}
 	}
 	return t.Flush()
 }
 
-// levelText writes a machine level. A program that knows of none is at the first.
+// levelText formats a machine level. The first release reports none, and is at level 1.
 func levelText(is uint64) string { return strconv.FormatUint(max(is, 1), 10) }
 
 // writeAlone writes a line for each node that has no address book.
@@ -65,7 +65,7 @@ func writeAlone(w io.Writer, answers []answer) {
 	}
 }
 
-// writeLevels writes a line for each node that speaks a higher machine level than it is at: what keeps it there.
+// writeLevels prints, for each node that supports a higher machine level than it is at, what the rise waits for.
 func writeLevels(w io.Writer, answers []answer) {
 	for _, a := range answers {
 		if s := &a.status.Node.Level; a.err == nil && s.Speaks > s.Level {
@@ -97,57 +97,100 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	}
 	n := &s.Node
 	fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%.8s\t%d\t%s\t%d/%d", s.Member, s.Version, state,
-		n.Round, n.Index, n.Stream.Hash, lag, yes(n.Quorum), n.Connected, n.Members-1)
+		n.Round, n.Index, n.Stream.Hash, lag, yesNo(n.Quorum), n.Connected, n.Members-1)
 	log, data, free := int64(-1), int64(-1), int64(-1)
 	if s.Store != nil {
 		log, data, free = s.Store.Log.Bytes, s.Store.StateBytes, s.Store.DiskFree
 	}
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
-		fmt.Fprintf(w, "\t%s", size(bytes))
+		fmt.Fprintf(w, "\t%s", formatSize(bytes))
 	}
 	fmt.Fprintf(w, "\t%s\n", levelText(n.Level.Level))
 }
 
-// writePeers writes how a node sees its peers. By how many transactions a peer is behind is known of those that were asked
-// too; how many events of the node it has not answered yet, the node knows.
-func writePeers(w io.Writer, s *status.Status, first uint64, indexes map[int]uint64) {
+// writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was queried too.
+func writePeers(w io.Writer, s *status.Status, highest uint64, indexes map[int]uint64) {
 	for _, p := range s.Peers {
 		lag, rtt, unanswered, delay := "-", "-", "-", "-"
 		if index, ok := indexes[p.Member]; ok {
-			lag = strconv.FormatUint(first-index, 10)
+			lag = strconv.FormatUint(highest-index, 10)
 		}
 		if p.RTT > 0 {
-			rtt = short(p.RTT)
+			rtt = formatDelay(p.RTT)
 		}
-		connected := yes(p.Connected)
+		connected := yesNo(p.Connected)
 		if s.SeenAs(p.Member).Unresponsive {
 			connected = "unresponsive"
 		}
 		if i := slices.IndexFunc(s.Node.Peers, func(n node.PeerStatus) bool { return n.Member == p.Member }); i >= 0 {
-			unanswered, delay = strconv.FormatUint(s.Node.Peers[i].Lag, 10), short(s.Node.Peers[i].Delay)
+			unanswered, delay = strconv.FormatUint(s.Node.Peers[i].Lag, 10), formatDelay(s.Node.Peers[i].Delay)
 		}
 		fmt.Fprintf(w, "%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			s.Member, p.Member, p.Addr, connected, lag, unanswered, delay, rtt)
 	}
 }
 
-func short(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
-
-func yes(is bool) string {
-	if is {
-		return "yes"
-	}
-	return "no"
+// seenMember is what a queried node reports about a member that was not queried.
+type seenMember struct {
+	gossip.PeerStatus
+	node node.PeerStatus
 }
 
-// size writes bytes in the greatest unit of which there are ten or more, and - for what is not known.
-func size(bytes int64) string {
-	if bytes < 0 {
-		return "-"
+// unasked returns the members that were not asked, by number. It prefers the report of a node that is connected to the member,
+// or else of the one that was connected last.
+func unasked(answers []answer) map[int]seenMember {
+	all := map[int]seenMember{}
+	for _, a := range answers {
+		for _, p := range a.status.Peers {
+			known, ok := all[p.Member]
+			if !ok || p.Connected && !known.Connected || p.Connected == known.Connected && p.For < known.For {
+				all[p.Member] = seenMember{p, a.status.SeenAs(p.Member)}
+			}
+		}
 	}
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	for bytes >= 10<<10 && len(units) > 1 {
-		bytes, units = bytes>>10, units[1:]
+	for _, a := range answers {
+		for _, p := range a.status.Node.Peers {
+			if m, ok := all[p.Member]; ok && p.Unresponsive { // one node's report is enough
+				m.node.Unresponsive = true
+				all[p.Member] = m
+			}
+		}
+		if a.err == nil {
+			delete(all, a.status.Member)
+		}
 	}
-	return fmt.Sprintf("%d %s", bytes, units[0])
+	return all
+}
+
+// writeMembers writes a line for each member that was not asked.
+func writeMembers(w io.Writer, answers []answer) error {
+	members := unasked(answers)
+	if len(members) == 0 {
+		return nil
+	}
+	t := newTable(w, "\nOTHERS\tADDR\tSTATE\tFOR\tROUND TRIP\tCLOCK\tLEVEL")
+	for _, member := range slices.Sorted(maps.Keys(members)) {
+		m := members[member]
+		state, lasts, rtt, clock, level := "missing", "-", "-", "-", "-"
+		switch {
+		case m.Connected && m.node.Unresponsive:
+			state = "unresponsive"
+		case m.Connected:
+			state = "connected"
+		}
+		if m.For > 0 { // older releases do not report it
+			lasts = m.For.Round(time.Second).String()
+		}
+		if m.RTT > 0 {
+			rtt = formatDelay(m.RTT)
+		}
+		if ahead := m.node.ClockAhead; ahead != nil {
+			clock = fmt.Sprintf("%+.3fs", ahead.Seconds())
+		}
+		if m.node.Speaks > 0 {
+			level = levelText(m.node.Speaks)
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", member, m.Addr, state, lasts, rtt, clock, level)
+	}
+	return t.Flush()
 }

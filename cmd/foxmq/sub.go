@@ -26,15 +26,15 @@ the order of all messages, which are the same on every node. With --from it begi
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
-// subscription is what the command line asks for.
+// subscription holds the flags of foxmq sub.
 type subscription struct {
-	connection cli.Connection
-	printer    cli.Printer
-	topics     []string
-	without    []string
-	leave      []string
-	rate       bool
-	from       string
+	connection  cli.Connection
+	printer     cli.Printer
+	topics      []string
+	exclude     []string
+	unsubscribe []string
+	rate        bool
+	from        string
 
 	subscriptionSettings
 }
@@ -58,8 +58,8 @@ func newSub() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to, as an argument is")
-	flags.StringArrayVarP(&s.without, "filter-out", "T", nil, "`filter` of topics to leave out")
-	flags.StringArrayVarP(&s.leave, "unsubscribe", "U", nil, "`filter` to unsubscribe from")
+	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` of topics to leave out")
+	flags.StringArrayVarP(&s.unsubscribe, "unsubscribe", "U", nil, "`filter` to unsubscribe from")
 	config.Bind(flags, &s.subscriptionSettings)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's place and time in the order of all messages")
@@ -82,10 +82,10 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 			return err
 		}
 	}
-	if err := s.printer.Ready(terminal(cmd.OutOrStdout())); err != nil {
+	if err := s.printer.Ready(isTerminal(cmd.OutOrStdout())); err != nil {
 		return &usageError{err}
 	}
-	ctx, cancel := within(ctx, s.Timeout, "timed out after")
+	ctx, cancel := withTimeout(ctx, s.Timeout, "timed out after")
 	defer cancel()
 	subscriber := client.NewSubscriber(link, feed)
 	if s.rate {
@@ -100,16 +100,16 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 // feed returns what to subscribe to.
 func (s *subscription) feed(args []string) (client.Feed, error) {
 	feed := client.Feed{
-		Places: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.leave, Fresh: s.connection.Fresh(),
+		Places: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.unsubscribe, Fresh: s.connection.Fresh(),
 	}
 	all := slices.Concat(s.topics, args)
 	if s.connection.Topic != "" {
 		all = append(all, s.connection.Topic)
 	}
-	if len(all)+len(s.leave) == 0 {
+	if len(all)+len(s.unsubscribe) == 0 {
 		return feed, usagef("no topic: want a filter such as 'swarm/#'")
 	}
-	for _, filter := range slices.Concat(all, s.leave, s.without) {
+	for _, filter := range slices.Concat(all, s.unsubscribe, s.exclude) {
 		if _, _, ok := topic.Parse(filter); !ok {
 			return feed, errFilter(filter)
 		}
@@ -127,10 +127,10 @@ func (s *subscription) feed(args []string) (client.Feed, error) {
 	return feed, nil
 }
 
-// flushAt is how many bytes are gathered before they are written, though more messages are there.
+// flushAt is the number of buffered bytes at which output is written, even if more messages are waiting.
 const flushAt = 64 << 10
 
-// output gathers messages and writes them. They are acknowledged when they are written.
+// output buffers printed messages. It acknowledges them only after they are written.
 type output struct {
 	to      io.Writer
 	text    []byte
@@ -149,7 +149,7 @@ func (o *output) flush() error {
 	return nil
 }
 
-// receive prints messages until there are to be no more. With rates it only counts them.
+// receive prints messages until a flag such as --count ends the command. If r is not nil, it only counts them.
 func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *client.Subscriber, r *rates) (err error) {
 	out := &output{to: cmd.OutOrStdout()}
 	if s.Exit {
@@ -184,7 +184,7 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 		}
 		out.pending = append(out.pending, m)
 		switch {
-		case s.NoRetained && m.Retain || s.leftOut(m.Topic):
+		case s.NoRetained && m.Retain || s.excluded(m.Topic):
 			continue
 		case r != nil:
 			r.add(len(m.Payload))
@@ -196,6 +196,6 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 	return out.flush()
 }
 
-func (s *subscription) leftOut(name string) bool {
-	return slices.ContainsFunc(s.without, func(filter string) bool { return topic.Match(filter, name) })
+func (s *subscription) excluded(name string) bool {
+	return slices.ContainsFunc(s.exclude, func(filter string) bool { return topic.Match(filter, name) })
 }

@@ -6,12 +6,12 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -41,7 +41,7 @@ func newTokenShow() *cobra.Command {
 	})
 }
 
-// tokensFile returns the file of the configuration directory that the arguments may name.
+// tokensFile returns the path of tokens.toml in the directory args[0], or in the default directory.
 func tokensFile(args []string) string {
 	return filepath.Join(append(args, config.DefaultDir)[0], config.TokensFile)
 }
@@ -80,8 +80,7 @@ func newTokenList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(t, "NAME\tROLE")
+			t := newTable(cmd.OutOrStdout(), "NAME\tROLE")
 			for _, c := range all {
 				fmt.Fprintf(t, "%s\t%s\n", c.Name, c.Role)
 			}
@@ -96,5 +95,25 @@ func newTokenRemove() *cobra.Command {
 		Short: "Remove a token",
 		Args:  arguments(1, 2),
 		RunE:  func(_ *cobra.Command, args []string) error { return tokens.Remove(tokensFile(args[1:]), args[0]) },
+	}
+}
+
+func newTokenGenerate() *cobra.Command {
+	return &cobra.Command{
+		Use:   "generate FILE",
+		Short: "Write a random token for --admin-token-file, unless the file has one",
+		Args:  arguments(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := args[0]
+			_, err := config.Token("", path)
+			if !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), "wrote a token to", path)
+			return nil
+		},
 	}
 }

@@ -5,13 +5,18 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const traceLong = `Follow messages through all nodes, and print for each where its time went.
@@ -74,7 +79,7 @@ type tracing struct {
 	spec *trace.Spec
 	json bool
 
-	seen, printed map[string]int // how many steps of each message
+	seen, printed map[string]int // by message ID: how many steps were seen and printed
 	silent        map[int]bool   // the nodes that were reported as missing
 }
 
@@ -89,18 +94,14 @@ func (t *tracing) run() error {
 	t.cmd.PrintErrf("foxmq: trace %s is on; Ctrl-C ends it\n", t.spec.Name)
 	var err error
 	for done := false; !done && err == nil; {
-		select {
-		case <-interrupted.Done():
-		case <-time.After(traceEvery):
-		}
-		done, err = t.show(ctx, interrupted.Err() != nil)
+		done, err = t.show(ctx, !pace.Sleep(interrupted, traceEvery))
 	}
 	_, deleteErr := t.node.ask(ctx, http.MethodDelete, "/v1/traces/"+t.spec.Name, nil)
 	return cmp.Or(err, deleteErr)
 }
 
-// show prints the messages that have taken no step since the last call, or in the last call all. One that goes on later is printed
-// again.
+// show prints the messages that have no new steps since the previous call. If last is set, it prints all. A message that gets more steps
+// later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	var log trace.Log
 	answer, err := t.node.ask(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil)
@@ -110,7 +111,7 @@ func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	for _, s := range log.Silent {
 		if !t.silent[s.Node] {
 			t.silent[s.Node] = true
-			t.cmd.PrintErrf("foxmq: the steps of node %d are missing: %s\n", s.Node, inOneLine(s.Reason))
+			t.cmd.PrintErrf("foxmq: the steps of node %d are missing: %s\n", s.Node, escapeControls(s.Reason))
 		}
 	}
 	done = last || log.Status == trace.Stopped
@@ -129,5 +130,76 @@ func (t *tracing) print(m *trace.Message) error {
 	if t.json {
 		return json.NewEncoder(t.cmd.OutOrStdout()).Encode(m)
 	}
-	return printWay(t.cmd.OutOrStdout(), m)
+	return printSteps(t.cmd.OutOrStdout(), m)
 }
+
+// printSteps prints a message's steps as a table, followed by the time spent in each phase.
+func printSteps(w io.Writer, m *trace.Message) error {
+	head := fmt.Sprintf("%s  %q", m.At.Local().Format("15:04:05.000"), m.Topic)
+	if m.ClientID != "" {
+		head += fmt.Sprintf(" from %q", m.ClientID)
+	}
+	lines := []string{fmt.Sprintf("%s, QoS %d, %d B", head, m.QoS, m.Size)}
+	if m.Payload != "" {
+		lines = append(lines, fmt.Sprintf("payload: %q", m.Payload))
+	}
+	const row = "%10s %10s  %4v  %-12s  %s"
+	lines = append(lines, fmt.Sprintf(row, "AT ms", "TOOK ms", "NODE", "STEP", "DETAIL"))
+	for _, s := range m.Steps {
+		detail := escapeControls(s.Detail)
+		if s.ClientID != "" {
+			detail = strconv.Quote(s.ClientID) + " " + detail
+		}
+		lines = append(lines, strings.TrimRight(fmt.Sprintf(row, millis(s.At), millis(s.Took), s.Node, escapeControls(string(s.Kind)), detail), " "))
+	}
+	if m.Omitted > 0 {
+		lines = append(lines, fmt.Sprintf("further receivers, not shown: %d", m.Omitted))
+	}
+	lines = append(lines, timeSpent(m.Steps))
+	if len(m.Clocks) > 1 {
+		var others []string
+		for _, c := range m.Clocks[1:] {
+			others = append(others, fmt.Sprintf("node %d %+.3f ±%s", c.Node, c.Ahead.Seconds()*1e3, millis(c.Uncertainty)))
+		}
+		lines = append(lines, fmt.Sprintf("clocks against node %d, in ms: %s", m.Clocks[0].Node, strings.Join(others, ", ")))
+	}
+	_, err := fmt.Fprint(w, strings.Join(lines, "\n"), "\n\n")
+	return err
+}
+
+// phases names the phase that each kind of step ends.
+var phases = map[trace.Kind]string{
+	trace.Pooled: "checks", trace.Packed: "pool", trace.Sent: "log", trace.Stored: "log", trace.Arrived: "network",
+	trace.Decided: "consensus", trace.Applied: "backlog", trace.Written: "delivery",
+}
+
+// timeSpent splits the time until a message was written to its last receiver into phases, or says that it has reached none.
+func timeSpent(steps []trace.Step) string {
+	last := len(steps) - 1
+	for last >= 0 && steps[last].Kind != trace.Written {
+		last--
+	}
+	switch has := func(k trace.Kind) bool {
+		return slices.ContainsFunc(steps, func(s trace.Step) bool { return s.Kind == k })
+	}; {
+	case last >= 0:
+	case has(trace.Refused):
+		return "refused: nobody gets it"
+	case has(trace.Received) && !has(trace.Applied):
+		return "not ordered so far"
+	default:
+		return "written to no client so far"
+	}
+	var spent []string
+	var before time.Duration
+	end := steps[last]
+	for i, s := range steps[:last+1] {
+		elsewhere := s.Node != end.Node && (s.Kind == trace.Arrived || s.Kind == trace.Decided || s.Kind == trace.Applied)
+		if name := phases[s.Kind]; name != "" && !elsewhere && (s.Kind != trace.Written || i == last) {
+			spent, before = append(spent, name+" "+millis(s.At-before)), s.At
+		}
+	}
+	return fmt.Sprintf("%s ms to %q: %s", millis(end.At), end.ClientID, strings.Join(spent, ", "))
+}
+
+func millis(d time.Duration) string { return fmt.Sprintf("%.3f", d.Seconds()*1e3) }

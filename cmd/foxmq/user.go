@@ -49,7 +49,7 @@ exist already are left out. A secret is printed only this once.`,
 			console := newConsole(cmd)
 			name, err := console.name(args, users.CheckNewName)
 			if err == nil && mode == "append" {
-				err = hintOnExisting(users.MayAdd(path, name), path) // before somebody thinks of a password
+				err = hintOnExisting(users.MayAdd(path, name), path) // fail before the password is asked for
 			}
 			if err != nil {
 				return err
@@ -103,7 +103,7 @@ func addUsers(path string, truncate bool, added ...users.Credential) error {
 	return hintOnExisting(write(path, added...), path)
 }
 
-// hintOnExisting says what to do about a user who is there already.
+// hintOnExisting adds a hint to the error that a user exists already.
 func hintOnExisting(err error, path string) error {
 	if errors.Is(err, users.ErrExists) {
 		return hint.With(err, "foxmq user passwd -f %s gives a new password", path)
@@ -114,7 +114,7 @@ func hintOnExisting(err error, path string) error {
 // maxAnswer bounds a line of standard input: the longest name or password that MQTT allows, and the end of the line.
 const maxAnswer = 65535 + len("\r\n")
 
-// console asks a person, or where there is none, reads standard input.
+// console prompts on a terminal. Without a terminal it reads lines from standard input.
 type console struct {
 	lines  *bufio.Reader
 	out    io.Writer              // for prompts, and for a password that we made
@@ -163,18 +163,18 @@ func (c *console) username() (string, error) {
 	return c.line("username")
 }
 
-// line reads a line of standard input, which may lack its end.
+// line reads a line of standard input. The last line needs no newline.
 func (c *console) line(what string) (string, error) {
 	read, err := c.lines.ReadSlice('\n')
 	line := strings.TrimRight(string(read), "\r\n")
 	if err != nil && (line == "" || !errors.Is(err, io.EOF)) {
-		return "", c.unanswered(what, err)
+		return "", c.readError(what, err)
 	}
 	return line, nil
 }
 
-// unanswered explains why a name or a password could not be read.
-func (c *console) unanswered(what string, err error) error {
+// readError explains why a name or a password could not be read.
+func (c *console) readError(what string, err error) error {
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
 		return fmt.Errorf("read %s: the line is longer than 65,535 bytes, the most that MQTT allows", what)
@@ -187,7 +187,7 @@ func (c *console) unanswered(what string, err error) error {
 		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
 }
 
-// password asks twice. RETURN alone makes a password, which is shown this once.
+// password asks for a password twice. An empty answer generates one, which is printed only this once.
 func (c *console) password() (string, error) {
 	if c.secret == nil {
 		password, err := c.line("password")
@@ -220,7 +220,7 @@ func (c *console) ask(prompt string) (string, error) {
 	answer, err := c.secret()
 	fmt.Fprintln(c.out)
 	if err != nil {
-		return "", c.unanswered("password", err)
+		return "", c.readError("password", err)
 	}
 	return string(answer), nil
 }

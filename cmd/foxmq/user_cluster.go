@@ -2,26 +2,27 @@ package main
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
-	"text/tabwriter"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// clusterFlags are of use with --cluster only.
+// clusterFlags are valid only with --cluster.
 var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash"}
 
-// orCluster gives a command for users.toml the flag --cluster, with which it asks a node instead. The named flags are of use
-// without it only.
-func orCluster(cmd *cobra.Command, ask asking, fileFlags ...string) *cobra.Command {
+// orCluster adds --cluster to a command that edits users.toml. With that flag the command runs ask instead, and rejects fileFlags.
+func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Command {
 	edit := cmd.RunE
 	newAdminCommand(cmd, ask)
 	send := cmd.RunE
@@ -42,10 +43,10 @@ func orCluster(cmd *cobra.Command, ask asking, fileFlags ...string) *cobra.Comma
 	return cmd
 }
 
-// addClusterUser returns what adds a user to the cluster. The hash may be "".
-func addClusterUser(hash *string) asking {
+// addClusterUser returns the body of user add --cluster. The hash may be "".
+func addClusterUser(hash *string) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
-		name, made, err := hashed(cmd, args, *hash, users.CheckNewName)
+		name, made, err := nameAndHash(cmd, args, *hash, users.CheckNewName)
 		if err != nil {
 			return err
 		}
@@ -53,10 +54,10 @@ func addClusterUser(hash *string) asking {
 	}
 }
 
-// changeClusterPassword returns what gives a user of the cluster a new password.
-func changeClusterPassword(hash *string) asking {
+// changeClusterPassword returns the body of user passwd --cluster.
+func changeClusterPassword(hash *string) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
-		name, made, err := hashed(cmd, args, *hash, users.CheckName)
+		name, made, err := nameAndHash(cmd, args, *hash, users.CheckName)
 		if err != nil {
 			return err
 		}
@@ -64,13 +65,14 @@ func changeClusterPassword(hash *string) asking {
 	}
 }
 
-// hashFlag adds the flag for the hash of a password that the operator does not know.
+// hashFlag adds --hash, for an operator who has only the hash of a password.
 func hashFlag(cmd *cobra.Command, hash *string) {
 	cmd.Flags().StringVar(hash, "hash", "", "with --cluster, `HASH` of the password, as other programs made it: bcrypt, PBKDF2, Mosquitto's")
 }
 
-// hashed returns the name in args, and the hash of the password there, which is asked for if neither is given.
-func hashed(cmd *cobra.Command, args []string, hash string, check func(string) error) (name, made string, err error) {
+// nameAndHash returns the user name from args and a password hash. That is hash if it is not empty. Otherwise it hashes the password from
+// args, or asks for one.
+func nameAndHash(cmd *cobra.Command, args []string, hash string, check func(string) error) (name, made string, err error) {
 	if hash == "" {
 		name, password, err := credentials(newConsole(cmd), args, check)
 		if err != nil {
@@ -89,27 +91,23 @@ func hashed(cmd *cobra.Command, args []string, hash string, check func(string) e
 		return "", "", fmt.Errorf("--hash: %w", err)
 	}
 	if weak := h.Weakness(); weak != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: whoever sees this hash soon has the password: %s. It is replaced at the next login.\n", weak)
+		warn(cmd.ErrOrStderr(), "whoever sees this hash soon has the password: "+weak+". It is replaced at the next login.")
 	}
 	return args[0], hash, nil
 }
 
-// usersPath is that of the users of the cluster.
+// usersPath is the API route for the users of the cluster.
 const usersPath = "/v1/users"
 
 func userPath(name string) string { return usersPath + "/" + pathSegment(name) }
 
-// sendUser sends a change, and says what the user may do now.
+// sendUser sends a change of a user, and prints the user's permissions after it.
 func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body any, done string) error {
-	answer, err := node.ask(cmd.Context(), method, path, body)
-	if err != nil {
+	var u admin.User
+	if err := node.call(cmd.Context(), method, path, body, &u); err != nil {
 		return err
 	}
-	var u admin.User
-	if err := json.Unmarshal(answer, &u); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
-	}
-	may, err := describeRights(&u)
+	may, err := describePermissions(&u)
 	if err != nil {
 		return err
 	}
@@ -120,7 +118,7 @@ func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body a
 	return nil
 }
 
-// shellWord quotes a word for a shell, if that has to be.
+// shellWord quotes a word for a shell if necessary.
 func shellWord(s string) string {
 	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") == "" {
 		return s
@@ -136,22 +134,19 @@ func removeClusterUser(cmd *cobra.Command, node *adminClient, args []string) err
 	return nil
 }
 
-// listClusterUsers returns what prints the users of the cluster.
-func listClusterUsers(asJSON *bool) asking {
+// listClusterUsers returns the body of user list --cluster.
+func listClusterUsers(asJSON *bool) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		all, err := clusterUsers(cmd.Context(), node)
 		if err != nil {
 			return err
 		}
 		if *asJSON {
-			out := json.NewEncoder(cmd.OutOrStdout())
-			out.SetIndent("", "  ")
-			return out.Encode(all)
+			return writeIndented(cmd.OutOrStdout(), all)
 		}
-		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "USER\tMAY DO")
+		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO")
 		for i := range all {
-			may, err := describeRights(&all[i])
+			may, err := describePermissions(&all[i])
 			if err != nil {
 				return err
 			}
@@ -165,16 +160,84 @@ func listClusterUsers(asJSON *bool) asking {
 func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) {
 	all := []admin.User{}
 	for after := ""; ; after = all[len(all)-1].Name {
-		answer, err := node.ask(ctx, http.MethodGet, usersPath+"?after="+url.QueryEscape(after), nil)
-		if err != nil {
-			return nil, err
-		}
 		var page admin.UserList
-		if err := json.Unmarshal(answer, &page); err != nil {
-			return nil, fmt.Errorf("read the answer: %w", err)
+		if err := node.call(ctx, http.MethodGet, usersPath+"?after="+url.QueryEscape(after), nil, &page); err != nil {
+			return nil, err
 		}
 		if all = append(all, page.Users...); !page.More {
 			return all, nil
 		}
 	}
+}
+
+func newUserImport() *cobra.Command {
+	return orCluster(&cobra.Command{
+		Use:   "import FILE",
+		Short: "Add the users of a password file to the whole cluster",
+		Long: `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's password_file. Users
+whom the cluster has already stay as they are, so an import can be repeated.`,
+		Args: arguments(1, 1),
+		RunE: func(*cobra.Command, []string) error {
+			return usagef("import adds users to the whole cluster: confirm that with --cluster")
+		},
+	}, importUsers)
+}
+
+func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
+	file, weak, err := readPasswordFile(args[0])
+	if err != nil {
+		return err
+	}
+	known, err := clusterUsers(cmd.Context(), node)
+	if err != nil {
+		return err
+	}
+	for i := range known {
+		delete(file, known[i].Name)
+	}
+	group, ctx := errgroup.WithContext(cmd.Context())
+	group.SetLimit(requestsAtATime)
+	var added atomic.Int64
+	for name, hash := range file {
+		group.Go(func() error {
+			_, err := node.ask(ctx, http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
+			if err != nil {
+				return fmt.Errorf("add user %q: %w", name, err)
+			}
+			added.Add(1)
+			return nil
+		})
+	}
+	err = group.Wait()
+	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added.Load())
+	if weak > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n", weak)
+	}
+	return err
+}
+
+// readPasswordFile returns the hashes in a file by user, and how many are weak. If a user has two lines, the last one counts, as in
+// Mosquitto.
+func readPasswordFile(path string) (hashes map[string]string, weak int, err error) {
+	data, err := files.Users.Read(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	hashes = map[string]string{}
+	for i, line := range strings.Split(string(data), "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		name, text, _ := strings.Cut(line, ":")
+		h, err := passwords.Parse(text)
+		if err := errors.Join(users.CheckNewName(name), err); err != nil {
+			return nil, 0, fmt.Errorf("%s:%d: %w", path, i+1, err)
+		}
+		if h.Weakness() != "" {
+			weak++
+		}
+		hashes[users.Normal(name)] = text
+	}
+	return hashes, weak, nil
 }

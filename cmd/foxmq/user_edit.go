@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -30,9 +29,7 @@ func newUserList() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				out := json.NewEncoder(cmd.OutOrStdout())
-				out.SetIndent("", "  ")
-				return out.Encode(list)
+				return writeIndented(cmd.OutOrStdout(), list)
 			}
 			for _, user := range list {
 				fmt.Fprintln(cmd.OutOrStdout(), user.Name)
@@ -99,7 +96,7 @@ nodes close these connections at once.`,
 	return orCluster(cmd, secrets.orOnCluster(&hash, changeClusterPassword(&hash)), "file")
 }
 
-// hintOnSpelling says what to do with a record that the command cannot change.
+// hintOnSpelling adds a hint to the error that a record is written in a form that the command cannot edit.
 func hintOnSpelling(err error, path string) error {
 	if errors.Is(err, users.ErrSpelling) {
 		return hint.With(err, "change it in %s by hand; foxmq user generate prints a record", path)

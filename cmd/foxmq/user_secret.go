@@ -22,7 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// secretFlags ask for generated secrets instead of a password.
+// secretFlags holds the flags that generate secrets instead of taking a password.
 type secretFlags struct {
 	generate  bool
 	namesFile string // "": one user, who is named by an argument
@@ -32,7 +32,7 @@ func (f *secretFlags) addGenerate(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "make a random secret, which is quick to check, and print it once; for devices")
 }
 
-// check refuses what contradicts the flags.
+// check rejects arguments and flags that conflict with these flags.
 func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	switch {
 	case cmd.Flags().Changed("names-file") && (f.namesFile == "" || len(args) > 0):
@@ -45,8 +45,9 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// orOnCluster returns what asks a node as the flags say: to add many users, to send the hash of one secret, or else as withHash does.
-func (f *secretFlags) orOnCluster(hash *string, withHash asking) asking {
+// orOnCluster returns the body of a command with --cluster. With --names-file it adds many users. Otherwise it calls withHash, and with
+// --generate-secret it first stores the hash of a new secret in hash.
+func (f *secretFlags) orOnCluster(hash *string, withHash adminFunc) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		switch err := f.check(cmd, args); {
 		case err != nil:
@@ -122,7 +123,7 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 	return names, nil
 }
 
-// withoutKnown leaves out the users who exist, so that a command can be repeated, and says how many they are.
+// withoutKnown removes the names of existing users, so that a command can be repeated. It prints how many it removed.
 func withoutKnown(cmd *cobra.Command, names []string, known map[string]bool) []string {
 	all := len(names)
 	names = slices.DeleteFunc(names, func(name string) bool { return known[users.Normal(name)] })
@@ -195,15 +196,15 @@ func addDevicesToCluster(cmd *cobra.Command, node *adminClient, namesFile string
 		added  int
 		failed []string
 	)
-	group, going := errgroup.WithContext(cmd.Context())
+	group, ctx := errgroup.WithContext(cmd.Context())
 	group.SetLimit(requestsAtATime)
 	for _, name := range withoutKnown(cmd, names, known) {
 		group.Go(func() error {
-			if going.Err() != nil {
+			if ctx.Err() != nil {
 				return nil
 			}
 			secret, hash := users.NewSecret()
-			_, err := node.ask(context.WithoutCancel(going), http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
+			_, err := node.ask(context.WithoutCancel(ctx), http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {

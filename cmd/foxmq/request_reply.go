@@ -3,10 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +27,7 @@ the variable MQTT_TOPIC. Of several processes with one $share/GROUP/FILTER, one 
 
     foxmq reply swarm/time --command date`
 
-// replier is what the command line asks for.
+// replier holds the flags of foxmq reply.
 type replier struct {
 	connection cli.Connection
 	printer    cli.Printer
@@ -51,7 +53,7 @@ func newReply() *cobra.Command {
 }
 
 func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := config.Resolve(&r.replierSettings); err != nil { // -q 0 is not the default
+	if err := config.Resolve(&r.replierSettings); err != nil { // -q 0 is stored as config.Off, which this turns into 0
 		return err
 	}
 	link, err := link(cmd, &r.connection, r.QoS == 2)
@@ -64,7 +66,7 @@ func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) er
 	if _, _, ok := topic.Parse(args[0]); !ok {
 		return errFilter(args[0])
 	}
-	if err := r.printer.Ready(terminal(cmd.OutOrStdout())); err != nil {
+	if err := r.printer.Ready(isTerminal(cmd.OutOrStdout())); err != nil {
 		return &usageError{err}
 	}
 	publisher := client.NewPublisher(link)
@@ -73,7 +75,7 @@ func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) er
 	return r.connection.Explain(err)
 }
 
-// serve replies to requests on the filter that args begin with.
+// serve replies to requests on the filter args[0].
 func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Publisher, args []string) error {
 	requests, err := over.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{Filter: args[0], QoS: byte(r.QoS), RetainHandling: 2}}})
 	if err != nil {
@@ -89,7 +91,7 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
 		if p.ResponseTopic == "" {
-			continue // nobody waits
+			continue // the sender expects no reply
 		}
 		reply := m.Payload
 		if len(args) == 2 {
@@ -111,7 +113,7 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 	return nil
 }
 
-// output runs the command for a request.
+// output runs --command for a request, and returns what it prints.
 func (r *replier) output(ctx context.Context, cmd *cobra.Command, request *mqtt.Publish) ([]byte, error) {
 	shell := []string{"sh", "-c"}
 	if runtime.GOOS == "windows" {
@@ -121,4 +123,96 @@ func (r *replier) output(ctx context.Context, cmd *cobra.Command, request *mqtt.
 	command.Env = append(os.Environ(), "MQTT_TOPIC="+request.Topic)
 	command.Stdin, command.Stderr = bytes.NewReader(request.Payload), cmd.ErrOrStderr()
 	return command.Output()
+}
+
+const requestLong = `Publish a request and print the reply.
+
+Whoever has subscribed to the topic may reply: foxmq reply, or any MQTT 5 client, on the response topic that comes with the
+request and with its correlation data.
+
+    foxmq request swarm/time now`
+
+// request holds the flags of foxmq request.
+type request struct {
+	connection cli.Connection
+	printer    cli.Printer
+	requestSettings
+}
+
+type requestSettings struct {
+	QoS     int           `flag:"qos" short:"q" default:"1" from:"0" to:"2" help:"quality of service"`
+	Count   int           `flag:"count" short:"C" default:"1" from:"1" to:"1000000000" help:"number of replies to wait for"`
+	Timeout time.Duration `flag:"timeout" short:"W" default:"10s" from:"1ms" to:"3650d" help:"how long to wait, and then end with exit code 27"`
+	Reply   string        `flag:"response-topic" short:"e" help:"topic of the replies (default a random one below foxmq/reply)"`
+}
+
+func newRequest() *cobra.Command {
+	r := &request{}
+	cmd := &cobra.Command{
+		Use:   "request TOPIC MESSAGE",
+		Short: "Publish a request and print the reply",
+		Long:  requestLong,
+	}
+	config.Bind(cmd.Flags(), &r.requestSettings)
+	r.printer.Bind(cmd.Flags())
+	return withConnection(cmd, &r.connection, r.run)
+}
+
+func (r *request) run(ctx context.Context, cmd *cobra.Command, args []string) error {
+	if err := config.Resolve(&r.requestSettings); err != nil { // -q 0 is stored as config.Off, which this turns into 0
+		return err
+	}
+	link, err := link(cmd, &r.connection, r.QoS == 2)
+	if err != nil {
+		return err
+	}
+	if len(args) != 2 {
+		return usagef("want %s", cmd.UseLine())
+	}
+	if err := checkTopic(args[0]); err != nil {
+		return err
+	}
+	if err := r.printer.Ready(isTerminal(cmd.OutOrStdout())); err != nil {
+		return &usageError{err}
+	}
+	ctx, cancel := withTimeout(ctx, r.Timeout, "no reply within")
+	defer cancel()
+	publisher := client.NewPublisher(link)
+	err = r.ask(ctx, cmd, publisher, args[0], []byte(args[1]))
+	publisher.Close()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return r.connection.Explain(err)
+}
+
+// ask publishes the request and prints replies to it.
+func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publisher, topic string, message []byte) error {
+	key := rand.Text()
+	if r.Reply == "" {
+		r.Reply = "foxmq/reply/" + key
+	}
+	replies, err := to.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{Filter: r.Reply, QoS: byte(r.QoS)}}})
+	if err != nil {
+		return err
+	}
+	properties := mqtt.Forwarded{ResponseTopic: r.Reply, CorrelationData: []byte(key)}
+	packet := mqtt.Publish{Topic: topic, Payload: message, QoS: byte(r.QoS), Forward: properties.Append(r.connection.Properties.Of("publish"))}
+	if _, err := to.Send(ctx, packet); err != nil {
+		return err
+	}
+	for count := 0; count < r.Count; {
+		reply, err := replies.Next(ctx)
+		if err != nil {
+			return err
+		}
+		if p, _ := mqtt.ParseForward(reply.Forward); string(p.CorrelationData) != key {
+			continue
+		}
+		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(&reply.Publish, false))); err != nil {
+			return err
+		}
+		count++
+	}
+	return nil
 }

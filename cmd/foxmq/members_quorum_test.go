@@ -53,7 +53,7 @@ func TestOutlookOfAChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen.List.Proposals = []membership.Proposal{{ID: next.ID(), Approved: test.approved}}
-		o := newOutlook(present, next, seen)
+		o := newQuorumForecast(present, next, seen)
 		var said strings.Builder
 		if err = o.refusal(); err != nil {
 			said.WriteString(err.Error())

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/config"
+)
+
+// adminAccess holds the token and the TLS settings for all requests of a command. The zero value has no token, and trusts the system's
+// certificate authorities.
+type adminAccess struct {
+	token    string       // from a flag or a variable; may be empty
+	secure   *http.Client // trusts the authorities of --admin-ca-file; nil: there is no such file
+	warnings io.Writer    // nil: none are written
+}
+
+// client returns a client for the admin listener at an address.
+func (a adminAccess) client(addr string) *adminClient {
+	return &adminClient{adminAccess: a, addr: addr}
+}
+
+// localClient returns a client for the node on this machine that has that configuration directory.
+func (a adminAccess) localClient(dir string) *adminClient {
+	c := a.client(localAdmin(dir))
+	c.local = true
+	return c
+}
+
+// localAdmin returns the address of the admin listener of the node on this machine, which has that configuration directory.
+func localAdmin(dir string) string {
+	if addr := config.Lookup(os.Getenv, dir, "admin-addr"); addr != "" {
+		return addr
+	}
+	if data := config.Lookup(os.Getenv, dir, "data-dir"); data != "" {
+		return admin.LocalAddr([]string{data})
+	}
+	var dataDirs []string
+	entries, _ := os.ReadDir(filepath.Join(dir, "data")) // without entries, the default address is used
+	for _, e := range entries {
+		if _, err := parseMember(e.Name()); err == nil {
+			dataDirs = append(dataDirs, filepath.Join(dir, "data", e.Name()))
+		}
+	}
+	return admin.LocalAddr(dataDirs)
+}
+
+// accessFlags are the flags that give a command the admin token and the certificates to trust.
+type accessFlags struct {
+	settings foxmq.Options
+	caFile   string
+	flags    *pflag.FlagSet
+}
+
+// tokenSettings are the settings of a node that name its token.
+var tokenSettings = []string{"admin-token-file", "admin-token"}
+
+// newAccessFlags adds --admin-ca-file to a command, and the named settings of a node.
+func newAccessFlags(cmd *cobra.Command, settings ...string) *accessFlags {
+	f := &accessFlags{flags: pflag.NewFlagSet("access", pflag.ContinueOnError)}
+	if len(settings) > 0 {
+		config.Bind(f.flags, &f.settings, settings...)
+	}
+	f.flags.StringVar(&f.caFile, "admin-ca-file", "", "ask by TLS, and trust the certificates in this PEM `file`")
+	cmd.Flags().AddFlagSet(f.flags)
+	return f
+}
+
+// access reads the flags, and the environment for those that are not set.
+func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
+	a.warnings = cmd.ErrOrStderr()
+	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
+		return a, err
+	}
+	if a.token, err = config.Token(f.settings.AdminToken, f.settings.AdminTokenFile); err == nil && f.caFile != "" {
+		a.secure, err = newTrustingClient(f.caFile)
+	}
+	return a, err
+}
+
+// adminTimeout is the default of --timeout. It is longer than a node takes to report that it could not order a change.
+const adminTimeout = 10 * time.Second
+
+// adminFunc is the body of a command that sends requests to a node's admin listener.
+type adminFunc func(cmd *cobra.Command, node *adminClient, args []string) error
+
+// newAdminCommand adds the flags for an admin listener to cmd, and makes it call run with a client for that listener.
+func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
+	flags := newAccessFlags(cmd, tokenSettings...)
+	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
+	timeout := cmd.Flags().Duration("timeout", adminTimeout, "how long to wait for the answer")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		access, err := flags.access(cmd)
+		if err != nil {
+			return err
+		}
+		node := access.client(*addr)
+		if !cmd.Flags().Changed("admin-addr") {
+			node = access.localClient(config.DefaultDir)
+		}
+		node.timeout = *timeout
+		return run(cmd, node, args)
+	}
+	return cmd
+}
+
+// newListCommand completes a command that gets a list from a node, and prints it with write or, with --json, as the node sent it.
+// A path that ends in "?NAME=" takes the command's optional argument as that parameter.
+func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
+	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		target, _, _ := strings.Cut(path, "?")
+		if len(args) > 0 {
+			target = path + url.QueryEscape(args[0])
+		}
+		answer, err := node.ask(cmd.Context(), http.MethodGet, target, nil)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			_, err := cmd.OutOrStdout().Write(answer)
+			return err
+		}
+		var list T
+		if err := decodeAnswer(answer, &list); err != nil {
+			return err
+		}
+		return write(cmd, &list)
+	})
+}

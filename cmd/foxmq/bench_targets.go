@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/client/bench"
+	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// The names of the FoxMQ targets.
+const (
+	targetOne  = "one"
+	targetFour = "four"
+)
+
+// runningTarget returns a target for a broker that is already running.
+func runningTarget(addrs []string) bench.Target {
+	return bench.Target{
+		Name: strings.Join(addrs, ","),
+		Start: func(context.Context) (bench.Broker, func() error, error) {
+			return bench.Broker{Addrs: addrs}, nil, nil
+		},
+	}
+}
+
+// clusterTarget returns a target that starts a cluster with the default settings.
+func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
+	start := func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
+		planned, err := planBenchNodes(nodes)
+		if err != nil {
+			return broker, err
+		}
+		if err := writeDevBook(s.dir, planned); err != nil {
+			return broker, err
+		}
+		d := &dev{exe: b.exe, logFormat: "compact", err: &s.output}
+		if err := d.start(ctx, s.group, s.dir, planned); err != nil {
+			return broker, err
+		}
+		for _, n := range planned {
+			broker.Addrs = append(broker.Addrs, n.mqtt)
+			broker.Admins = append(broker.Admins, n.admin)
+			broker.PIDs = append(broker.PIDs, n.pid)
+		}
+		return broker, waitReady(ctx, planned)
+	}
+	return bench.Target{Name: name, Start: startInGroup(start)}
+}
+
+// planBenchNodes chooses free ports for the nodes.
+func planBenchNodes(nodes int) ([]devNode, error) {
+	planned := make([]devNode, nodes)
+	port := firstPort()
+	for i := range planned {
+		n := &planned[i]
+		n.name = "node" + strconv.Itoa(i)
+		var errs [3]error
+		n.mqtt, port, errs[0] = freePort("tcp", port)
+		n.admin, port, errs[1] = freePort("tcp", port)
+		n.cluster, port, errs[2] = freePort("udp", port)
+		if err := errors.Join(errs[:]...); err != nil {
+			return nil, err
+		}
+	}
+	return planned, nil
+}
+
+// firstPort returns a random port at which the search for free ports starts, so that two benchmarks rarely collide. The range is below
+// the ports that common systems use for outgoing connections.
+func firstPort() int { return 20_000 + rand.IntN(10_000) }
+
+// findMosquitto returns the path of Mosquitto, which some systems keep out of users' PATH.
+func findMosquitto() (string, error) {
+	path, err := exec.LookPath("mosquitto")
+	if err != nil {
+		path, err = exec.LookPath("/usr/sbin/mosquitto")
+	}
+	if err != nil {
+		return "", hint.With(errors.New("mosquitto is not installed"), "measure without it: foxmq bench --target one")
+	}
+	return path, nil
+}
+
+// maxInflight is FoxMQ's limit on messages in flight. Mosquitto gets the same.
+const maxInflight = 1024
+
+// mosquittoConfig makes the comparison fair: Mosquitto's queues drop nothing, it allows as many messages in flight as FoxMQ, Nagle's
+// algorithm is off, and it writes nothing to disk.
+const mosquittoConfig = `listener %d 127.0.0.1
+allow_anonymous true
+persistence false
+max_queued_messages 0
+max_inflight_messages %d
+set_tcp_nodelay true
+log_type error
+log_type warning
+`
+
+func mosquittoTarget(path string) bench.Target {
+	start := func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
+		addr, next, err := freePort("tcp", firstPort())
+		if err != nil {
+			return broker, err
+		}
+		file := filepath.Join(s.dir, "mosquitto.conf")
+		settings := fmt.Sprintf(mosquittoConfig, next-1, maxInflight)
+		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+			return broker, err
+		}
+		process := childCommand(ctx, &s.output, path, "-c", file)
+		if err := process.Start(); err != nil {
+			return broker, err
+		}
+		s.group.Go(process.Wait)
+		return bench.Broker{Addrs: []string{addr}, PIDs: []int{process.Process.Pid}}, waitListening(ctx, addr)
+	}
+	return bench.Target{Name: bench.Reference, Start: startInGroup(start)}
+}
+
+// waitListening waits until addr accepts connections.
+func waitListening(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	var d net.Dialer
+	for {
+		conn, err := d.DialContext(ctx, "tcp", addr)
+		if err == nil {
+			return conn.Close()
+		}
+		if !pace.Sleep(ctx, askEvery) {
+			return err
+		}
+	}
+}
+
+// processGroup holds the processes of one target: their temporary directory, the group that waits for them, and their output.
+type processGroup struct {
+	dir    string
+	group  *errgroup.Group
+	output outputTail
+}
+
+// startInGroup wraps a function that starts processes as a bench.Target's Start. When the run is over or one process ends, all are stopped and
+// their directory is removed.
+func startInGroup(start func(context.Context, *processGroup) (bench.Broker, error)) func(context.Context) (
+	bench.Broker, func() error, error,
+) {
+	return func(ctx context.Context) (bench.Broker, func() error, error) {
+		dir, err := os.MkdirTemp("", "foxmq-bench-")
+		if err != nil {
+			return bench.Broker{}, nil, fmt.Errorf("make directory: %w", err)
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		group, groupCtx := errgroup.WithContext(ctx)
+		s := &processGroup{dir: dir, group: group}
+		stop := func() error {
+			early := groupCtx.Err() != nil && ctx.Err() == nil
+			cancel()
+			err := group.Wait()
+			if removed := os.RemoveAll(dir); !early {
+				return removed
+			}
+			return fmt.Errorf("%w\n%s", err, s.output.String())
+		}
+		broker, err := start(groupCtx, s)
+		if err != nil {
+			return broker, nil, errors.Join(err, stop())
+		}
+		return broker, stop, nil
+	}
+}
+
+// outputTail keeps the end of the processes' output, which is shown if one ends early. The zero value is ready to use.
+type outputTail struct {
+	mu   sync.Mutex
+	text []byte // guarded by mu
+}
+
+// maxOutputTail limits the kept output, in bytes.
+const maxOutputTail = 4 << 10
+
+// Write implements io.Writer.
+func (l *outputTail) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text = append(l.text, b...)
+	l.text = l.text[max(0, len(l.text)-maxOutputTail):]
+	return len(b), nil
+}
+
+// String returns the kept output, without surrounding white space.
+func (l *outputTail) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.TrimSpace(string(l.text))
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+const permitLong = `Say what a user of the cluster may do. The rules replace the user's older ones. The first that matches decides:
+
+  foxmq user permit --cluster alice 'deny publish bids/closed' 'all bids/#' 'subscribe users/%u/#'
+
+A rule is publish, subscribe or all, and a topic filter, in which %u and %c stand for the client's user name and id. With
+deny in front it forbids that. What no rule matches is forbidden, unless foxmq.toml says otherwise.
+
+The rules of the user * hold for all users without their own; permit without a RULE takes a user's own away. Whoever is
+connected has the new rights at once.`
+
+func newUserPermit() *cobra.Command {
+	var superuser bool
+	cmd := &cobra.Command{
+		Use:   "permit USERNAME [RULE...]",
+		Short: "Say what a user of the cluster may do",
+		Long:  permitLong,
+		Args:  arguments(1, 1<<16),
+		RunE: func(*cobra.Command, []string) error {
+			return usagef("permit is for users of the cluster: add --cluster; permissions.toml says what others may do")
+		},
+	}
+	cmd.Flags().BoolVar(&superuser, "superuser", false, "the user may do everything, whatever the rules say")
+	return orCluster(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		rights := make([]aclRule, len(args)-1)
+		for i, rule := range args[1:] {
+			var err error
+			if rights[i], err = parseRule(rule); err != nil {
+				return err
+			}
+		}
+		change := map[string]any{"acl": rights, "is_superuser": superuser}
+		return sendUser(cmd, node, http.MethodPatch, userPath(args[0]), change, "changed")
+	})
+}
+
+// aclRule is a rule in the list that the JSON API calls acl.
+type aclRule struct {
+	Permission string `json:"permission"`
+	Action     string `json:"action"`
+	Topic      string `json:"topic"`
+	QoS        []int  `json:"qos,omitempty"`
+	Retain     any    `json:"retain,omitempty"`
+}
+
+// parseRule reads [allow|deny] publish|subscribe|all FILTER.
+func parseRule(rule string) (aclRule, error) {
+	r := aclRule{Permission: "allow"}
+	first, rest, _ := strings.Cut(rule, " ")
+	if first == "allow" || first == "deny" {
+		r.Permission = first
+		first, rest, _ = strings.Cut(rest, " ")
+	}
+	if first != "publish" && first != "subscribe" && first != "all" || rest == "" {
+		return r, usagef("rule %q: want publish, subscribe or all, and a topic, such as 'publish bids/#'", rule)
+	}
+	r.Action, r.Topic = first, rest
+	return r, nil
+}
+
+func (r *aclRule) String() string {
+	s := r.Action + " " + printable(r.Topic)
+	if r.Permission != "allow" {
+		s = r.Permission + " " + s
+	}
+	if len(r.QoS) > 0 {
+		s += fmt.Sprintf(" qos %d", r.QoS)
+	}
+	if r.Retain != nil {
+		s += fmt.Sprintf(" retain %v", r.Retain)
+	}
+	return s
+}
+
+// describePermissions summarizes the permissions of a user of the cluster.
+func describePermissions(u *admin.User) (string, error) {
+	var rights []aclRule
+	if len(u.ACL) > 0 {
+		if err := json.Unmarshal(u.ACL, &rights); err != nil {
+			return "", fmt.Errorf("read the rights of %q: %w", u.Name, err)
+		}
+	}
+	switch {
+	case u.Superuser:
+		return "everything", nil
+	case u.MayNothing:
+		return "nothing", nil
+	case len(rights) == 0:
+		return "the same as others", nil
+	}
+	texts := make([]string, len(rights))
+	for i := range rights {
+		texts[i] = rights[i].String()
+	}
+	return strings.Join(texts, ", "), nil
+}
+
+// errNo makes foxmq user may exit with 1. It has no text, because the answer has been printed already.
+var errNo = errors.New("")
+
+func newUserMay() *cobra.Command {
+	var q users.Question
+	var path string
+	cmd := newAdminCommand(&cobra.Command{
+		Use:   "may USERNAME publish|subscribe TOPIC",
+		Short: "Tell whether a user may publish or subscribe, and which rule says so",
+		Long: `Tell whether a user may publish or subscribe, and which rule says so. The exit code is 0 for yes, 1 for no, and 3 if there
+is no answer. USERNAME '' is an anonymous client.
+
+For a user of users.toml, permissions.toml beside it decides. About all others the running node is asked, and
+also about $queue/<name> if the queue's filter matters.`,
+		Args: arguments(3, 3),
+	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		if args[1] != "publish" && args[1] != "subscribe" {
+			return usagef("%q: want publish or subscribe", args[1])
+		}
+		q.User, q.Subscribe, q.Topic = args[0], args[1] == "subscribe", args[2]
+		if err := q.Check(); err != nil {
+			return &usageError{err}
+		}
+		store, err := users.Open(users.Config{UsersFile: path, PermissionsFile: filepath.Join(filepath.Dir(path), config.PermissionsFile)})
+		if err != nil {
+			return unchecked(err)
+		}
+		var a admin.Answer
+		switch {
+		case !store.Knows(q.User):
+			if a, err = askMay(cmd, node, &q); err != nil {
+				return unchecked(fmt.Errorf("%q is not in %s: %w", q.User, path, err))
+			}
+		case !store.Settles(&q):
+			if a, err = askMay(cmd, node, &q); err != nil {
+				return unchecked(fmt.Errorf("the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w", err))
+			}
+		default:
+			a.May, a.Why = store.Explain(&q)
+		}
+		if !a.May {
+			fmt.Fprintln(cmd.OutOrStdout(), "no:", a.Why)
+			return errNo
+		}
+		fmt.Fprintln(cmd.OutOrStdout(), "yes:", a.Why)
+		return nil
+	})
+	cmd.Flags().Uint8Var(&q.QoS, "qos", 0, "QoS of the publish or subscription")
+	cmd.Flags().BoolVar(&q.Retain, "retain", false, "the publish has the flag RETAIN")
+	cmd.Flags().StringVar(&q.Client, "client-id", "", "client `id`, for rules with %c")
+	return usersFile(cmd, &path)
+}
+
+// askMay asks a running node whether a user has a permission.
+func askMay(cmd *cobra.Command, node *adminClient, q *users.Question) (a admin.Answer, err error) {
+	query := url.Values{
+		"user": {q.User}, "client": {q.Client}, "action": {cmd.Flags().Arg(1)}, "topic": {q.Topic},
+		"qos": {strconv.Itoa(int(q.QoS))}, "retain": {strconv.FormatBool(q.Retain)},
+	}
+	answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/may?"+query.Encode(), nil)
+	if err == nil {
+		err = json.Unmarshal(answer, &a)
+	}
+	return a, err
+}
