@@ -1,7 +1,6 @@
 #!/bin/sh
 # Runs every fuzz target of the project for the given time, one after the other: sh test/fuzz.sh 60s
-# Inputs that reach something new are made shorter for a second each; by default that may take a minute, in which
-# nothing new is tried.
+# Minimizing an interesting input is limited to a second. By default it may take a minute, during which nothing new is tried.
 set -eu
 time=${1:-60s}
 go=${GO:-go}

@@ -16,7 +16,7 @@ func (n *Node) Token() string {
 		File string `json:"token_file"`
 	}
 	_, answer := n.Request("", http.MethodGet, "/v1/whoami", nil)
-	_ = json.Unmarshal(answer, &refusal) // then there is no such file
+	_ = json.Unmarshal(answer, &refusal) // on an error, reading the file fails below
 	token, err := os.ReadFile(refusal.File)
 	if err != nil {
 		n.t.Fatalf("the node says %s: %v", answer, err)

@@ -15,11 +15,11 @@ import (
 // daemon is the package that the tests run.
 const daemon = "github.com/foxmq/foxmq/cmd/foxmq"
 
-// build makes the program under test once for all tests of a process. Go does not link a program again that is up to date where it
-// is to be, so it begins with the one that the tests of another package have left, and leaves its own. Nobody writes to such a
-// file: it is replaced as a whole.
+// build builds the program under test once for all tests of a process. Go skips linking if the output file is up to date, so build
+// starts from a hard link to the binary that other tests left, and leaves its own for them. That is safe because Go replaces the file
+// and never writes into it.
 var build = sync.OnceValues(func() (string, error) {
-	if err := look(); err != nil {
+	if err := touchSources(); err != nil {
 		return "", err
 	}
 	dir, err := binaries()
@@ -27,7 +27,7 @@ var build = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	latest := filepath.Join(filepath.Dir(dir), "latest")
-	_ = os.Link(latest, filepath.Join(dir, "foxmq")) // or it is made anew
+	_ = os.Link(latest, filepath.Join(dir, "foxmq")) // if this fails, go build links a new one
 	bin, err := compile("", "foxmq")
 	if err == nil && os.Link(bin, filepath.Join(dir, "left")) == nil {
 		_ = os.Rename(filepath.Join(dir, "left"), latest)
@@ -64,9 +64,9 @@ var binaries = sync.OnceValues(func() (string, error) {
 	return os.MkdirTemp(cache, "bin-")
 })
 
-// look opens the directories of the daemon's sources. Go remembers the result of a test until something changes that the test
-// was built from or has looked at, and does not know that these run the daemon.
-func look() error {
+// touchSources opens the directories of the daemon's sources, so that Go's test cache notices when they change. The cache only knows the files
+// that a test imports or opens, not those of a program that it runs.
+func touchSources() error {
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)

@@ -3,9 +3,12 @@
 package cluster
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,13 +19,13 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Patience is that of the kit.
+// Patience is how long to wait for something that must happen.
 const Patience = kit.Patience
 
 // Cluster is a set of nodes with one address book. It is stopped when the test ends.
 type Cluster struct {
 	Nodes   []*Node
-	Network *Network // between the nodes; nil: it is the loopback itself
+	Network *Network // between the nodes; nil if they talk directly on loopback
 
 	t      testing.TB
 	dir    string
@@ -33,24 +36,25 @@ type Cluster struct {
 // Config says what cluster to start.
 type Config struct {
 	Nodes   int
-	Spares  int      // further nodes, which are no members and do not run before Join
+	Spares  int      // additional nodes, which are not members and do not run before Join
 	Behind  bool     // with a Network between the nodes
-	Seed    uint64   // what the Network draws from
+	Seed    uint64   // seeds the Network's random faults
 	Flags   []string // for every node
-	Keep    bool     // leaves the directory of a failed test as it is and says where; FOXMQ_KEEP: of any test
-	DataDir string   // directory to have the nodes' data directories in; empty: the one of the configuration
-	Doors   bool     // with TLS, QUIC and a Unix socket besides
+	Keep    bool     // keeps the directory of a failed test and logs its path; with FOXMQ_KEEP, of any test
+	DataDir string   // parent of the nodes' data directories; empty: the configuration directory
+	Doors   bool     // adds listeners for TLS, QUIC and a Unix socket
 	Host    string   // address that everything listens on; empty: 127.0.0.1
-	Away    []int    // nodes that are not started; Restart does it. The others are not waited for
+	Away    []int    // nodes that only Restart starts; if there are any, New does not wait for readiness
 
 	Files map[string]string // more files of the configuration, by name
 
-	// Programs are what the nodes run, by node; those beyond run the program under test. The first one makes the
-	// configuration.
+	// Programs holds the program of each node. Nodes beyond its end run the program under test. The first node's program writes the
+	// address book.
 	Programs []Program
 }
 
-// OneUser are Files with which users are known and others refused. Without any, clients may name whom they like.
+// OneUser is a value for Config.Files with one user, so that unknown user names are refused. Without any user, a node accepts every
+// name.
 var OneUser = map[string]string{"users.toml": "[users.somebody]\npassword-hash = " +
 	`"$argon2id$v=19$m=19456,t=2,p=1$AkQG1Zm50eoBKfl9g+HCqg$WuOkBfu+A1TvDj5vCNY95xbL9Ewv4aH6zuJmz+LQ7nA"`}
 
@@ -61,7 +65,7 @@ func Start(t testing.TB, n int, flags ...string) *Cluster {
 	return New(t, Config{Nodes: n, Flags: flags})
 }
 
-// StartBehind is Start with a Network between the nodes, which draws from the seed.
+// StartBehind starts a cluster whose nodes talk through a Network with this seed, and waits until they are ready.
 func StartBehind(t testing.TB, n int, seed uint64, flags ...string) *Cluster {
 	t.Helper()
 	return New(t, Config{Nodes: n, Flags: flags, Behind: true, Seed: seed})
@@ -127,7 +131,7 @@ func (c *Cluster) startAll(udp []int) {
 	}
 }
 
-// add prepares one more node, with the program of the member that it is.
+// add prepares one more node, which runs the program of that member.
 func (c *Cluster) add(member int, udp string, flags ...string) {
 	c.t.Helper()
 	i, tcp := len(c.Nodes), kit.FreePorts(c.t, 3, "tcp")
@@ -169,7 +173,7 @@ func (c *Cluster) WaitReady(i int) {
 	c.Nodes[i].WaitReady()
 }
 
-// WaitNotReady waits until the node says that it is not ready, for want of a quorum, say.
+// WaitNotReady waits until the node reports that it is not ready, such as without a quorum.
 func (c *Cluster) WaitNotReady(i int) {
 	c.t.Helper()
 	c.Nodes[i].Await("the node not to be ready", func() bool {
@@ -185,4 +189,48 @@ func (c *Cluster) Pid(i int) int { return c.Nodes[i].cmd.Process.Pid }
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.Nodes[i].Start()
+}
+
+// StartDouble starts a second process with a node's key, but with its own directory and addresses. It returns its index in Nodes.
+func (c *Cluster) StartDouble(of int) int {
+	c.t.Helper()
+	i := len(c.Nodes)
+	c.add(of, c.addr(kit.FreePorts(c.t, 1, "udp")[0]), "--secret-key-file", filepath.Join(c.dir, fmt.Sprintf("key_%d.pem", of)))
+	c.Nodes[i].Start()
+	return i
+}
+
+// addDoors gives a node the listeners of Config.Doors.
+func (c *Cluster) addDoors(node *Node, i int) {
+	c.t.Helper()
+	ports := kit.FreePorts(c.t, 2, "tcp")
+	node.MQTTS, node.SecureWebSockets = c.addr(ports[0]), c.addr(ports[1])
+	node.QUIC = net.UDPAddrFromAddrPort(netip.MustParseAddrPort(c.addr(kit.FreePorts(c.t, 1, "udp")[0])))
+	node.UnixSocket = filepath.Join(c.dir, fmt.Sprintf("%d.sock", i))
+	node.Certificate = filepath.Join(c.dir, fmt.Sprintf("key_%d.crt", i))
+	node.args = append(node.args,
+		"--mqtts", "--mqtts-addr", node.MQTTS, "--secure-websockets", "--secure-websockets-addr", node.SecureWebSockets,
+		"--unix-socket", node.UnixSocket, "--quic", "--quic-addr", node.QUIC.String())
+}
+
+// Trust returns a TLS configuration that trusts the node's self-signed certificate.
+func (n *Node) Trust() *tls.Config {
+	n.t.Helper()
+	certificate, err := os.ReadFile(n.Certificate)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificate)
+	return &tls.Config{RootCAs: roots, ServerName: "localhost"}
+}
+
+// writeFiles writes what Config.Files adds to the configuration.
+func (c *Cluster) writeFiles() {
+	c.t.Helper()
+	for name, text := range c.config.Files {
+		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
+			c.t.Fatal(err)
+		}
+	}
 }

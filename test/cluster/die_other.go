@@ -4,5 +4,5 @@ package cluster
 
 import "syscall"
 
-// dieWithParent does nothing where the system has no such wish.
+// dieWithParent returns nil, because only Linux can kill a child when its parent dies.
 func dieWithParent() *syscall.SysProcAttr { return nil }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // Present returns the nodes that are members, or about to be. A node's index in Nodes is its number.
@@ -21,7 +21,8 @@ func (c *Cluster) Present() (nodes []int) {
 	return nodes
 }
 
-// Spares returns the first so many nodes that are no members, and their addresses. Newcomers get the lowest free numbers, too.
+// Spares returns the first count nodes that are not members, and their addresses. The cluster gives newcomers the lowest free member
+// numbers too, so the numbers match.
 func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
 	for i, n := range c.Nodes {
 		if n.spare && len(nodes) < count {
@@ -49,7 +50,7 @@ func (c *Cluster) Propose(at []int, args ...string) (book string) {
 		c.t.Fatal(err)
 	}
 	out, err := c.Members(at, append(args, "--output-dir", dir)...)
-	if err != nil && !strings.Contains(out, "but it may be later") { // as at a node that has just hung, and is catching up
+	if err != nil && !strings.Contains(out, "but it may be later") { // a node that is catching up after a hang answers this
 		c.t.Fatalf("foxmq members %v: %v\n%s", args, err, out)
 	}
 	return filepath.Join(dir, "address-book.toml")
@@ -77,12 +78,12 @@ func (c *Cluster) AwaitRemoved(i int) {
 	}
 }
 
-// AwaitList waits until the node is a ready member of the list with that number, at a level at which that can change.
+// AwaitList waits until the node is a ready member of the list with that number, at a level at which members can change.
 func (n *Node) AwaitList(number uint64) {
 	n.t.Helper()
 	n.Await(fmt.Sprintf("list %d", number), func() bool {
 		s, err := n.Status()
-		return err == nil && s.Node.List.Number == number && s.Node.Quorum && s.Node.Level.Level >= membership.Level
+		return err == nil && s.Node.List.Number == number && s.Node.Quorum && s.Node.Level.Level >= level.Queues
 	})
 	n.WaitReady()
 }

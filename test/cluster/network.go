@@ -16,18 +16,17 @@ type Link struct {
 	Loss      float64       // share of the datagrams that is lost, 0 to 1
 	Duplicate float64       // share that comes twice
 	Delay     time.Duration // of every datagram
-	Jitter    time.Duration // added at most, drawn for each datagram, so that they overtake each other
+	Jitter    time.Duration // upper limit of a random extra delay for each datagram, which reorders them
 }
 
-// maxDelayed bounds how many datagrams are under way on one link; like a router, it drops what is beyond.
+// maxDelayed limits the datagrams in transit on one link. Like a router, the link drops the excess.
 const maxDelayed = 4096
 
-// Network carries the datagrams between nodes, well or badly. Each node has a public address, which stands in the
-// address book, and a private one, on which it listens. What a node sends to another's public address reaches that
-// one's private address, as if it came from the sender's public address: every node sees the others at the
-// addresses that it knows.
+// Network relays the datagrams between nodes, and can lose, duplicate or delay them. Each node has a public address, which is in the
+// address book, and a private one, on which it listens. A datagram to a public address is relayed to that node's private address, from
+// the sender's public address. So nodes see each other at the addresses in the book.
 //
-// It draws what it does from a seed; but it cannot make the same datagrams come at the same times.
+// Its random choices come from a seed, but runs still differ because the timing of datagrams does.
 type Network struct {
 	public  []*net.UDPConn // by node
 	private []*net.UDPAddr // by node
@@ -110,9 +109,9 @@ func (w *Network) carry(to int) {
 	}
 }
 
-// pass does to one datagram what the link does.
+// pass relays one datagram, with the link's faults.
 func (w *Network) pass(from, to int, datagram []byte) {
-	copies, delays, inOrder := w.fate(from, to)
+	copies, delays, inOrder := w.draw(from, to)
 	for i := range copies {
 		if delays[i] == 0 {
 			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
@@ -158,8 +157,8 @@ func (w *Network) drain(from, to int) {
 	}
 }
 
-// fate draws how often a datagram arrives and how late, and says whether the link keeps the order.
-func (w *Network) fate(from, to int) (copies int, delays [2]time.Duration, inOrder bool) {
+// draw draws how many copies of a datagram arrive and their delays, and reports whether the link keeps the order.
+func (w *Network) draw(from, to int) (copies int, delays [2]time.Duration, inOrder bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := &w.links[from][to]

@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Node is one foxmq process after the other. It ends with the test, which shows the end of its log if it has failed.
+// Node is a foxmq process that can be restarted. It is killed when the test ends, and a failed test shows the end of its log.
 type Node struct {
 	MQTT       string // address of the MQTT listener
 	WebSockets string // address of the listener for MQTT over WebSocket
@@ -30,20 +30,19 @@ type Node struct {
 	SecureWebSockets string       // address of the listener for MQTT over WebSocket over TLS
 	QUIC             *net.UDPAddr // address of the listener for MQTT over QUIC
 	UnixSocket       string       // path
-	Certificate      string       // file with what the TLS listeners show
+	Certificate      string       // file with the certificate of the TLS listeners
 
 	t       testing.TB
-	spare   bool // it is no member
+	spare   bool // it is not a member
 	program Program
 	args    []string // for every program
-	log     string   // file with what the processes have said
+	log     string   // file with the output of all its processes
 	earlier int      // lines of it before the last start
 	cmd     *exec.Cmd
 	done    chan struct{} // closed while there is no process
 }
 
-// NewNode prepares a node with a configuration directory that is there. It listens for clients and administrators on addresses of
-// its own.
+// NewNode prepares a node for an existing configuration directory. It gets free ports for its MQTT and admin listeners.
 func NewNode(t testing.TB, dir string, p Program, flags ...string) *Node {
 	t.Helper()
 	n := &Node{
@@ -53,7 +52,7 @@ func NewNode(t testing.TB, dir string, p Program, flags ...string) *Node {
 	return n
 }
 
-// prepare notes what the node is to be started with.
+// prepare sets the node's arguments, and registers its cleanup.
 func (n *Node) prepare(dir string, flags ...string) {
 	n.args = append([]string{
 		"run", dir, "--mqtt-addr", n.MQTT, "--admin-addr", n.Admin, "--allow-anonymous-login", "--log", "compact",
@@ -133,7 +132,7 @@ func (n *Node) Alive() bool {
 	}
 }
 
-// Await waits until something holds for a node that runs.
+// Await waits until holds returns true. It fails the test if that takes too long or the node ends.
 func (n *Node) Await(what string, holds func() bool) {
 	n.t.Helper()
 	if !kit.Comes(kit.Patience, func() bool {
@@ -153,12 +152,12 @@ func (n *Node) WaitReady() {
 	n.Await("the node to be ready", func() bool { ready, _ := n.Ready(); return ready })
 }
 
-// lookWithin is how long a node may take to say how it is doing; one that is stopped never does.
-const lookWithin = 2 * time.Second
+// getTimeout is the timeout of Get. A paused node never answers.
+const getTimeout = 2 * time.Second
 
 // Get asks the admin listener for a page.
 func (n *Node) Get(path string) (code int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), getTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+path, http.NoBody)
 	if err != nil {
@@ -182,7 +181,7 @@ func (n *Node) Ready() (ready bool, reason string) {
 	return code == http.StatusOK, strings.TrimSpace(string(body))
 }
 
-// Status asks the node how it is doing.
+// Status gets the node's /status.
 func (n *Node) Status() (Status, error) {
 	var s Status
 	_, body, err := n.Get("/status")
@@ -205,16 +204,41 @@ func (n *Node) Log() []string {
 	return strings.Split(strings.TrimRight(string(b), "\n"), "\n")
 }
 
-// Said returns the lines that it has logged since its last start.
+// Said returns what the node has logged since its last start.
 func (n *Node) Said() string {
 	n.t.Helper()
 	return strings.Join(n.Log()[n.earlier:], "\n")
 }
 
-// ExpectSaidOnce fails the test unless one of these lines has a text.
+// ExpectSaidOnce fails the test unless the node has logged the text exactly once since its last start.
 func (n *Node) ExpectSaidOnce(text string) {
 	n.t.Helper()
 	if times := strings.Count(n.Said(), text); times != 1 {
 		n.t.Errorf("the node at %s logged %d times %q", n.MQTT, times, text)
 	}
 }
+
+// Program is a foxmq that a node runs. The zero value is the one under test.
+type Program struct {
+	Path  string   // of the binary; empty: the one under test
+	Flags []string // flags of foxmq run that only this program gets
+}
+
+func (p Program) path(t testing.TB) string {
+	t.Helper()
+	if p.Path == "" {
+		return Binary(t)
+	}
+	return p.Path
+}
+
+// program returns what a node runs at first.
+func (c *Cluster) program(i int) Program {
+	if i < len(c.config.Programs) {
+		return c.config.Programs[i]
+	}
+	return Program{}
+}
+
+// Use gives a node another program, which it runs from its next start on.
+func (c *Cluster) Use(i int, p Program) { c.Nodes[i].program = p }

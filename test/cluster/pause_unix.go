@@ -4,7 +4,7 @@ package cluster
 
 import "syscall"
 
-// Pause stops the node's process where it stands, as a machine that hangs.
+// Pause freezes the node's process, like a machine that hangs.
 func (c *Cluster) Pause(i int) { c.signal(i, syscall.SIGSTOP) }
 
 // Resume lets a paused node go on.

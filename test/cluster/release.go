@@ -27,25 +27,25 @@ func SecondRelease(t testing.TB) string {
 	return released(t, "005877746456cb0f24cc58f3d1601aa692d592fa")
 }
 
-// buildingRelease makes the tests of a process build each release once.
+// buildingRelease ensures that a process builds each release only once.
 var buildingRelease sync.Mutex
 
-// released returns the path of a commit's program, which it builds from the repository's history. Where that or something else is
-// missing, the test is skipped.
+// released returns the path of a commit's program, which it builds from the repository's history. It skips the test if git, the commit
+// or a module is missing.
 func released(t testing.TB, release string) string {
 	t.Helper()
 	buildingRelease.Lock()
 	defer buildingRelease.Unlock()
 	kept, err := keptRelease(release)
 	if err != nil {
-		t.Skipf("cannot build release %.7s: %v", release, err)
+		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
 	}
 	if _, err := os.Stat(kept); err == nil {
 		return kept
 	}
 	dir, err := releaseSource(release)
 	if err != nil {
-		t.Skipf("cannot build release %.7s: %v", release, err)
+		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
 	}
 	bin, err := compile(dir, "foxmq-release", "-trimpath")
 	if err == nil {
@@ -57,7 +57,7 @@ func released(t testing.TB, release string) string {
 	return kept
 }
 
-// keptRelease returns where the release's program is kept. The sources of a commit are always the same.
+// keptRelease returns the path at which a release's program is cached between test runs.
 func keptRelease(release string) (string, error) {
 	dir, err := binaries()
 	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
@@ -102,7 +102,7 @@ func checkOut(commit, dir string) error {
 	return unpack(archive, dir)
 }
 
-// explain adds to a command's error the last line of what the command said.
+// explain adds the last line of a command's standard error to its error.
 func explain(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

@@ -5,17 +5,19 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Each server has the database mqtt. The user foxmq, whose password is secret, may do everything there.
 
-// PostgreSQL runs one until the test ends.
+// PostgreSQL runs a PostgreSQL server until the test ends.
 func PostgreSQL(t testing.TB) *Server {
 	t.Helper()
 	s, initdb := newServer(t, "/usr/lib/postgresql/*/bin/initdb")
 	data, passwords := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "password")
 	s.must(os.WriteFile(passwords, []byte("secret"), 0o600))
-	if os.Getuid() == 0 { // which PostgreSQL refuses to be
+	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
 		s.prepare("chown", "-R", "postgres:postgres", s.dir)
 		s.as = []string{"--reuid=postgres", "--regid=postgres", "--clear-groups"}
 	}
@@ -33,7 +35,7 @@ func PostgreSQL(t testing.TB) *Server {
 	return s
 }
 
-// MariaDB runs one until the test ends.
+// MariaDB runs a MariaDB server until the test ends.
 func MariaDB(t testing.TB) *Server {
 	t.Helper()
 	s, install := newServer(t, "/usr/bin/mariadb-install-db")
@@ -52,4 +54,23 @@ func MariaDB(t testing.TB) *Server {
 	s.Run("CREATE DATABASE mqtt; GRANT ALL ON mqtt.* TO foxmq IDENTIFIED BY 'secret'")
 	s.client = append(s.client, "mqtt")
 	return s
+}
+
+// Redis runs a Redis server until the test ends, and also returns its TLS address. Run takes one command on each line. The user foxmq,
+// whose password is secret, may do everything.
+func Redis(t testing.TB) (s *Server, encrypted string) {
+	t.Helper()
+	s, program := newServer(t, "/usr/bin/redis-server")
+	encrypted = kit.FreeAddr(t, "tcp")
+	_, port, _ := net.SplitHostPort(s.Addr)
+	_, tlsPort, _ := net.SplitHostPort(encrypted)
+	s.command = []string{
+		program, "--bind", "127.0.0.1", "--port", port, "--tls-port", tlsPort, "--tls-auth-clients", "no",
+		"--tls-cert-file", s.CAFile, "--tls-key-file", s.keyFile(), "--dir", s.dir, "--appendonly", "yes",
+		"--user", "default", "off", "--user", "foxmq", "on", ">secret", "~*", "&*", "+@all",
+	}
+	s.signal = os.Kill
+	s.client = []string{"redis-cli", "-e", "-p", port, "--user", "foxmq", "--pass", "secret", "--no-auth-warning"}
+	s.launch()
+	return s, encrypted
 }

@@ -22,7 +22,7 @@ import (
 // Server is a server on loopback that runs until the test ends.
 type Server struct {
 	Addr   string
-	CAFile string // has its certificate
+	CAFile string // file with the server's certificate
 
 	t       testing.TB
 	dir     string
@@ -47,7 +47,7 @@ func newServer(t testing.TB, program string) (*Server, string) {
 		}
 		t.Skipf("%s is not installed", program)
 	}
-	dir, err := os.MkdirTemp("", "foxmq-database-") // that of the test is closed to other users
+	dir, err := os.MkdirTemp("", "foxmq-database-") // t.TempDir is not readable by other users
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func (s *Server) certify() {
 
 func (s *Server) keyFile() string { return filepath.Join(s.dir, "key") }
 
-// Start starts the server, again after Stop.
+// Start starts the server. It may be called again after Stop.
 func (s *Server) Start() {
 	s.t.Helper()
 	log, err := os.Create(filepath.Join(s.dir, "log"))
@@ -87,7 +87,7 @@ func (s *Server) Start() {
 	}
 }
 
-// answers reports whether the server takes commands. The client of Redis does not tell by its exit code that it could not connect.
+// answers reports whether the server accepts commands. It dials first, because redis-cli can exit with 0 without a connection.
 func (s *Server) answers() bool {
 	conn, err := net.Dial("tcp", s.Addr)
 	if err != nil {

@@ -1,5 +1,4 @@
-// Package golden compares what a test makes with a file that says what it must be. With -update the test writes the file
-// instead, to be reviewed.
+// Package golden compares a test's output with a file of expected output. With -update it writes the file instead, for review.
 package golden
 
 import (
@@ -41,7 +40,7 @@ func differs(a, b string) int {
 	return len(strings.Split(a, "\n"))
 }
 
-// from returns some lines of a text from an index on.
+// from returns up to 20 lines of a text, starting at line index at.
 func from(text string, at int) string {
 	lines := strings.Split(text, "\n")
 	return strings.Join(lines[min(at, len(lines)):min(at+20, len(lines))], "\n")
@@ -65,8 +64,8 @@ func Files(t *testing.T, pattern string, test func(t *testing.T, path, text stri
 	}
 }
 
-// Play plays the scripts that match a pattern. In a script a line that begins with > is a command, and the lines behind it are
-// what that prints. Empty lines, and those that begin with #, are for readers. Begin is called for each script, and returns what
+// Play runs the scripts that match a pattern. In a script, a line that starts with > is a command, and the lines after it are its
+// expected output. Empty lines and those that start with # are comments. begin is called for each script, and returns the function that
 // runs a command.
 func Play(t *testing.T, pattern string, begin func(t *testing.T) (run func(command string) string)) {
 	t.Helper()

@@ -29,7 +29,7 @@ func Publish(t testing.TB, c *client.Client, topic, payload string, qos byte, re
 	}
 }
 
-// Subscribe subscribes, which must be granted as asked.
+// Subscribe subscribes, and fails the test unless that QoS is granted.
 func Subscribe(t testing.TB, c *client.Client, filter string, qos byte) {
 	t.Helper()
 	if err := c.Subscribe(Context(t), filter, qos); err != nil {
@@ -37,7 +37,7 @@ func Subscribe(t testing.TB, c *client.Client, filter string, qos byte) {
 	}
 }
 
-// ExpectRetained fails the test unless the node at an address retains that on a topic.
+// ExpectRetained fails the test unless the node at addr retains payload on topic.
 func ExpectRetained(t testing.TB, addr, topic, payload string) {
 	t.Helper()
 	got := make(chan string, 1)

@@ -7,11 +7,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Describe writes a packet as scripts expect it: its type, its reason codes if they are not 0, and what makes a PUBLISH.
-// Packet identifiers are left out. No packet is the end of a connection.
+// Describe formats a packet for comparison: its type, reason codes other than 0, and the contents of a PUBLISH. It leaves out packet
+// identifiers. A nil packet is "closed".
 func Describe(packet mqtt.Packet) string { return describe(packet, false) }
 
-// DescribeFully adds packet identifiers, and the properties of a PUBLISH that are passed on, as they are encoded.
+// DescribeFully formats a packet as Describe does, and adds packet identifiers and the encoded forwarded properties of a PUBLISH.
 func DescribeFully(packet mqtt.Packet) string { return describe(packet, true) }
 
 func describe(packet mqtt.Packet, fully bool) string {

@@ -11,20 +11,20 @@ import (
 	"testing"
 )
 
-// Ports are below those that systems give to connections: a client's connection must not take the port of a node that is down
-// and comes back. Nor must another node: each process of tests has a block of them to itself, and goes through it in turn.
+// The ports are below the range for outgoing connections, so that no client takes the port of a node that is restarting. Each test
+// process owns a block of ports and cycles through it, so that the nodes of other processes do not take them either.
 const (
 	firstPort = 12000
 	lastPort  = 32000
 	blockSize = 400
 )
 
-// block is that of this process.
+// block is the block of ports that this process owns.
 var block struct {
 	sync.Mutex
-	owner io.Closer // listens on the first port; that makes the others this process's
+	owner io.Closer // listens on the first port, which reserves the whole block
 	first int
-	last  int // given, counted from the first
+	last  int // the last port handed out, as an offset from first
 }
 
 // FreePorts returns n ports of loopback on which nobody listens. The network is tcp or udp.
@@ -63,7 +63,7 @@ func FreeAddr(t testing.TB, network string) string {
 // Loopback returns the address of a port.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// free reports whether one can listen at addr. No process is started meanwhile, since it would hold the socket until its exec.
+// free reports whether addr can be listened on. It blocks forks meanwhile, since a child would hold the socket until its exec.
 func free(network, addr string) bool {
 	if runtime.GOOS == "linux" { // elsewhere package net takes this lock itself
 		syscall.ForkLock.RLock()

@@ -1,5 +1,5 @@
-// Package kit has what tests need everywhere: to wait for a condition, free ports, and clients of MQTT, those that speak
-// packet by packet among them.
+// Package kit has what most tests need: waiting for a condition, free ports, and MQTT clients, including a raw one that sends and reads
+// single packets.
 package kit
 
 import (
@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// Patience is how long tests wait for what has to happen. It is no measure of speed: a machine that is busy with something
-// else may need it.
+// Patience is how long tests wait for something that must happen. It is long because the machine may be busy; it does not measure speed.
 const Patience = 60 * time.Second
 
-// Await waits until something holds, and fails the test if it does not.
+// Await waits until holds returns true, and fails the test if that takes longer than Patience.
 func Await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	if !Comes(Patience, holds) {
@@ -20,7 +19,7 @@ func Await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Comes waits until something holds, for no longer than that, and reports whether it does.
+// Comes polls holds until it returns true or the time is over, and reports whether it returned true.
 func Comes(within time.Duration, holds func() bool) bool {
 	start := time.Now()
 	for !holds() {
@@ -28,12 +27,12 @@ func Comes(within time.Duration, holds func() bool) bool {
 		if waited > within {
 			return false
 		}
-		time.Sleep(min(max(waited/10, time.Millisecond), 20*time.Millisecond)) // the longer it takes, the less a moment counts
+		time.Sleep(min(max(waited/10, time.Millisecond), 20*time.Millisecond)) // poll less often as the wait gets longer
 	}
 	return true
 }
 
-// Context returns one that ends when the test has waited for long enough.
+// Context returns a context that ends after Patience, or with the test.
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)

@@ -1,7 +1,7 @@
-// Package level1 keeps the records of what the program of commit 2afcfe3 does, which is level 1 of the replicated machine
-// for ever: tests compare every later program with them.
+// Package level1 loads recordings of the program of commit 2afcfe3, which defines level 1 of the state machine. Tests compare every
+// later program with them.
 //
-// To make a record anew, take it away and run its test with -record, with the code of that commit and no other.
+// To make a recording again, remove its file and run its test with -record, with the code of that commit.
 package level1
 
 import (
@@ -22,8 +22,8 @@ var record = flag.Bool("record", false, "make the records of level 1 that are mi
 // Recording reports whether the records that are missing are to be made.
 func Recording() bool { return *record }
 
-// Load reads the record in the file. If -record is set and there is no such file, it writes what make returns first; make
-// is nil if the record was made in another way.
+// Load reads the recording in a file. If -record is set and the file is missing, it first writes what make returns. make is nil for a
+// recording that was made in another way.
 func Load[T any](t *testing.T, file string, make func() T) T {
 	t.Helper()
 	if _, err := os.Stat(file); *record && make != nil && os.IsNotExist(err) {
@@ -46,7 +46,7 @@ func Load[T any](t *testing.T, file string, make func() T) T {
 	return v
 }
 
-// checkProgram fails the test unless all code but that of tests is the commit's.
+// checkProgram fails the test unless all code except tests equals that of the commit.
 func checkProgram(t *testing.T) {
 	t.Helper()
 	changed, err := exec.Command("git", "diff", "--stat", commit, "--", ":/go.*", ":/cmd", ":/internal",

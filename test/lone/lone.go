@@ -1,5 +1,5 @@
-// Package lone is a node in the test's own process, alone in its cluster, for tests of clients. It can be started again on what it has
-// stored, while the clients go on.
+// Package lone runs a single node in the test's own process, for tests of clients. The node can be restarted on its stored data while
+// the clients keep running.
 package lone
 
 import (
@@ -25,13 +25,13 @@ type Node struct {
 	cluster *foxmqtest.Cluster // guarded by mu
 }
 
-// Start starts a node, which ends with the test. Its machine stays at the first level.
+// Start starts a node that stays at machine level 1. It ends with the test.
 func Start(t testing.TB) *Node {
 	t.Helper()
 	return start(t, func(o *foxmq.Options) { o.HoldLevel = true })
 }
 
-// StartRisen is Start at the highest machine level.
+// StartRisen starts a node at the highest machine level. It ends with the test.
 func StartRisen(t testing.TB) *Node {
 	t.Helper()
 	return start(t)
@@ -52,7 +52,7 @@ func (n *Node) serve() {
 	go func() { _ = server.Serve(n.inside.Listen()) }() // until the server ends
 }
 
-// Restart stops the node and starts it again after a pause. Connections end; who dials meanwhile waits.
+// Restart stops the node and starts it again after a pause. Connections end, and a Dial meanwhile waits.
 func (n *Node) Restart(pause time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -70,7 +70,7 @@ func (n *Node) End() {
 	n.cluster.Stop(0)
 }
 
-// Dial connects within the process, as a program with that name; without one, as anybody.
+// Dial connects within the process, as the embedding program with that name. With the name "" it connects as an ordinary client.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	if err := n.inside.Take(ctx, theirs); err != nil {

@@ -29,7 +29,11 @@ func TestExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commit := strings.TrimSpace(run(t, root, nil, "git", "rev-parse", "HEAD"))
+	head, err := exec.Command("git", "rev-parse", "HEAD").Output()
+	if err != nil {
+		t.Skipf("left out: go get of the module needs git and a clone of the repository: %v", err)
+	}
+	commit := strings.TrimSpace(string(head))
 	work := t.TempDir()
 	clone := filepath.Join(work, "clone")
 	run(t, root, nil, "git", "clone", "-q", "--bare", root, clone)

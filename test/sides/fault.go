@@ -9,9 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Fault is how a Relay misbehaves. The server does not get the data that sets it off.
+// Fault describes how a Relay misbehaves. The server does not get the data that triggers it.
 type Fault struct {
-	At     string // the text in a bridge's data that sets it off; "": any data, in either direction
+	At     string // the text in a bridge's data that triggers it; "": any data, in either direction
 	Answer string // what the bridge gets instead
 	Hang   bool   // the connection then stays open and passes nothing any more; otherwise it is closed
 
@@ -25,7 +25,7 @@ func (r *Relay) Misbehave(f Fault) (end func()) {
 	return func() { r.fault.Store(nil) }
 }
 
-// AnswerMQTT returns a fault that answers the packets with a text in them in the broker's place.
+// AnswerMQTT returns a fault that answers the packets which contain a text, instead of the broker.
 func AnswerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) Fault {
 	return Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
 		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
@@ -49,7 +49,7 @@ type link struct {
 	tail   []byte // the end of the bridge's last data, since a text may be split between two reads
 }
 
-// request returns the part of the bridge's data that the server gets. A nil fault is none.
+// request returns the part of the bridge's data that the server gets. With a nil fault that is all of it.
 func (l *link) request(f *Fault, data []byte) []byte {
 	if l.broken.Load() {
 		return nil

@@ -25,7 +25,7 @@ type KafkaServer struct {
 	reading  sync.Once
 }
 
-// Kafka runs one until the test ends.
+// Kafka runs a Kafka broker until the test ends.
 func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

@@ -32,7 +32,7 @@ log_dest file %s
 log_type subscribe
 `
 
-// Mosquitto runs one until the test ends, with further lines of configuration.
+// Mosquitto runs a Mosquitto until the test ends, with these extra lines of configuration.
 func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 	dir, addr := t.TempDir(), freeAddr(t)
 	_, port, _ := net.SplitHostPort(addr)

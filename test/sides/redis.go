@@ -22,7 +22,7 @@ type RedisServer struct {
 	last map[string]string // the ID of the last entry that was read, by stream
 }
 
-// Redis runs one until the test ends.
+// Redis runs a Redis server until the test ends.
 func Redis(t testing.TB) *RedisServer {
 	addr := freeAddr(t)
 	_, port, _ := net.SplitHostPort(addr)

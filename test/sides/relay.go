@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Relay stands between bridges and a server, so that the server can be away for them while the test still reads it.
+// Relay is a TCP proxy between bridges and a server. It can cut the bridges off while the test still reads from the server.
 type Relay struct {
 	Addr   string // for bridges
 	Direct string // of the server itself

@@ -1,4 +1,4 @@
-// Package sides runs the other sides of bridges for tests: Kafka, a webhook, Mosquitto and Redis.
+// Package sides runs the remote systems of bridges for tests: Kafka, a webhook, Mosquitto and Redis.
 package sides
 
 import (
@@ -17,7 +17,7 @@ import (
 // also refuse the topics below it.
 const Refused = "refused"
 
-// Server is what all of them can do.
+// Server has the methods that all these remote systems share.
 type Server interface {
 	Stop()
 	Start()
@@ -65,8 +65,8 @@ func Need(t testing.TB, program string) {
 	}
 }
 
-// forking keeps the start of a program apart from the search for a port. Until its exec, a child process holds on to the
-// sockets of its parent, and so to the port that was just found free.
+// forking keeps programs from starting during a search for a free port. Until its exec, a child process holds the sockets of its parent,
+// and so the port that was just found free.
 var forking sync.Mutex
 
 func freeAddr(t testing.TB) string {

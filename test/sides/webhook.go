@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// WebhookServer takes objects and arrays of them at any path. A client event arrives with its name as the target and the
+// WebhookServer accepts JSON objects and arrays of them at any path. For a client event, Got has the event's name as the target and the
 // client ID as the payload.
 type WebhookServer struct {
 	*Relay
@@ -21,7 +21,7 @@ type WebhookServer struct {
 	status atomic.Pointer[func(Got) int]
 }
 
-// Webhook runs one until the test ends.
+// Webhook runs a webhook server until the test ends.
 func Webhook(t testing.TB) *WebhookServer {
 	s := &WebhookServer{}
 	s.Answer(func(Got) int { return http.StatusOK })

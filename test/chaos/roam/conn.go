@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Times that a client has patience for.
+// The timeouts of a client.
 const (
 	dialWithin    = time.Second
 	connackWithin = 5 * time.Second
@@ -23,14 +23,14 @@ const (
 // maxPacket is the longest packet that a client takes, in bytes.
 const maxPacket = 1 << 20
 
-// link is one connection. It belongs to the goroutine of the client, but for what reads.
+// link is one connection. Only the client's goroutine uses it, except for read.
 type link struct {
-	conn  *kit.Peer
-	in    chan mqtt.Packet // closed at the end
-	quit  chan struct{}    // closed to end the reading goroutine
-	group sync.WaitGroup
-	heard time.Time // when something came last
-	asked time.Time // when a PINGREQ without an answer was sent; zero: there is none
+	conn     *kit.Peer
+	in       chan mqtt.Packet // closed at the end
+	quit     chan struct{}    // closed to end the reading goroutine
+	group    sync.WaitGroup
+	received time.Time // when the last packet arrived
+	pinged   time.Time // when a PINGREQ without an answer was sent; zero: there is none
 }
 
 // open connects and exchanges CONNECT and CONNACK.
@@ -39,7 +39,7 @@ func open(addr string, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), quit: make(chan struct{}), heard: time.Now()}
+	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), quit: make(chan struct{}), received: time.Now()}
 	ack, err := l.handshake(p)
 	if err != nil {
 		conn.Close()
@@ -66,7 +66,7 @@ func (l *link) handshake(p *mqtt.Connect) (*mqtt.Connack, error) {
 	return ack, nil
 }
 
-// read hands on what comes until the connection ends.
+// read sends incoming packets to l.in until the connection ends.
 func (l *link) read() {
 	defer close(l.in)
 	for {
@@ -75,7 +75,7 @@ func (l *link) read() {
 			return
 		}
 		if publish, ok := p.(*mqtt.Publish); ok {
-			kept := *publish // since the reader has only one
+			kept := *publish // copied, because the reader reuses it
 			p = &kept
 		}
 		select {
@@ -99,17 +99,17 @@ func (l *link) close() {
 	l.group.Wait()
 }
 
-// alive asks after the node if it is silent, and reports whether it answers. A node that is frozen does not.
+// alive pings a silent node, and reports false if the answer is overdue, as it is from a frozen node.
 func (l *link) alive(now time.Time) bool {
 	switch {
-	case !l.asked.IsZero() && now.Sub(l.asked) > pongWithin:
+	case !l.pinged.IsZero() && now.Sub(l.pinged) > pongWithin:
 		return false
-	case l.asked.IsZero() && now.Sub(l.heard) > pingAfter:
-		l.asked = now
+	case l.pinged.IsZero() && now.Sub(l.received) > pingAfter:
+		l.pinged = now
 		return l.send(&mqtt.Pingreq{}) == nil
 	}
 	return true
 }
 
-// hear notes that a packet came.
-func (l *link) hear() { l.heard, l.asked = time.Now(), time.Time{} }
+// markReceived records that a packet has arrived.
+func (l *link) markReceived() { l.received, l.pinged = time.Now(), time.Time{} }

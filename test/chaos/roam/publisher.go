@@ -12,23 +12,23 @@ import (
 // window is how many messages of a publisher wait for an answer at most.
 const window = 64
 
-// Publisher publishes numbered messages at all QoS, and again after it has reconnected what is not answered. Its name in
-// the verdict is its number.
+// Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. The verdict
+// identifies it by its number.
 type Publisher struct {
 	roamer
 	number uint16
 	pace   time.Duration
 
-	flying []*flight // in order of their numbers
-	ids    uint16    // the latest packet identifier
-	moved  time.Time // when something was answered last, or nothing was to be
-	stop   chan struct{}
+	inFlight   []*flight // in order of their numbers
+	ids        uint16    // the latest packet identifier
+	progressed time.Time // when the last answer arrived, or nothing was in flight
+	stop       chan struct{}
 
 	sent     []verdict.Sent // guarded by mu
 	answered int            // guarded by mu
 }
 
-// flight is a message that is not done with.
+// flight is a message whose acknowledgement is not complete.
 type flight struct {
 	number   uint32
 	id       uint16
@@ -56,7 +56,7 @@ func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
 	defer look.Stop()
 	ticks, stop := tick.C, p.stop
 	for {
-		if ticks == nil && len(p.flying) == 0 {
+		if ticks == nil && len(p.inFlight) == 0 {
 			return p.disconnect(l) == nil
 		}
 		select {
@@ -69,29 +69,29 @@ func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
 				return false
 			}
 		case <-look.C:
-			if p.leaves(l) || p.impatient() {
+			if p.leaves(l) || p.overdue() {
 				return false
 			}
 		case packet, ok := <-l.in:
-			if !ok || !p.take(l, packet) {
+			if !ok || !p.handle(l, packet) {
 				return false
 			}
 		}
 	}
 }
 
-// impatient tells whether an answer is overdue. The node may be cut off, so another one is tried.
-func (p *Publisher) impatient() bool {
-	if len(p.flying) == 0 {
-		p.moved = time.Now()
+// overdue reports whether an answer is overdue. The node may be cut off, so the client tries another one.
+func (p *Publisher) overdue() bool {
+	if len(p.inFlight) == 0 {
+		p.progressed = time.Now()
 	}
-	return !p.cfg.Stay && time.Since(p.moved) > answerWithin
+	return !p.cfg.Stay && time.Since(p.progressed) > answerWithin
 }
 
-// resend goes on with what earlier connections have begun [MQTT-4.4.0-1].
+// resend retransmits what earlier connections left unacknowledged [MQTT-4.4.0-1].
 func (p *Publisher) resend(l *link) bool {
-	p.moved = time.Now()
-	for _, f := range p.flying {
+	p.progressed = time.Now()
+	for _, f := range p.inFlight {
 		if f.received {
 			if l.send(&mqtt.Pubrel{PacketID: f.id}) != nil {
 				return false
@@ -105,7 +105,7 @@ func (p *Publisher) resend(l *link) bool {
 
 // publish sends the next message, if there is room for one more.
 func (p *Publisher) publish(l *link) bool {
-	if len(p.flying) >= window {
+	if len(p.inFlight) >= window {
 		return true
 	}
 	p.mu.Lock()
@@ -118,7 +118,7 @@ func (p *Publisher) publish(l *link) bool {
 	f := &flight{number: m.Number, qos: s.qos}
 	if f.qos > 0 {
 		f.id = p.freeID()
-		p.flying = append(p.flying, f)
+		p.inFlight = append(p.inFlight, f)
 	}
 	return p.send(l, f)
 }
@@ -133,7 +133,7 @@ func (p *Publisher) freeID() uint16 {
 }
 
 func (p *Publisher) find(id uint16) *flight {
-	for _, f := range p.flying {
+	for _, f := range p.inFlight {
 		if f.id == id {
 			return f
 		}
@@ -156,9 +156,9 @@ func (p *Publisher) send(l *link, f *flight) bool {
 	}) == nil
 }
 
-// take takes in a packet, and reports whether the connection goes on.
-func (p *Publisher) take(l *link, packet mqtt.Packet) bool {
-	l.hear()
+// handle handles a packet, and reports whether the connection stays open.
+func (p *Publisher) handle(l *link, packet mqtt.Packet) bool {
+	l.markReceived()
 	switch a := packet.(type) {
 	case *mqtt.Puback:
 		p.answer(a.PacketID, 1, a.Code)
@@ -170,7 +170,7 @@ func (p *Publisher) take(l *link, packet mqtt.Packet) bool {
 	case *mqtt.Pubcomp:
 		p.complete(a.PacketID)
 	case *mqtt.Disconnect:
-		p.goodbye(a)
+		p.handleDisconnect(a)
 		return false
 	case *mqtt.Pingresp:
 	default:
@@ -179,9 +179,9 @@ func (p *Publisher) take(l *link, packet mqtt.Packet) bool {
 	return true
 }
 
-// answer takes in PUBACK or PUBREC.
+// answer handles PUBACK or PUBREC.
 func (p *Publisher) answer(id uint16, qos byte, code mqtt.ReasonCode) {
-	p.moved = time.Now()
+	p.progressed = time.Now()
 	f := p.find(id)
 	if f == nil || f.qos != qos || f.received {
 		p.complainNow("an answer at QoS %d for identifier %d, which waits for none", qos, id)
@@ -201,9 +201,9 @@ func (p *Publisher) answer(id uint16, qos byte, code mqtt.ReasonCode) {
 	}
 }
 
-// complete takes in PUBCOMP.
+// complete handles PUBCOMP.
 func (p *Publisher) complete(id uint16) {
-	p.moved = time.Now()
+	p.progressed = time.Now()
 	f := p.find(id)
 	if f == nil || !f.received {
 		p.complainNow("PUBCOMP for identifier %d, which waits for none", id)
@@ -213,7 +213,7 @@ func (p *Publisher) complete(id uint16) {
 }
 
 func (p *Publisher) forget(f *flight) {
-	p.flying = slices.DeleteFunc(p.flying, func(g *flight) bool { return g == f })
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(g *flight) bool { return g == f })
 }
 
 // Count returns how many messages were published, and how many of these are answered. At QoS 0 there is no answer.

@@ -93,13 +93,13 @@ func TestSubscriberTellsRepetitionsFromMessages(t *testing.T) {
 	s.conns = []verdict.Conn{{}}
 	publish := func(number uint32, qos byte, id uint16, dup bool) {
 		m := verdict.Message{Publisher: 3, Number: number}
-		s.take(l, &mqtt.Publish{Payload: s.cfg.Load.payload(m), QoS: qos, PacketID: id, Dup: dup})
+		s.handle(l, &mqtt.Publish{Payload: s.cfg.Load.payload(m), QoS: qos, PacketID: id, Dup: dup})
 	}
 	publish(0, 2, 7, false)
 	publish(0, 2, 7, true) // held
 	publish(1, 1, 8, false)
 	publish(1, 1, 8, true) // at least once
-	s.take(l, &mqtt.Pubrel{PacketID: 7})
+	s.handle(l, &mqtt.Pubrel{PacketID: 7})
 	publish(0, 2, 7, true) // not held any more
 	publish(2, 0, 0, false)
 	node.expect("PUBREC", "PUBREC", "PUBACK", "PUBACK", "PUBCOMP", "PUBREC")
@@ -113,9 +113,9 @@ func TestSubscriberTellsRepetitionsFromMessages(t *testing.T) {
 	if all, distinct := s.Count(); all != 5 || distinct != 3 {
 		t.Errorf("%d messages, %d different", all, distinct)
 	}
-	s.take(l, &mqtt.Publish{Payload: []byte("3 5 nonsense"), QoS: 1, PacketID: 9})
+	s.handle(l, &mqtt.Publish{Payload: []byte("3 5 nonsense"), QoS: 1, PacketID: 9})
 	node.expect("PUBACK") // and none for what came at QoS 0
-	s.take(l, &mqtt.Puback{PacketID: 9})
+	s.handle(l, &mqtt.Puback{PacketID: 9})
 	if n := len(s.History().Complaints); n != 2 {
 		t.Errorf("%d complaints, want 2: %q", n, s.History().Complaints)
 	}
@@ -138,8 +138,8 @@ func TestPublisherGoesOnWithWhatIsNotAnswered(t *testing.T) {
 		node.expect(fmt.Sprintf(`PUBLISH %d "0 %d " dup=false`, id, n))
 	}
 	one, two := uint16(slices.Index(qos, 1)+1), uint16(slices.Index(qos, 2)+1)
-	p.take(l, &mqtt.Puback{PacketID: one})
-	p.take(l, &mqtt.Pubrec{PacketID: two})
+	p.handle(l, &mqtt.Puback{PacketID: one})
+	p.handle(l, &mqtt.Pubrec{PacketID: two})
 	node.expect(fmt.Sprintf("PUBREL %d", two))
 
 	l, node = connect(t)
@@ -154,10 +154,10 @@ func TestPublisherGoesOnWithWhatIsNotAnswered(t *testing.T) {
 			node.expect(fmt.Sprintf(`PUBLISH %d "0 %d " dup=true`, id, flying[id-1]))
 		}
 	}
-	p.take(l, &mqtt.Pubcomp{PacketID: two})
+	p.handle(l, &mqtt.Pubcomp{PacketID: two})
 	sent := p.History().Sent
-	if !sent[flying[one-1]].Promised() || !sent[flying[two-1]].Promised() || len(p.flying) != 4 {
-		t.Errorf("sent %+v, %d are not done with", sent, len(p.flying))
+	if !sent[flying[one-1]].Promised() || !sent[flying[two-1]].Promised() || len(p.inFlight) != 4 {
+		t.Errorf("sent %+v, %d are not done with", sent, len(p.inFlight))
 	}
 	if s := sent[flying[two-1]]; s.Times != 1 || s.Last != 0 {
 		t.Errorf("a message that was received was sent again: %+v", s)
@@ -167,13 +167,13 @@ func TestPublisherGoesOnWithWhatIsNotAnswered(t *testing.T) {
 			t.Errorf("message %d: %+v", n, s)
 		}
 	}
-	p.take(l, &mqtt.Puback{PacketID: one})
+	p.handle(l, &mqtt.Puback{PacketID: one})
 	if n := len(p.History().Complaints); n != 1 {
 		t.Errorf("a second PUBACK for one message makes %d complaints", n)
 	}
-	waiting := p.flying[0]
-	p.take(l, &mqtt.Pubrec{PacketID: waiting.id, Code: mqtt.QuotaExceeded})
-	p.take(l, &mqtt.Puback{PacketID: waiting.id, Code: mqtt.QuotaExceeded})
+	waiting := p.inFlight[0]
+	p.handle(l, &mqtt.Pubrec{PacketID: waiting.id, Code: mqtt.QuotaExceeded})
+	p.handle(l, &mqtt.Puback{PacketID: waiting.id, Code: mqtt.QuotaExceeded})
 	if p.History().Sent[waiting.number].Fate != verdict.Refused || p.find(waiting.id) != nil {
 		t.Error("a refused message is not done with")
 	}

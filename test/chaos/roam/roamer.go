@@ -3,15 +3,18 @@ package roam
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// Config says what a client is like.
+// Config configures a client.
 type Config struct {
 	Name    string // client identifier
 	World   *World
@@ -20,7 +23,7 @@ type Config struct {
 	Seed    uint64
 	Hop     time.Duration // mean time until it leaves a node by itself; 0: it does not
 	Home    int           // the node that it connects to first
-	Stay    bool          // it has all patience with that node, and connects to no other
+	Stay    bool          // it never gives up on that node, and connects to no other
 	Wills   int           // the publisher in the verdict whose messages are the client's wills; 0: it has none
 }
 
@@ -62,10 +65,7 @@ func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *lin
 		if !c.cfg.Stay {
 			c.node = c.rng.IntN(len(c.cfg.World.addrs))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryAfter):
-		}
+		pace.Sleep(ctx, retryAfter)
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *roamer) connect() *link {
 		return nil
 	}
 	if c.cfg.World.boot(c.node) != boot {
-		l.close() // nobody knows which process this is
+		l.close() // the node restarted meanwhile, so it is unknown which process answered
 		return nil
 	}
 	c.connected(ack, boot)
@@ -118,7 +118,7 @@ func (c *roamer) connected(ack *mqtt.Connack, boot int) {
 	c.promiseWill(verdict.Acknowledged)
 }
 
-// complain writes down what must not happen; mu is held.
+// complain records a protocol error. The caller holds mu.
 func (c *roamer) complain(format string, args ...any) {
 	c.complaints = append(c.complaints, fmt.Sprintf(format, args...))
 }
@@ -129,9 +129,9 @@ func (c *roamer) complainNow(format string, args ...any) {
 	c.complain(format, args...)
 }
 
-// goodbye takes in a DISCONNECT. A node says so when it stops, when it comes back and finds that its clients were given
-// up, and when the client has connected elsewhere.
-func (c *roamer) goodbye(p *mqtt.Disconnect) {
+// handleDisconnect handles a DISCONNECT. A node may send one when it stops, when it finds that the cluster has declared it dead, and when the
+// client has connected elsewhere.
+func (c *roamer) handleDisconnect(p *mqtt.Disconnect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.goodbyes["DISCONNECT: "+p.Code.String()]++
@@ -142,8 +142,8 @@ func (c *roamer) goodbye(p *mqtt.Disconnect) {
 	}
 }
 
-// leaves tells whether the client is to leave the node now, of itself or since nothing comes from it. Of itself it now
-// and then says so.
+// leaves reports whether the client leaves its node now, because the node is silent or it is time to move. When it moves, it sometimes
+// sends DISCONNECT.
 func (c *roamer) leaves(l *link) bool {
 	now := time.Now()
 	if c.cfg.Stay {
@@ -172,9 +172,39 @@ func (c *roamer) Conns() int {
 func (c *roamer) Goodbyes() map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := map[string]int{}
-	for reason, n := range c.goodbyes {
-		all[reason] = n
+	return maps.Clone(c.goodbyes)
+}
+
+// makeWill returns the will for the next CONNECT. Whether it must be published is known only after the CONNACK.
+func (c *roamer) makeWill() *mqtt.Will {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := verdict.Message{Publisher: uint16(c.cfg.Wills), Number: uint32(len(c.wills))}
+	s := c.cfg.Load.spec(m)
+	sent := s.sent()
+	sent.Times = 1
+	c.wills = append(c.wills, sent)
+	return &mqtt.Will{Topic: s.topic, Payload: c.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain}
+}
+
+// promiseWill records whether the latest will must be published. The caller holds mu.
+func (c *roamer) promiseWill(fate verdict.Fate) {
+	if len(c.wills) > 0 {
+		c.wills[len(c.wills)-1].Fate = fate
 	}
-	return all
+}
+
+// disconnect sends DISCONNECT. The will may still be published, if the packet is lost or the client's next connection is ordered first.
+func (c *roamer) disconnect(l *link) error {
+	c.mu.Lock()
+	c.promiseWill(verdict.Unanswered)
+	c.mu.Unlock()
+	return l.send(&mqtt.Disconnect{})
+}
+
+// Wills returns the client's wills as the record of a publisher.
+func (c *roamer) Wills() verdict.Publisher {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return verdict.Publisher{Name: c.cfg.Name + "'s wills", Wills: true, Sent: slices.Clone(c.wills)}
 }

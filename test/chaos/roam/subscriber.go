@@ -2,9 +2,13 @@ package roam
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
@@ -33,7 +37,7 @@ func NewSubscriber(cfg Config, qos byte) *Subscriber {
 	}
 }
 
-// NewMember returns a subscriber at QoS 1 who shares everything with others of its kind.
+// NewMember returns a member of a shared subscription to all messages, at QoS 1.
 func NewMember(cfg Config) *Subscriber {
 	s := NewSubscriber(cfg, 1)
 	s.filter = "$share/group/" + Filter
@@ -64,16 +68,16 @@ func (s *Subscriber) serve(ctx context.Context, l *link) (done bool) {
 				return false
 			}
 		case packet, ok := <-l.in:
-			if !ok || !s.take(l, packet) {
+			if !ok || !s.handle(l, packet) {
 				return false
 			}
 		}
 	}
 }
 
-// take takes in a packet, and reports whether the connection goes on.
-func (s *Subscriber) take(l *link, packet mqtt.Packet) bool {
-	l.hear()
+// handle handles a packet, and reports whether the connection stays open.
+func (s *Subscriber) handle(l *link, packet mqtt.Packet) bool {
+	l.markReceived()
 	switch p := packet.(type) {
 	case *mqtt.Publish:
 		return s.receive(l, p)
@@ -83,7 +87,7 @@ func (s *Subscriber) take(l *link, packet mqtt.Packet) bool {
 	case *mqtt.Suback:
 		s.accepted(p)
 	case *mqtt.Disconnect:
-		s.goodbye(p)
+		s.handleDisconnect(p)
 		return false
 	case *mqtt.Pingresp:
 	default:
@@ -101,7 +105,7 @@ func (s *Subscriber) accepted(p *mqtt.Suback) {
 	close(s.ready)
 }
 
-// receive takes in a message and answers. At QoS 2 what comes under an identifier that is held is a repetition.
+// receive records and acknowledges a message. At QoS 2, a message with a held identifier is a duplicate.
 func (s *Subscriber) receive(l *link, p *mqtt.Publish) bool {
 	if p.QoS < 2 || !s.held[p.PacketID] {
 		s.note(p)
@@ -168,5 +172,44 @@ func (s *Subscriber) History() verdict.Subscriber {
 	return verdict.Subscriber{
 		Name: s.cfg.Name, QoS: s.qos, Conns: slices.Clone(s.conns), Got: slices.Clone(s.got),
 		Complaints: slices.Clone(s.complaints),
+	}
+}
+
+// quietPeriod is how long a node must be silent before its retained messages count as complete.
+const quietPeriod = 500 * time.Millisecond
+
+// Retained asks the node at an address what is retained on each topic. It waits for as many messages as are expected,
+// until ctx ends.
+func Retained(ctx context.Context, addr string, load Load, expected int) (map[string]verdict.Message, error) {
+	var mu sync.Mutex
+	kept := map[string]verdict.Message{}
+	var broken error
+	c, err := client.Dial(ctx, addr, client.Options{OnMessage: func(p *mqtt.Publish) {
+		m, err := load.parse(p.Payload)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			broken = fmt.Errorf("retained on %s: %w", p.Topic, err)
+		}
+		kept[p.Topic] = m
+	}})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	if err := c.Subscribe(ctx, Filter, 1); err != nil {
+		return nil, err
+	}
+	for count := -1; ; {
+		mu.Lock()
+		last := count
+		count = len(kept)
+		done := count >= expected && count == last || ctx.Err() != nil
+		result, err := maps.Clone(kept), broken
+		mu.Unlock()
+		if done {
+			return result, err
+		}
+		time.Sleep(quietPeriod)
 	}
 }

@@ -1,11 +1,11 @@
-// Package roam has the clients of the chaos tests: publishers and subscribers with lasting sessions that lose their
-// connections, leave by themselves now and then, and come back on any node, and that write down what they were promised
-// and given. They do what the specification asks of a client, packet by packet.
+// Package roam has the clients of the chaos tests. They are publishers and subscribers with persistent sessions that reconnect to any
+// node, after a lost connection or at random times. They follow the MQTT specification packet by packet, and record what they sent and
+// received.
 //
 // # Concurrency
 //
-// A client's Run has one goroutine that owns everything, and one that reads from the connection; it waits for it. What
-// other goroutines may ask for is under the client's mutex. A World may be used by all of them.
+// A client's Run owns the client's state, and starts one goroutine that reads from the connection. State that other goroutines read is
+// guarded by the client's mutex. A World is safe for concurrent use.
 package roam
 
 import (
@@ -28,16 +28,16 @@ func NewWorld(addrs []string) *World {
 	return &World{addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
 }
 
-// Booted says that a node's process is gone and is about to be started again. What connects from now on reaches the
-// new one, and returns the connection as clients have noted it that were connected to the old one.
+// Booted records that a node's process has ended, so that new connections count as those of the next process. It returns the Conn that
+// clients recorded for the old one.
 func (w *World) Booted(node int) verdict.Conn {
 	return verdict.Conn{Node: node, Boot: int(w.boots[node].Add(1)) - 1}
 }
 
 func (w *World) boot(node int) int { return int(w.boots[node].Load()) }
 
-// Load says what is published. A message is a function of the seed, its publisher and its number, so that whoever
-// receives it can tell whether it is whole.
+// Load defines the published messages. Each is computed from the seed, its publisher and its number, so a receiver can check that it is
+// intact.
 type Load struct {
 	Seed uint64
 	Size int // bytes of each message; 0: most are small, some have up to 64 KiB
@@ -48,7 +48,7 @@ const (
 	smallest = 20
 	small    = 300
 	medium   = 4 << 10
-	large    = 64<<10 - 1 // what a will may have
+	large    = 64<<10 - 1 // the limit for a will
 )
 
 // spec is a message without its payload.
@@ -80,7 +80,7 @@ func (l Load) spec(m verdict.Message) spec {
 		s.size = l.Size
 	}
 	if s.qos == 0 {
-		s.retain = false // for nobody could say what must be retained
+		s.retain = false // it may be lost, so the test could not know what must be retained
 	}
 	if s.retain {
 		s.topic = fmt.Sprintf("chaos/kept/%d/%d", m.Publisher, rng.IntN(5))

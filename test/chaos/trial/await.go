@@ -30,13 +30,13 @@ func (s *Trial) AwaitReady() {
 			return ready
 		})
 	}
-	s.work.resume()
+	s.work.endOutage()
 	s.waits = append(s.waits, time.Since(start))
 	s.Logf("all ready after %.3fs", time.Since(start).Seconds())
 }
 
-// AwaitProgress waits until each publisher has got something acknowledged that it published from now on. If nodes are named,
-// it is those that began there.
+// AwaitProgress waits until each publisher gets an acknowledgement for a new message. If nodes are given, it waits only for the
+// publishers that started on them.
 func (s *Trial) AwaitProgress(on ...int) {
 	s.t.Helper()
 	start, sent := time.Now(), map[*roam.Publisher]int{}
@@ -56,8 +56,7 @@ func (s *Trial) from(nodes []int) []*roam.Publisher {
 	})
 }
 
-// AssertStalls fails the test if any publisher that stays on these nodes gets an answer while f runs, once what was under way
-// has come.
+// AssertStalls fails the test if a publisher on these nodes gets an answer while f runs. It first lets answers in transit arrive.
 func (s *Trial) AssertStalls(f func(), on ...int) {
 	s.t.Helper()
 	time.Sleep(500 * time.Millisecond)
@@ -73,7 +72,7 @@ func (s *Trial) AssertStalls(f func(), on ...int) {
 	}
 }
 
-// AwaitQuiet waits until no node has made an event for a second. There must be nobody left who wants something.
+// AwaitQuiet waits until no node has made an event for a second. All clients must be idle.
 func (s *Trial) AwaitQuiet() {
 	s.t.Helper()
 	own, since := make([]uint64, len(s.Nodes)), time.Now()
@@ -89,11 +88,11 @@ func (s *Trial) AwaitQuiet() {
 	})
 }
 
-// ancientRounds is more rounds than an event can take part in. Until the events are ancient that a node has lost with
-// its disk, it counts among the faulty ones.
+// ancientRounds is more rounds than consensus needs an event for. A node that has lost events with its disk counts as faulty until they
+// are that old.
 const ancientRounds = 40
 
-// AwaitAncient waits until nothing is remembered that a node may have lost.
+// AwaitAncient waits until all events that a node may have lost are too old to matter to consensus.
 func (s *Trial) AwaitAncient() {
 	s.t.Helper()
 	target := uint64(0)
@@ -113,8 +112,8 @@ func (s *Trial) AwaitAncient() {
 	s.Logf("what was lost is ancient")
 }
 
-// AwaitOneStream waits until each node has been seen at an index of the stream at which the first one was seen, too, and
-// fails if they have come there by different streams. Clients may publish meanwhile.
+// AwaitOneStream compares each node with the first one, and fails if their stream hashes differ at the same index. It polls until it has
+// seen both at a common index. Clients may publish meanwhile.
 func (s *Trial) AwaitOneStream() {
 	s.t.Helper()
 	nodes := s.Present()
@@ -151,7 +150,7 @@ func (s *Trial) sameStream(a, b map[uint64]string) (same bool) {
 	return same
 }
 
-// awaitRest waits until everything is ordered, and all nodes are at the same place of one stream.
+// awaitRest waits until everything is ordered, and all nodes are at the same position of the same stream.
 func (s *Trial) awaitRest() {
 	s.t.Helper()
 	s.Until("all nodes are at the end of one stream", func() bool {
@@ -168,7 +167,7 @@ func (s *Trial) awaitRest() {
 	s.AwaitOneStream()
 }
 
-// AwaitStatus asks a node how it is doing until it answers.
+// AwaitStatus polls a node's /status until it answers.
 func (s *Trial) AwaitStatus(node int) (status cluster.Status) {
 	s.t.Helper()
 	s.Until("a node says how it is doing", func() bool {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// diskSize is that of a node's file system. Its image takes only what is written.
+// diskSize is the size of a node's file system. Its image is a sparse file.
 const diskSize = 2 << 30
 
 // CanMount returns why nodes cannot have file systems of their own here, or nil. It takes root, loop devices and mkfs.ext4.
@@ -60,7 +60,7 @@ func mount(dir string) error {
 	return os.Remove(filepath.Join(dir, "lost+found"))
 }
 
-// HarmDisk lets a fault of DiskKinds befall a node until mend is called, or the test ends.
+// HarmDisk injects a fault of DiskKinds into a node until mend is called, or the test ends.
 func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
 	s.t.Helper()
 	if !s.config.Disks {
@@ -75,7 +75,7 @@ func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
 	return mend
 }
 
-// Fill fills up the file system of a directory, and returns what makes room again.
+// Fill fills the file system of a directory, and returns a function that frees the space again.
 func Fill(t testing.TB, dir string) (remove func()) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(dir, "filling"))
@@ -100,8 +100,8 @@ func Fill(t testing.TB, dir string) (remove func()) {
 	}
 }
 
-// freeze makes each write to the file system at a mount point hang. Not even a kill ends a process that waits for it, so the thaw
-// is left to a shell, which does it also if the test itself is killed.
+// freeze makes each write to the file system at a mount point hang. A process that waits for such a write cannot be killed, so a shell
+// thaws the file system, even if the test itself is killed.
 func freeze(t testing.TB, dir string) (thaw func()) {
 	t.Helper()
 	const script = `trap '' INT TERM HUP PIPE; mountpoint -q "$1" && fsfreeze -f "$1" || exit; echo frozen; read _; fsfreeze -u "$1"`

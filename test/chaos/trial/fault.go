@@ -12,7 +12,7 @@ import (
 // The kinds of faults.
 const (
 	Kill     = "kill"     // a node is killed and started again
-	Freeze   = "freeze"   // a node is stopped where it stands, and goes on
+	Freeze   = "freeze"   // a node is paused, and resumed later
 	Cut      = "cut"      // links between nodes carry nothing
 	Wipe     = "wipe"     // a node is killed, and its data directory emptied
 	Rollback = "rollback" // a node is killed, and its data directory is as it was at some earlier time
@@ -38,35 +38,35 @@ const (
 
 var cuts = []string{alone, deaf, mute, pair, halves}
 
-// How long faults last. A run of a few minutes has the less of the long ones.
+// How long faults last. In runs of under two minutes the limit is longestInShortRun.
 const (
-	shortest    = 100 * time.Millisecond
-	longest     = 10 * time.Second
-	longestSoon = 6 * time.Second
-	longestDisk = time.Minute // a disk hangs for so long, and is full for up to half of it
+	shortest          = 100 * time.Millisecond
+	longest           = 10 * time.Second
+	longestInShortRun = 6 * time.Second
+	longestDisk       = time.Minute // a disk hangs for so long, and is full for up to half of it
 )
 
-// Fault is one thing that befalls a cluster.
+// Fault is one fault to inject.
 type Fault struct {
 	Kind  string
-	Order []int         // all nodes; the first one suffers, or the first half
-	Lasts time.Duration // until a node is started again or goes on, or the links are whole
-	way   string        // of a cut
+	Order []int         // all nodes; the fault hits the first one, or the first half
+	Lasts time.Duration // until the node is restarted or resumed, or the links are restored
+	way   string        // which links a Cut cuts
 	copy  bool          // with a backup of the data directory, while the node is down
 }
 
-// draw draws a fault of one of these kinds, which lasts no longer than that.
+// draw returns a random fault of one of these kinds. longest limits its duration, except for faults of disks.
 func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fault {
 	f := Fault{
 		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,
 	}
-	for i, place := range f.Order {
-		f.Order[i] = nodes[place]
+	for i, index := range f.Order {
+		f.Order[i] = nodes[index]
 	}
 	switch {
-	case f.Kind == Hang && longest > longestSoon:
+	case f.Kind == Hang && longest > longestInShortRun:
 		f.Lasts = longestDisk
-	case f.Kind == Full && longest > longestSoon:
+	case f.Kind == Full && longest > longestInShortRun:
 		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longestDisk/2)))
 	case slices.Contains([]string{Freeze, Cut, Full, Hang}, f.Kind):
 		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longest-shortest)))
@@ -94,14 +94,13 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s for %.3fs", what, f.Lasts.Seconds())
 }
 
-// InjectFor lets faults of these kinds happen for some time, drawn from the seed: one after the other, each when all nodes
-// are ready again after the last.
+// InjectFor injects random faults of these kinds for some time. Each starts when all nodes are ready again after the previous one.
 func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	s.t.Helper()
 	rng := rand.New(rand.NewPCG(s.config.Seed, 1))
 	counts, most := map[string]int{}, longest
 	if lasts < 2*time.Minute {
-		most = longestSoon
+		most = longestInShortRun
 	}
 	changes, changed := slices.Contains(kinds, Members), time.Time{}
 	kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return kind == Members })
@@ -139,7 +138,7 @@ func (s *Trial) harm(f Fault) {
 	s.Logf("%s", f)
 	node := f.Order[0]
 	if f.stopsOrder() {
-		s.work.excuse()
+		s.work.beginOutage()
 	}
 	switch f.Kind {
 	case Full, Hang:
@@ -167,7 +166,7 @@ func (s *Trial) harm(f Fault) {
 	s.Logf("over")
 }
 
-// spoil does to the data directory of a killed node what the fault says.
+// spoil wipes, rolls back or backs up the data directory of a killed node, as the fault says.
 func (s *Trial) spoil(f Fault) {
 	s.t.Helper()
 	node := f.Order[0]
@@ -202,5 +201,32 @@ func (s *Trial) cut(f Fault) {
 				n.Set(node, peer, cluster.Link{Cut: true})
 			}
 		}
+	}
+}
+
+// Kill kills nodes at once.
+func (s *Trial) Kill(nodes ...int) {
+	s.t.Helper()
+	s.Cluster.Kill(nodes...)
+	for _, i := range nodes {
+		s.killed[s.world.Booted(i)] = true
+	}
+}
+
+// Stop stops a node cleanly.
+func (s *Trial) Stop(i int) {
+	s.t.Helper()
+	s.Logf("stop node %d", i)
+	if code := s.Terminate(i); code != 0 {
+		s.t.Errorf("node %d was stopped and ended with %d", i, code)
+	}
+	s.world.Booted(i)
+}
+
+// Restart starts nodes again that have ended.
+func (s *Trial) Restart(nodes ...int) {
+	s.t.Helper()
+	for _, i := range nodes {
+		s.Cluster.Restart(i)
 	}
 }

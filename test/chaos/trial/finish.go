@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Finish ends all harm, lets everything come to rest and judges what the clients have seen.
+// Finish heals the network, waits until everything is delivered, and checks what the clients have seen.
 func (s *Trial) Finish() *verdict.Report {
 	s.t.Helper()
 	s.Network.Heal()
@@ -22,10 +22,10 @@ func (s *Trial) Finish() *verdict.Report {
 		s.finishWork()
 	}
 	s.awaitRest()
-	second := time.After(time.Second) // in which something may come twice
+	second := time.After(time.Second) // time for duplicates to arrive
 	retained := s.retained()
 	<-second
-	s.hush()
+	s.stopClients()
 	s.receiving.Wait()
 	h := s.history()
 	h.Retained = retained
@@ -52,8 +52,7 @@ func (s *Trial) summarize(r *verdict.Report) {
 		s.waits[len(s.waits)-1].Seconds(), s.Goodbyes())
 }
 
-// AssertSound ends the test if a node has broken down, or has found that it or others have another state, or takes another
-// one for a node that misbehaves.
+// AssertSound fails the test if a node has crashed, has found that the nodes' states differ, or accuses a peer of misbehaving.
 func (s *Trial) AssertSound() {
 	s.t.Helper()
 	for _, i := range s.Present() {
@@ -76,11 +75,11 @@ func (s *Trial) AssertSound() {
 	}
 }
 
-// unsound is what a node logs that has broken down, or whose state differs; the counts begin anew with each start.
+// unsound lists what a node logs if it crashes or its state differs. The logs are searched because counters reset at each start.
 var unsound = []string{"panic:", "fatal error:", "members disagree about the state", "the state differs from that of the other members"}
 
-// drain lets the publishers come to an end and the subscribers receive what there is. If they do not, the judgement says
-// what they lack.
+// drain stops the publishers, and waits until the subscribers have all acknowledged messages. The verdict later lists those that are
+// missing.
 func (s *Trial) drain() {
 	s.t.Helper()
 	for _, p := range s.publishers {
@@ -104,7 +103,7 @@ func (s *Trial) drain() {
 	}
 }
 
-// promised returns all messages that must come to everybody.
+// promised returns all messages that every subscriber must receive.
 func (s *Trial) promised() (all []verdict.Message) {
 	for p, publisher := range s.publishersAndWills() {
 		for n := range publisher.Sent {
@@ -141,7 +140,7 @@ func (s *Trial) history() verdict.History {
 	return h
 }
 
-// publishersAndWills returns what the publishers know: first of what they have published, then of their wills.
+// publishersAndWills returns the publishers' records of their messages, followed by the records of their wills.
 func (s *Trial) publishersAndWills() (all []verdict.Publisher) {
 	for _, p := range s.publishers {
 		all = append(all, p.History())

@@ -22,16 +22,16 @@ func (s *Trial) Logf(format string, args ...any) {
 	}
 }
 
-// told is how many events are told of a test that failed.
-const told = 40
+// shownEvents is how many of the last events a failed test prints.
+const shownEvents = 40
 
-// tell tells of a test that failed what happened last, and writes all of it to the cluster's directory.
-func (s *Trial) tell() {
+// reportFailure prints the last events if the test has failed, and writes all of them to the cluster's directory.
+func (s *Trial) reportFailure() {
 	if !s.t.Failed() {
 		return
 	}
 	s.t.Logf("seed %d; what has happened last:\n%s", s.config.Seed,
-		strings.Join(s.events[max(0, len(s.events)-told):], "\n"))
+		strings.Join(s.events[max(0, len(s.events)-shownEvents):], "\n"))
 	if s.Cluster == nil {
 		return
 	}
@@ -47,7 +47,7 @@ func (s *Trial) keep(file string, b []byte) {
 	}
 }
 
-// describe writes down how the nodes and clients are doing.
+// describe logs the state of the nodes and clients.
 func (s *Trial) describe() {
 	for _, i := range s.Present() {
 		status, err := s.Status(i)
@@ -63,7 +63,7 @@ func (s *Trial) describe() {
 	}
 }
 
-// AssertOnlyReconnects runs f and fails if clients were told more meanwhile than that they have to connect anew.
+// AssertOnlyReconnects runs f, and fails if clients meanwhile get any error other than one that asks them to reconnect.
 func (s *Trial) AssertOnlyReconnects(f func()) {
 	s.t.Helper()
 	before := s.Goodbyes()
@@ -75,10 +75,10 @@ func (s *Trial) AssertOnlyReconnects(f func()) {
 	}
 }
 
-// reconnects are the reasons for which a client connects anew, and notices nothing else.
+// reconnects lists the reason codes that only make a client reconnect.
 var reconnects = []string{"server unavailable", "server shutting down", "session taken over"}
 
-// Goodbyes sums up why connections and messages were refused, or connections ended by the nodes.
+// Goodbyes counts, by reason, how often nodes refused connections or messages, or ended connections.
 func (s *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
 	add := func(some map[string]int) {

@@ -16,8 +16,8 @@ const Members = "members"
 // changeEvery is the time from one change of members until the next is due. It then waits for the fault that is under way.
 const changeEvery = 15 * time.Second
 
-// changeMembers makes a change that leaves at least as many members as the cluster began with. If there are other kinds of
-// faults, one of them befalls the old members at about the same time.
+// changeMembers makes a change that leaves at least as many members as the cluster started with. If kinds is not empty, one such fault
+// hits the old members at about the same time.
 func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
 	s.t.Helper()
 	old := s.Present()
@@ -34,7 +34,7 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 		s.Wipe(i)
 	}
 	s.Join(book, join...)
-	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond // of the fault before the approvals
+	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond // by how much the fault precedes the approvals
 	if rng.IntN(2) == 0 {
 		time.Sleep(longest / 3) // the newcomers are ready first
 	}
@@ -77,8 +77,7 @@ func command(addrs []string, leave []int) []string {
 	return args
 }
 
-// replace gives a member another key: on a new disk if it is dead, else with the data that it has. It is the one member that
-// may be missing.
+// replace gives a member a new key. A dead member gets an empty disk, and any other keeps its data. All other members must be running.
 func (s *Trial) replace(node int, others []int, dead bool) {
 	s.t.Helper()
 	s.Logf("members %v: %d is replaced, dead: %v", s.Present(), node, dead)

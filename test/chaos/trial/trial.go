@@ -1,9 +1,8 @@
-// Package trial puts a cluster under load to the test: clients of all its nodes publish, receive, and go from node to node,
-// while the test kills nodes, cuts links or does what else it has to; in the end package verdict judges what the clients have
-// seen.
+// Package trial runs a cluster under load for tests of faults. Clients publish, receive and move between nodes while the test kills
+// nodes or cuts links. At the end, package verdict checks what the clients have seen.
 //
-// trial.go starts a trial, work.go gives it workers and a bridge, nodes.go, fault.go, disk_linux.go and members.go harm it,
-// await.go waits for it, log.go tells what has happened, and finish.go ends it.
+// trial.go starts a trial, and work.go adds workers and a bridge. fault.go, disk_linux.go and members.go inject faults. await.go waits
+// for conditions, log.go records what happened, and finish.go ends the trial.
 package trial
 
 import (
@@ -21,10 +20,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// NodeTimeout is that of a trial's nodes, unless its flags have another.
+// NodeTimeout is the --node-timeout of a trial's nodes, unless Config.Flags sets another.
 const NodeTimeout = time.Second
 
-// Config says what a trial is like; zero fields have the defaults that Start gives.
+// Config configures a trial. The comments give the defaults of zero fields.
 type Config struct {
 	cluster.Config
 	Publishers  int           // 8
@@ -37,7 +36,7 @@ type Config struct {
 	Work        bool          // each node has workers of a queue and of a shared subscription, and there is a webhook bridge
 }
 
-// Trial is a cluster behind a network that can be harmed, with clients that roam.
+// Trial is a cluster behind a network that can be made faulty, with clients that move between nodes.
 type Trial struct {
 	*cluster.Cluster
 	t      testing.TB
@@ -47,17 +46,17 @@ type Trial struct {
 	load   roam.Load
 
 	subscribers []*roam.Subscriber
-	members     []*roam.Subscriber // of a group
+	members     []*roam.Subscriber // of a shared subscription
 	publishers  []*roam.Publisher
 	publishing  sync.WaitGroup // the publishers' Run
 	receiving   sync.WaitGroup // the subscribers' and members' Run
-	hush        context.CancelFunc
+	stopClients context.CancelFunc
 	work        *work // nil without Config.Work
 
-	killed  map[verdict.Conn]bool // processes
+	killed  map[verdict.Conn]bool // the processes that were killed
 	backups map[int]func()        // by node: puts back its data directory as it was once
 	events  []string              // what has happened, with times
-	changes uint64                // of the members
+	changes uint64                // how often the members have changed
 	waits   []time.Duration       // until all nodes were ready
 }
 
@@ -74,10 +73,10 @@ func Start(t testing.TB, config Config) *Trial {
 		config.Hop = 10 * time.Second
 	}
 	config.Behind, config.Keep = true, true
-	// Nodes that hang or are cut off are soon taken to be dead, and are not.
+	// A short timeout makes the cluster declare nodes dead that only hang or are cut off.
 	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", NodeTimeout.String()}, config.Flags...)
 	s := &Trial{t: t, config: config, killed: map[verdict.Conn]bool{}, backups: map[int]func(){}, began: time.Now()}
-	t.Cleanup(s.tell)
+	t.Cleanup(s.reportFailure)
 	if config.Disks {
 		config.DataDir = mountDisks(t, config.Nodes+config.Spares)
 	}
@@ -87,18 +86,18 @@ func Start(t testing.TB, config Config) *Trial {
 		addrs[i] = n.MQTT
 	}
 	s.world, s.load = roam.NewWorld(addrs), roam.Load{Seed: config.Seed, Size: config.Size}
-	s.admit()
+	s.startClients()
 	if config.Work {
 		s.startWork()
 	}
 	return s
 }
 
-// admit starts the clients: the publishers when all subscribers have subscribed.
-func (s *Trial) admit() {
+// startClients starts the clients. The publishers start once all subscribers have subscribed.
+func (s *Trial) startClients() {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	s.hush = cancel
+	s.stopClients = cancel
 	s.t.Cleanup(func() {
 		cancel()
 		s.publishing.Wait()
@@ -129,10 +128,10 @@ func (s *Trial) admit() {
 	}
 }
 
-// members is how many members the group has.
+// members is the number of clients in the shared subscription.
 const members = 3
 
-// receivers returns the subscribers and the members of the group.
+// receivers returns the subscribers and the members of the shared subscription.
 func (s *Trial) receivers() []*roam.Subscriber { return slices.Concat(s.subscribers, s.members) }
 
 func (s *Trial) client(kind string, i int) roam.Config {

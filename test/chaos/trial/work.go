@@ -13,12 +13,13 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// Each job must be done once in each of these ways.
+// Each job must be done at least once in each of these ways.
 const (
 	byQueue  = "$queue/work/work/#"
 	byShare  = "$share/work/work/#"
@@ -32,13 +33,13 @@ const (
 	visitTime = 2 * time.Second        // that a worker stays on another node before it tries its own again
 )
 
-// work is jobs that are published on all nodes, and the record of when they were done. Its workers never suspect their node: it is
-// for the cluster to take work away from one that fails.
+// work publishes jobs on all nodes, and records when they are done. Its workers never leave a node that hangs, so the cluster itself
+// must move their work elsewhere.
 type work struct {
-	addrs   []string
-	stop    context.CancelFunc // ends the feeders
-	feeding sync.WaitGroup
-	dismiss func() // ends the workers
+	addrs       []string
+	stop        context.CancelFunc // ends the feeders
+	feeding     sync.WaitGroup
+	stopWorkers func() // ends the workers
 
 	mu      sync.Mutex
 	jobs    []job                   // the acknowledged ones, in that order; guarded by mu, as all below
@@ -67,8 +68,8 @@ func (s *Trial) startWork() {
 
 	var working sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
-	w.dismiss = func() { cancel(); working.Wait(); w.feeding.Wait() }
-	s.t.Cleanup(w.dismiss)
+	w.stopWorkers = func() { cancel(); working.Wait(); w.feeding.Wait() }
+	s.t.Cleanup(w.stopWorkers)
 	subscribed := make(chan struct{}, 2*len(w.addrs))
 	for home := range w.addrs {
 		for _, filter := range []string{byQueue, byShare} {
@@ -100,13 +101,13 @@ func (s *Trial) applyBridges(config string) {
 	}
 }
 
-// serve is a worker. It stays with its node until that closes it, and works elsewhere while it is not admitted there.
+// serve runs a worker. It stays on its home node until that closes the connection, and uses other nodes while home refuses it.
 func (w *work) serve(ctx context.Context, home int, filter string, subscribed func()) {
 	o := client.Options{
 		ClientID: fmt.Sprintf("worker %d of %s", home, filter), Resume: true, SessionExpiry: 3600,
 		OnMessage: func(p *mqtt.Publish) { w.finish(filter, string(p.Payload)) },
 	}
-	for node := home; ctx.Err() == nil; pause(ctx, jobEvery) {
+	for node := home; ctx.Err() == nil; pace.Sleep(ctx, jobEvery) {
 		c := dial(ctx, w.addrs[node], o)
 		if c == nil {
 			node = (node + 1) % len(w.addrs)
@@ -131,12 +132,12 @@ func (w *work) serve(ctx context.Context, home int, filter string, subscribed fu
 
 // feed publishes jobs on a node.
 func (w *work) feed(ctx context.Context, node int) {
-	for number := 0; pause(ctx, jobEvery); {
+	for number := 0; pace.Sleep(ctx, jobEvery); {
 		c := dial(ctx, w.addrs[node], client.Options{})
 		if c == nil {
 			continue
 		}
-		for pause(ctx, jobEvery) {
+		for pace.Sleep(ctx, jobEvery) {
 			number++
 			name := fmt.Sprint(node, "-", number)
 			if c.Publish(ctx, fmt.Sprint("work/", node), []byte(name), 1, false) != nil {
@@ -161,16 +162,6 @@ func dial(ctx context.Context, addr string, o client.Options) *client.Client {
 	return c
 }
 
-// pause waits, and reports false if ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // finish records that a job was done in one way.
 func (w *work) finish(way, name string) {
 	w.mu.Lock()
@@ -180,8 +171,8 @@ func (w *work) finish(way, name string) {
 	}
 }
 
-// excuse begins an outage, if there is work.
-func (w *work) excuse() {
+// beginOutage records the start of an outage. It does nothing if w is nil.
+func (w *work) beginOutage() {
 	if w != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -189,8 +180,8 @@ func (w *work) excuse() {
 	}
 }
 
-// resume ends an outage, if there is one.
-func (w *work) resume() {
+// endOutage ends an outage, if there is one.
+func (w *work) endOutage() {
 	if w != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -220,7 +211,7 @@ func (w *work) undone(jobs []job) (list []string) {
 	return list
 }
 
-// AwaitWork waits until enough further jobs are acknowledged for each worker to have had its turn, and all so far are done.
+// AwaitWork waits until enough new jobs are acknowledged for each worker to get one, and then until all jobs so far are done.
 func (s *Trial) AwaitWork() {
 	s.t.Helper()
 	target := len(s.work.acknowledged()) + 4*len(s.Nodes)
@@ -234,7 +225,7 @@ func (s *Trial) awaitDone() {
 	if !kit.Comes(kit.Patience, func() bool { return len(s.work.undone(jobs)) == 0 }) {
 		s.describe()
 		undone := s.work.undone(jobs)
-		s.t.Fatalf("%d acknowledged jobs are not done: %v", len(undone), undone[:min(len(undone), told)])
+		s.t.Fatalf("%d acknowledged jobs are not done: %v", len(undone), undone[:min(len(undone), shownEvents)])
 	}
 }
 
@@ -244,7 +235,7 @@ func (s *Trial) finishWork() {
 	s.work.stop()
 	s.work.feeding.Wait()
 	s.awaitDone()
-	s.work.dismiss()
+	s.work.stopWorkers()
 	s.applyBridges("")
 }
 

@@ -1,12 +1,14 @@
 package verdict
 
-// first is the order in which messages came to one subscriber for the first time.
+import ()
+
+// first is the order in which one subscriber received messages, without duplicates.
 type first struct {
-	order []Message
-	place [][]int32 // by publisher and number: the place in order, from 1 on; 0 if it did not come
+	order    []Message
+	position [][]int32 // by publisher and number: the position in order, starting at 1; 0 if it did not arrive
 }
 
-func (f *first) of(m Message) int32 { return f.place[m.Publisher][m.Number] }
+func (f *first) of(m Message) int32 { return f.position[m.Publisher][m.Number] }
 
 // firsts takes the repetitions out of what the subscribers received.
 func (h *History) firsts(r *Report) []first {
@@ -14,21 +16,21 @@ func (h *History) firsts(r *Report) []first {
 	for i := range all {
 		f, s := &all[i], &h.Subscribers[i]
 		for k := range h.Publishers {
-			f.place = append(f.place, make([]int32, len(h.Publishers[k].Sent)))
+			f.position = append(f.position, make([]int32, len(h.Publishers[k].Sent)))
 		}
 		for _, d := range s.Got {
 			if h.sent(d.Message) == nil {
 				r.fault(Unknown, "%s has %s, which nobody published", s.Name, d.Message)
 			} else if f.of(d.Message) == 0 {
 				f.order = append(f.order, d.Message)
-				f.place[d.Publisher][d.Number] = int32(len(f.order))
+				f.position[d.Publisher][d.Number] = int32(len(f.order))
 			}
 		}
 	}
 	return all
 }
 
-// checkPresence finds what somebody has not received and should have.
+// checkPresence reports messages that a subscriber should have received and has not.
 func (h *History) checkPresence(r *Report, firsts []first) {
 	for p := range h.Publishers {
 		for n := range h.Publishers[p].Sent {
@@ -73,7 +75,7 @@ func (h *History) lostOnTheWay(m Message, firsts []first) bool {
 	return false
 }
 
-// checkOrder compares each two subscribers. What only one of them has is checkPresence's affair.
+// checkOrder compares the order of each pair of subscribers. It ignores messages that only one of them has.
 func (h *History) checkOrder(r *Report, firsts []first) {
 	for i := range firsts {
 		for k := range i {
@@ -82,25 +84,25 @@ func (h *History) checkOrder(r *Report, firsts []first) {
 	}
 }
 
-// compare tells the first two messages that came to subscribers a and b in different order.
+// compare reports the first two messages that subscribers a and b received in different orders.
 func (h *History) compare(r *Report, a, b int, firsts []first) {
 	var before Message
 	var latest int32
 	for _, m := range firsts[a].order {
-		place := firsts[b].of(m)
-		if place == 0 {
+		position := firsts[b].of(m)
+		if position == 0 {
 			continue
 		}
-		if place < latest {
+		if position < latest {
 			r.fault(Order, "%s has %s before %s, %s the other way round",
 				h.Subscribers[a].Name, before, m, h.Subscribers[b].Name)
 			return
 		}
-		before, latest = m, place
+		before, latest = m, position
 	}
 }
 
-// checkSequence holds each publisher's messages to the order of their numbers.
+// checkSequence checks that each publisher's messages arrive in the order of their numbers.
 func (h *History) checkSequence(r *Report, firsts []first) {
 	for i := range firsts {
 		next := make([]uint32, len(h.Publishers))
@@ -109,6 +111,30 @@ func (h *History) checkSequence(r *Report, firsts []first) {
 				r.fault(Sequence, "%s has %s behind number %d", h.Subscribers[i].Name, m, next[m.Publisher]-1)
 			}
 			next[m.Publisher] = max(next[m.Publisher], m.Number+1)
+		}
+	}
+}
+
+// checkGroup fails unless each message that was acknowledged came to a member of the group.
+func (h *History) checkGroup(r *Report) {
+	if len(h.Members) == 0 {
+		return
+	}
+	came := map[Message]bool{}
+	for i := range h.Members {
+		s := &h.Members[i]
+		for _, d := range s.Got {
+			if h.sent(d.Message) == nil {
+				r.fault(Unknown, "%s has %s, which nobody published", s.Name, d.Message)
+			}
+			came[d.Message] = true
+		}
+	}
+	for p := range h.Publishers {
+		for n, sent := range h.Publishers[p].Sent {
+			if m := (Message{uint16(p), uint32(n)}); sent.Promised() && !came[m] {
+				r.fault(Lost, "%s at QoS %d was acknowledged, and no member of the group has received it", m, sent.QoS)
+			}
 		}
 	}
 }

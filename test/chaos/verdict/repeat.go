@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// checkRepetitions looks at each delivery beside the one before it of the same message.
+// checkRepetitions checks the QoS of each delivery, and whether each duplicate is allowed.
 func (h *History) checkRepetitions(r *Report) {
 	for i := range h.Subscribers {
 		s := &h.Subscribers[i]
@@ -26,7 +26,7 @@ func (h *History) checkRepetitions(r *Report) {
 	}
 }
 
-// judgeRepetition looks at a message that has come before, on the connection since.
+// judgeRepetition checks a duplicate. since is the connection of the previous delivery.
 func (h *History) judgeRepetition(r *Report, s *Subscriber, sent *Sent, d Delivery, since int32) {
 	if d.QoS == 1 {
 		r.Repeated++
@@ -46,12 +46,12 @@ func (h *History) judgeRepetition(r *Report, s *Subscriber, sent *Sent, d Delive
 		s.Name, d.Message, d.Conn, since, sent.Times)
 }
 
-// killed tells whether a connection from the first on and before the last ended with its node.
+// killed reports whether one of conns[first:last] was to a node that was killed.
 func (h *History) killed(conns []Conn, first, last int32) bool {
 	return h.Killed != nil && slices.ContainsFunc(conns[first:max(first, last)], h.Killed)
 }
 
-// checkRetained fails unless all nodes retain the same, which is on each topic the last message to it.
+// checkRetained checks that all nodes retain the same messages, and that each is the last one of its topic.
 func (h *History) checkRetained(r *Report, firsts []first) {
 	if h.Retained == nil {
 		return
@@ -68,8 +68,8 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 	}
 }
 
-// checkKept compares what is retained with what one subscriber received. A message at QoS 1 that was sent again may
-// have been published again behind those after it.
+// checkKept compares the retained messages with what one subscriber received. A message that was sent again at QoS 1 may have been
+// published a second time, after later ones.
 func (h *History) checkKept(r *Report, f *first) {
 	latest := map[string]Message{}
 	for _, m := range f.order {

@@ -1,18 +1,17 @@
-// Package verdict judges what the clients of a cluster sent and received against what the cluster promised them
-// (docs/semantics.md): nothing acknowledged is lost, everybody receives the same in one order, each publisher's messages
-// keep their order, and what is published and subscribed to at QoS 2 comes once.
+// Package verdict checks what the clients of a cluster sent and received against the guarantees of docs/semantics.md. Nothing
+// acknowledged is lost, all subscribers receive the same messages in one order, each publisher's messages keep their order, and a
+// message that is published and subscribed to at QoS 2 arrives once.
 //
-// It looks at a History, which is complete when every publisher has its answers and every subscriber was given time to
-// receive what there is. A broken promise is a fault. What is no promise, but worth a look, is a finding; among these is a
-// message at QoS 2 that came twice to somebody whose node was killed in between.
+// Its input is a History, which is complete when every publisher has its answers and every subscriber has had time to receive. A broken
+// guarantee is a fault. A finding is allowed but unusual, such as a duplicate at QoS 2 after a node was killed.
 //
-// Wills are messages, too: of a publisher of their own for each client, one for each CONNECT, and acknowledged if that was
-// accepted and the client has not said goodbye.
+// Wills count as messages of an extra publisher for each client, with one message for each CONNECT. A will counts as acknowledged if the
+// CONNECT was accepted and the client sent no DISCONNECT.
 package verdict
 
 import "fmt"
 
-// Message names a message: the publisher's place in the History, and the number that the publisher gave it, from 0 on.
+// Message identifies a message by its publisher's index in the History and the publisher's number for it, starting at 0.
 type Message struct {
 	Publisher uint16
 	Number    uint32
@@ -31,7 +30,7 @@ const (
 	Refused           // by one of the two, with a reason code of 0x80 or more
 )
 
-// Conn is one connection of a client: which node it was to, and which start of that node, counted from 0.
+// Conn identifies a connection by its node, and by how often that node had been restarted.
 type Conn struct {
 	Node, Boot int
 }
@@ -45,20 +44,19 @@ type Sent struct {
 	First, Last int32  // the connections on which it was sent first and last
 }
 
-// Promised tells whether everybody must receive the message. At QoS 0 it may be lost on its way.
+// Promised reports whether every subscriber must receive the message. At QoS 0 it may be lost.
 func (s *Sent) Promised() bool { return s.QoS > 0 && s.Fate == Acknowledged }
 
-// Publisher is what one publisher knows. The number of a message is its place in Sent.
+// Publisher is the record of one publisher. The number of a message is its index in Sent.
 type Publisher struct {
 	Name       string
-	Wills      bool // its messages are wills: they go when connections end, and so in any order
+	Wills      bool // its messages are wills, which may be published in any order
 	Conns      []Conn
 	Sent       []Sent
-	Complaints []string // what must not happen to any client
+	Complaints []string // protocol errors that the client saw
 }
 
-// Delivery is a message that came to a subscriber. What the protocol lets a client recognise as a repetition at QoS 2
-// is none.
+// Delivery is a message that a subscriber received. Duplicates at QoS 2 that the protocol lets a client discard are not recorded.
 type Delivery struct {
 	Message
 	QoS  byte
@@ -66,7 +64,7 @@ type Delivery struct {
 	Conn int32 // the connection on which it came
 }
 
-// Subscriber is what one subscriber of everything has received.
+// Subscriber is the record of a client that subscribed to all messages.
 type Subscriber struct {
 	Name       string
 	QoS        byte // of its subscription, 1 or 2
@@ -79,16 +77,16 @@ type Subscriber struct {
 type History struct {
 	Publishers  []Publisher
 	Subscribers []Subscriber
-	Members     []Subscriber         // of a group, who share everything
-	Killed      func(Conn) bool      `json:"-"` // tells whether the process that a connection was to was killed
-	Retained    []map[string]Message // by node: what is retained on each topic; nil: nobody looked
-	Steady      bool                 // clients do not leave: as long as connections last, all comes once, at QoS 0, too
+	Members     []Subscriber         // of a shared subscription to all messages
+	Killed      func(Conn) bool      `json:"-"` // reports whether the connection's node was killed
+	Retained    []map[string]Message // by node: the retained message of each topic; nil: not checked
+	Steady      bool                 // clients stay on their nodes, so while a connection lasts each message arrives exactly once, even at QoS 0
 }
 
-// Report is what the judgement says.
+// Report is the result of Judge.
 type Report struct {
 	Published, Acknowledged, Refused int // by the publishers, wills not counted
-	Wills                            int // that had to go
+	Wills                            int // that had to be published
 	Delivered                        int // to all subscribers
 	Repeated                         int // of these at QoS 1
 	Shared                           int // delivered to the members of the group
@@ -98,8 +96,8 @@ type Report struct {
 	counts map[string]int // of faults and findings of each kind
 }
 
-// most is how many faults of one kind a report tells; the others are counted.
-const most = 10
+// maxListed is how many faults of one kind a report lists. The others are only counted.
+const maxListed = 10
 
 func (r *Report) fault(kind, format string, args ...any) {
 	r.say(&r.Faults, kind, format, args...)
@@ -111,7 +109,7 @@ func (r *Report) finding(kind, format string, args ...any) {
 
 func (r *Report) say(list *[]string, kind, format string, args ...any) {
 	r.counts[kind]++
-	if n := r.counts[kind]; n <= most {
+	if n := r.counts[kind]; n <= maxListed {
 		*list = append(*list, kind+": "+fmt.Sprintf(format, args...))
 	}
 }
@@ -121,13 +119,13 @@ func (r *Report) Count(kind string) int { return r.counts[kind] }
 
 // Kinds of faults and findings.
 const (
-	Complaint  = "complaint"          // a client met with what must not happen
+	Complaint  = "complaint"          // a client saw a protocol error
 	Unknown    = "unknown"            // nobody published it
 	Lost       = "lost"               // acknowledged and not delivered to everybody
 	Unequal    = "unequal"            // not acknowledged, and delivered to some
 	Haunting   = "haunting"           // refused and delivered all the same
 	Order      = "order"              // two subscribers disagree
-	Sequence   = "sequence"           // a publisher's messages changed places
+	Sequence   = "sequence"           // a publisher's messages were reordered
 	Twice      = "twice"              // at QoS 2 more than once
 	TwiceAfter = "twice after a kill" // the same, with a node killed in between: a finding
 	Unmarked   = "unmarked"           // came again without DUP, though published once: a finding
@@ -135,7 +133,7 @@ const (
 	Retained   = "retained"
 )
 
-// Judge looks at everything.
+// Judge runs all checks.
 func (h *History) Judge() *Report {
 	r := &Report{counts: map[string]int{}}
 	h.count(r)
@@ -187,7 +185,7 @@ func (r *Report) complaints(s *Subscriber) {
 	}
 }
 
-// sent returns what is known of a message, nil if it is nobody's.
+// sent returns the publisher's record of a message, or nil if nobody published it.
 func (h *History) sent(m Message) *Sent {
 	if int(m.Publisher) >= len(h.Publishers) || int(m.Number) >= len(h.Publishers[m.Publisher].Sent) {
 		return nil

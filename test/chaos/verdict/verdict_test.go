@@ -173,7 +173,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			if len(r.counts) != 1 || finding != (len(r.Faults) == 0) || finding != (len(r.Findings) > 0) {
 				t.Errorf("faults %q, findings %q", r.Faults, r.Findings)
 			}
-			if len(r.Faults) > most {
+			if len(r.Faults) > maxListed {
 				t.Errorf("%d faults of one kind are told", len(r.Faults))
 			}
 		})

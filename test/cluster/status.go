@@ -2,13 +2,15 @@ package cluster
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Status is what the tests look at of a node's /status; internal/node and internal/broker say what the fields mean.
+// Status holds the fields of a node's /status that tests use. internal/node and internal/broker document them.
 type Status struct {
 	Node struct {
 		Connected int    `json:"connected"`
@@ -36,7 +38,7 @@ type Status struct {
 	} `json:"broker"`
 }
 
-// Peer is what a node counts of another one that no correct node does.
+// Peer holds a node's counts of a peer's misbehaviour. They stay 0 for a correct peer.
 type Peer struct {
 	Member    int
 	Malformed uint64
@@ -44,25 +46,25 @@ type Peer struct {
 	KeptAway  time.Duration
 }
 
-// Level is what a node says of the level of the replicated machine. The first release says nothing, and is at level 1.
+// Level is a node's machine level, and the highest that it supports. The first release reports neither, and is at level 1.
 type Level struct {
 	Level  uint64 `json:"level"`
 	Speaks uint64 `json:"speaks"`
 }
 
-// Mark is what a node says of the stream so far.
+// Mark is the last index that a node has applied, and the hash of the stream up to it.
 type Mark struct {
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"`
 }
 
-// Status asks the node how it is doing.
+// Status gets the node's /status.
 func (c *Cluster) Status(i int) (Status, error) { return c.Nodes[i].Status() }
 
 // Ready asks the node whether it is ready, and if not, why.
 func (c *Cluster) Ready(i int) (ready bool, reason string) { return c.Nodes[i].Ready() }
 
-// WaitReason waits until the node says that it is not ready, for a reason that begins so.
+// WaitReason waits until the node is not ready, and its reason starts with this text.
 func (c *Cluster) WaitReason(i int, reason string) {
 	c.t.Helper()
 	c.Nodes[i].Await(fmt.Sprintf("%q", reason), func() bool {
@@ -75,4 +77,33 @@ func (c *Cluster) WaitReason(i int, reason string) {
 func (c *Cluster) Log(i int) []string {
 	c.t.Helper()
 	return c.Nodes[i].Log()
+}
+
+// Metrics are those of a node by name and labels, without foxmq_.
+type Metrics map[string]float64
+
+// Metrics asks a node for its metrics until it answers.
+func (c *Cluster) Metrics(i int) Metrics {
+	c.t.Helper()
+	m := Metrics{}
+	kit.Await(c.t, "metrics", func() bool {
+		_, body, err := c.Nodes[i].Get("/metrics")
+		for line := range strings.Lines(string(body)) {
+			line = strings.TrimSpace(line)
+			at := strings.LastIndexByte(line, ' ')
+			if number, err := strconv.ParseFloat(line[at+1:], 64); err == nil && at > 0 {
+				m[strings.TrimPrefix(line[:at], "foxmq_")] = number
+			}
+		}
+		return err == nil
+	})
+	return m
+}
+
+// Memory returns the node's resident memory in MiB, or 0 if the system does not report it.
+func (m Metrics) Memory() float64 { return m["process_resident_memory_bytes"] / (1 << 20) }
+
+// Of returns a metric's value for a peer.
+func (m Metrics) Of(name string, member int) float64 {
+	return m[fmt.Sprintf("%s{peer=%q}", name, fmt.Sprint(member))]
 }

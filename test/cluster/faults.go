@@ -8,6 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Kill ends the nodes all at once, as kill -9 does, and waits until they are gone.
@@ -20,7 +23,7 @@ func (c *Cluster) Kill(nodes ...int) {
 	Kill(all...)
 }
 
-// Kill does it to any nodes.
+// Kill kills the nodes at once, and waits until they are gone.
 func Kill(nodes ...*Node) {
 	for _, n := range nodes {
 		if n.cmd != nil {
@@ -38,13 +41,13 @@ func (c *Cluster) Stop(i int) int {
 	return c.Nodes[i].End(syscall.SIGINT)
 }
 
-// Terminate is Stop as a service manager does it.
+// Terminate sends SIGTERM to the node, waits until it is gone, and returns its exit code.
 func (c *Cluster) Terminate(i int) int {
 	c.t.Helper()
 	return c.Nodes[i].End(syscall.SIGTERM)
 }
 
-// Dump ends the node and returns all that it has logged, its goroutines' stacks at last.
+// Dump ends the node with SIGQUIT and returns its whole log, which ends with the stacks of its goroutines.
 func (c *Cluster) Dump(i int) string {
 	c.t.Helper()
 	c.Nodes[i].End(syscall.SIGQUIT)
@@ -91,7 +94,7 @@ func (c *Cluster) Backup(i int) (restore func()) {
 	}
 }
 
-// copy copies what is in a directory, if that exists. Where a file vanishes meanwhile, it copies all again.
+// copy copies the contents of a directory, if it exists. It starts again if a file disappears meanwhile.
 func (c *Cluster) copy(to, from string) {
 	c.t.Helper()
 	if _, err := os.Stat(from); os.IsNotExist(err) {
@@ -104,4 +107,39 @@ func (c *Cluster) copy(to, from string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+const (
+	// floodMiB is more than nodes keep of their log for lagging peers.
+	floodMiB = 80
+	// ancientRounds is more rounds than consensus needs an event for. After that, nodes may drop the event.
+	ancientRounds = 40
+)
+
+// Flood publishes through a node more than nodes keep of their log. After that, a node that missed it or lost its data can only catch up
+// from a checkpoint.
+func (c *Cluster) Flood(node int) {
+	c.t.Helper()
+	p, payload := kit.Dial(c.t, c.Nodes[node].MQTT, client.Options{Inflight: 8}), make([]byte, 1<<20)
+	defer p.Disconnect()
+	for range floodMiB {
+		if err := p.PublishAsync("flood", payload, 1, nil); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	if err := p.Flush(kit.Context(c.t)); err != nil {
+		c.t.Fatal(err)
+	}
+	for target := c.round(node) + ancientRounds; c.round(node) < target; {
+		kit.Publish(c.t, p, "flood", "", 1, false)
+	}
+}
+
+func (c *Cluster) round(node int) uint64 {
+	c.t.Helper()
+	s, err := c.Status(node)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return s.Node.Round
 }
