@@ -9,6 +9,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // logKeyRefused logs why an incoming connection ended if the other side refused this node's key. Such a connection never
@@ -81,14 +83,7 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) (*link, error) 
 }
 
 // linger waits until the peer closes the connection, but no longer than a hello may take.
-func (t *Transport) linger(conn *quic.Conn) {
-	timer := time.NewTimer(t.cfg.HandshakeTimeout)
-	defer timer.Stop()
-	select {
-	case <-conn.Context().Done():
-	case <-timer.C:
-	}
-}
+func (t *Transport) linger(conn *quic.Conn) { pace.Sleep(conn.Context(), t.cfg.HandshakeTimeout) }
 
 // setHelloDeadline sets the deadline for the hellos on a stream.
 func (t *Transport) setHelloDeadline(stream *quic.Stream) {

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -95,31 +96,20 @@ type Config struct {
 
 // withDefaults returns a copy with defaults for zero limits.
 func (c Config) withDefaults() Config {
-	setDefault(&c.QueueMessages, 4096)
-	setDefault(&c.QueueBytes, 64<<20)
-	setDefault(&c.MinBackoff, 50*time.Millisecond)
-	setDefault(&c.MaxBackoff, 2*time.Second)
-	setDefault(&c.KeepAlive, time.Second)
-	setDefault(&c.IdleTimeout, 5*time.Second)
-	setDefault(&c.HandshakeTimeout, 3*time.Second)
-	setDefault(&c.Penalty, 10*time.Second)
-	setDefault(&c.MaxPenalty, max(c.Penalty, 10*time.Minute))
-	setDefault(&c.ServeRate, 64<<20)
-	setDefault(&c.StallTimeout, 10*time.Second)
-	if c.Cluster == nil {
-		c.Cluster = c.Book
-	}
-	if c.Log == nil {
-		c.Log = zap.NewNop()
-	}
+	c.QueueMessages = cmp.Or(c.QueueMessages, 4096)
+	c.QueueBytes = cmp.Or(c.QueueBytes, 64<<20)
+	c.MinBackoff = cmp.Or(c.MinBackoff, 50*time.Millisecond)
+	c.MaxBackoff = cmp.Or(c.MaxBackoff, 2*time.Second)
+	c.KeepAlive = cmp.Or(c.KeepAlive, time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, 5*time.Second)
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 3*time.Second)
+	c.Penalty = cmp.Or(c.Penalty, 10*time.Second)
+	c.MaxPenalty = cmp.Or(c.MaxPenalty, max(c.Penalty, 10*time.Minute))
+	c.ServeRate = cmp.Or(c.ServeRate, 64<<20)
+	c.StallTimeout = cmp.Or(c.StallTimeout, 10*time.Second)
+	c.Cluster = cmp.Or(c.Cluster, c.Book)
+	c.Log = cmp.Or(c.Log, zap.NewNop())
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Validate checks the configuration. Zero limits are valid and stand for their defaults.

@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
+	"strconv"
 	"time"
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // dial opens a connection to the peer whenever there is none, until the context ends.
@@ -17,23 +21,23 @@ import (
 // Both sides of a pair dial. The side with the lower rank waits less, so that the two seldom connect at the same time. If they do,
 // link.beats decides.
 func (p *peer) dial(ctx context.Context) {
-	b := backoff{least: p.t.cfg.MinBackoff, most: p.t.cfg.MaxBackoff}
+	b := pace.Backoff{Min: p.t.cfg.MinBackoff, Max: p.t.cfg.MaxBackoff, Jitter: 0.5}
 	pause := time.Duration(0)
 	if p.rank < 0 {
-		b.least = min(2*b.least, b.most)
-		pause = b.next()
+		b.Min = min(2*b.Min, b.Max)
+		pause = b.Next()
 	}
 	for p.await(ctx, pause, &b) {
 		if err := p.connect(ctx); err != nil && ctx.Err() == nil {
 			p.dialFailed(err, &b)
 		}
-		pause = max(b.next(), p.blockedFor())
+		pause = max(b.Next(), p.blockedFor())
 	}
 }
 
 // await waits until the pause is over and there is no link, and returns false if the context ends first. Each time a link ends, a
 // new pause begins.
-func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool {
+func (p *peer) await(ctx context.Context, pause time.Duration, b *pace.Backoff) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for {
@@ -41,10 +45,10 @@ func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool 
 		case <-ctx.Done():
 			return false
 		case how := <-p.lost:
-			b.adjust(how)
-			timer.Reset(max(b.next(), p.blockedFor()))
+			how.adjust(b)
+			timer.Reset(max(b.Next(), p.blockedFor()))
 		case <-p.moved:
-			b.reset()
+			b.Reset()
 			timer.Reset(p.blockedFor())
 		case <-timer.C:
 			if !p.connected() && p.addr() != "" {
@@ -55,12 +59,12 @@ func (p *peer) await(ctx context.Context, pause time.Duration, b *backoff) bool 
 }
 
 // adjust sets the next pause according to how a link ended.
-func (b *backoff) adjust(how ending) {
+func (how ending) adjust(b *pace.Backoff) {
 	switch how {
 	case endedLate:
-		b.reset()
+		b.Reset()
 	case endedBlamed:
-		b.exhaust()
+		b.SkipToMax()
 	case endedEarly: // continue as after a failed attempt
 	}
 }
@@ -130,25 +134,61 @@ const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
 // dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached their
 // maximum.
-func (p *peer) dialFailed(err error, b *backoff) {
+func (p *peer) dialFailed(err error, b *pace.Backoff) {
 	var transport *quic.TransportError
 	switch {
 	case errors.Is(err, errRefused):
 	case errors.Is(err, context.Canceled): // the peer's address has changed
 	case blamed(err):
-		b.exhaust()
+		b.SkipToMax()
 		p.notices.blocksUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
 	case errors.As(err, &transport) && transport.Remote && transport.ErrorCode == noCommonProtocol:
-		b.exhaust()
+		b.SkipToMax()
 		p.notices.differs.warn(p.log(), "peer speaks another version", zap.Strings("versions", p.t.offered()),
 			zap.String("hint", "run the newer of the two releases on both nodes"), zap.Error(err))
 	case errors.As(err, &transport) && transport.Remote && transport.ErrorCode.IsCryptoError():
-		b.exhaust()
+		b.SkipToMax()
 		p.notices.refusesUs.warn(p.log(), "peer refuses this node's key", zap.Error(err),
 			zap.String("address_book", p.t.bookHex))
-	case b.exhausted() && !closedWith(err, codeReplaced):
+	case b.AtMax() && !closedWith(err, codeReplaced):
 		p.notices.unreachable.warn(p.log(), "peer cannot be reached", zap.Error(err))
 	default:
 		p.log().Debug("peer not reached", zap.Error(err))
 	}
+}
+
+// resolve returns the addresses of a host:port that the local socket can reach; there is at least one.
+func resolve(ctx context.Context, addr string, local net.Addr) ([]netip.AddrPort, error) {
+	host, portText, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	port, err := strconv.ParseUint(portText, 10, 16)
+	if err != nil {
+		return nil, fmt.Errorf("bad port in %q: %w", addr, err)
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, family(local), host)
+	if err != nil {
+		return nil, err
+	}
+	if len(ips) == 0 { // happens for .onion names, for which Go asks no DNS server
+		return nil, fmt.Errorf("%s has no address", host)
+	}
+	all := make([]netip.AddrPort, len(ips))
+	for i, ip := range ips {
+		all[i] = netip.AddrPortFrom(ip.Unmap(), uint16(port))
+	}
+	return all, nil
+}
+
+// family returns the network for looking up names, for a socket bound to the local address.
+func family(local net.Addr) string {
+	udp, ok := local.(*net.UDPAddr)
+	switch {
+	case !ok || len(udp.IP) == 0 || (udp.IP.IsUnspecified() && udp.IP.To4() == nil):
+		return "ip" // dual-stack socket
+	case udp.IP.To4() != nil:
+		return "ip4"
+	}
+	return "ip6"
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Two processes with one key, such as a cloned server or an old one that still runs, look like one misbehaving member. Such a second
@@ -96,11 +97,7 @@ func (t *Transport) checkHome(ctx context.Context) {
 		if t.visitHome(ctx) {
 			pause = homeCheck
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !pace.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -173,7 +170,7 @@ func doubleAddr(reason string) string {
 func (p *peer) isReplaced(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.link == l && !p.replaced.take(time.Now(), chanceBurst, chancePerSecond)
+	return p.link == l && !p.replaced.Allow()
 }
 
 // checkPeerDouble checks whether a new link comes from another process than the link that it replaced. If two processes keep
@@ -183,7 +180,7 @@ func (p *peer) checkPeerDouble(l, old *link) {
 		return
 	}
 	p.mu.Lock()
-	again := l.instance == p.former && !p.returns.take(time.Now(), chanceBurst, chancePerSecond)
+	again := l.instance == p.former && !p.returns.Allow()
 	p.former = old.instance
 	p.mu.Unlock()
 	if again {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
@@ -45,16 +46,23 @@ type entrance struct {
 // capacity counts a group of incoming connections, and limits their rate.
 type capacity struct {
 	taken int // open connections
-	spent tokenBucket
+	rate  *rate.Limiter
 }
 
 // enter counts a new connection, and reports false if the limits do not allow it.
-func (r *capacity) enter(now time.Time, most int, burst, perSecond float64) bool {
-	if r.taken >= most || !r.spent.take(now, burst, perSecond) {
+func (r *capacity) enter(now time.Time, most int) bool {
+	if r.taken >= most || !r.rate.AllowN(now, 1) {
 		return false
 	}
 	r.taken++
 	return true
+}
+
+func (e *entrance) init() {
+	e.general.rate = rate.NewLimiter(admissionPerSecond, admissionBurst)
+	for i := range e.reserves {
+		e.reserves[i].rate = rate.NewLimiter(reservedPerSecond, reservedBurst)
+	}
 }
 
 // resize sizes the general capacity: two connections for each member, since one may be replacing the other, and more for strangers'
@@ -69,14 +77,14 @@ func (e *entrance) resize(members int) {
 func (e *entrance) crowded(now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.general.taken > e.most/2 || e.general.spent.used(now, admissionPerSecond) > admissionBurst/2
+	return e.general.taken > e.most/2 || e.general.rate.TokensAt(now) < admissionBurst/2
 }
 
 // enter counts a new connection in the general capacity and returns that capacity, or nil if it is used up.
 func (e *entrance) enter(now time.Time) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.general.enter(now, e.most, admissionBurst, admissionPerSecond) {
+	if !e.general.enter(now, e.most) {
 		return nil
 	}
 	return &e.general
@@ -86,7 +94,7 @@ func (e *entrance) enter(now time.Time) *capacity {
 func (e *entrance) enterReserve(now time.Time, member int) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if r := &e.reserves[member]; r.enter(now, reservedOpen, reservedBurst, reservedPerSecond) {
+	if r := &e.reserves[member]; r.enter(now, reservedOpen) {
 		return r
 	}
 	return nil
@@ -113,21 +121,21 @@ func (e *entrance) inbound() int {
 // admit accepts or refuses an incoming connection before its handshake.
 func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
 	now := time.Now()
-	place := t.entrance.enter(now)
-	if place == nil && info.AddrVerified {
+	counted := t.entrance.enter(now)
+	if counted == nil && info.AddrVerified {
 		if member := t.whoseAddress(addrPort(info.RemoteAddr)); member >= 0 {
-			place = t.entrance.enterReserve(now, member)
+			counted = t.entrance.enterReserve(now, member)
 			t.reserved.Add(1)
 		}
 	}
-	if place == nil {
+	if counted == nil {
 		t.turnedAway.Add(1)
 		return nil, errCrowded
 	}
 	t.wg.Add(1)
 	context.AfterFunc(ctx, func() {
 		defer t.wg.Done()
-		t.entrance.leave(place)
+		t.entrance.leave(counted)
 		t.logKeyRefused(context.Cause(ctx), info.RemoteAddr)
 	})
 	return ctx, nil
@@ -150,10 +158,10 @@ func (p *peer) comesFrom(from netip.AddrPort) bool {
 }
 
 // setResolved records the addresses that the peer's host name has resolved to.
-func (p *peer) setResolved(places []netip.AddrPort) {
+func (p *peer) setResolved(addrs []netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.resolved = places
+	p.resolved = addrs
 }
 
 // addrPort returns an address in comparable form, or the zero value if it is not a UDP address.

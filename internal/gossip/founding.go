@@ -90,7 +90,7 @@ func (p *peer) mayBeAsked() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	return !now.Before(p.blockedUntil) && p.questions.take(now, questionBurst, questionPerSecond)
+	return !now.Before(p.blockedUntil) && p.questions.AllowN(now, 1)
 }
 
 // serveFoundingBook answers the peer's question, if it asks one.

@@ -1,9 +1,15 @@
 package gossip
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+
+	"github.com/quic-go/quic-go"
+	"go.uber.org/zap"
 )
 
 // Version is the version of the hello and of the messages after it. It changes whenever nodes of two versions would
@@ -47,4 +53,88 @@ func decodeHello(b []byte) (hello, error) {
 		instance:   binary.BigEndian.Uint64(b[35:]),
 		generation: binary.BigEndian.Uint64(b[43:]),
 	}, nil
+}
+
+// errHello is wrapped by errors about a malformed hello.
+var errHello = errors.New("malformed hello")
+
+// hello returns this node's hello for a connection of that generation.
+func (t *Transport) hello(generation uint64) *hello {
+	return &hello{
+		version: Version, member: uint16(t.founder(&t.cfg.Key.PublicKey)), book: t.book,
+		instance: t.instance, generation: generation,
+	}
+}
+
+// check refuses a peer whose hello does not match, and logs why.
+func (p *peer) check(theirs hello, conn *quic.Conn) error {
+	remote := conn.RemoteAddr()
+	switch {
+	case theirs.version != Version:
+		p.notices.differs.warn(p.log(), "peer speaks another version", zap.Stringer("remote_addr", remote),
+			zap.Int("version", Version), zap.Uint8("peer_version", theirs.version))
+		return fmt.Errorf("%w: version %d", errRefused, theirs.version)
+	case theirs.book != p.t.book:
+		return p.refuseBook(theirs.book, conn)
+	case int(theirs.member) != p.t.founder(p.key):
+		return fmt.Errorf("%w: claims to be member %d", errHello, theirs.member)
+	}
+	return nil
+}
+
+// refuseBook refuses a peer that seems to be of another cluster. With foxmq-gossip/3 the two may still find out that it is the same
+// cluster.
+func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
+	fields := []zap.Field{
+		zap.Stringer("remote_addr", conn.RemoteAddr()), zap.String("address_book", p.t.bookHex),
+		zap.String("peer_address_book", hex.EncodeToString(book[:])),
+	}
+	old := protocolOf(conn) < 3
+	if old && p.t.seeksFoundingBook() {
+		fields = append(fields, zap.String("hint",
+			"use the address book that the cluster was founded with until all nodes run this release"))
+	}
+	p.notices.differs.warn(p.log(), "peer has another address book", fields...)
+	if old {
+		return fmt.Errorf("%w: address book %x", errRefused, book)
+	}
+	return &otherBookError{book}
+}
+
+// closeReason returns the code and reason for closing a connection after an error in the hellos. A malformed hello is
+// treated like a malformed message.
+func (p *peer) closeReason(err error) (quic.ApplicationErrorCode, string) {
+	switch {
+	case errors.Is(err, errHello):
+		p.punishMalformed(err)
+		return codeMalformed, "malformed hello"
+	case errors.Is(err, errAnswer):
+		p.punishMalformed(err)
+		return codeMalformed, "malformed answer"
+	case errors.Is(err, errRefused):
+		return codeRefused, "version or address book differs"
+	}
+	return codeUnresponsive, "no hello"
+}
+
+func writeHello(w io.Writer, h *hello) error {
+	_, err := w.Write(endFrame(h.append(beginFrame(nil))))
+	return err
+}
+
+// readHello reads a hello; its error wraps errHello if that is malformed.
+func readHello(r io.Reader) (hello, error) {
+	b, err := readFrame(r, maxHello)
+	if err != nil {
+		var frame *frameError
+		if errors.As(err, &frame) {
+			err = fmt.Errorf("%w: %w", errHello, err)
+		}
+		return hello{}, err
+	}
+	h, err := decodeHello(b)
+	if err != nil {
+		return hello{}, fmt.Errorf("%w: %w", errHello, err)
+	}
+	return h, nil
 }

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // mirror accepts every message, and answers requests with their own content.
@@ -90,10 +92,10 @@ const hearings = 10
 func (n *node) forgive() {
 	p := n.peers()[1]
 	p.mu.Lock()
-	p.arrivals, p.asks, p.blockedUntil = tokenBucket{}, tokenBucket{}, time.Time{}
+	p.arrivals, p.asks, p.blockedUntil = rate.NewLimiter(arrivalPerSecond, arrivalBurst), pace.Meter{}, time.Time{}
 	p.mu.Unlock()
 	n.entrance.mu.Lock()
-	n.entrance.general.spent = tokenBucket{}
+	n.entrance.general.rate = rate.NewLimiter(admissionPerSecond, admissionBurst)
 	n.entrance.mu.Unlock()
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/time/rate"
 )
 
 // Each kind of line is logged a few times at once, and then once a minute.
@@ -17,8 +18,8 @@ const (
 // notice limits how often one kind of log line about one peer, or about strangers, is written.
 type notice struct {
 	mu         sync.Mutex
-	spent      tokenBucket // guarded by mu
-	suppressed int         // lines dropped since the last one written, guarded by mu
+	rate       *rate.Limiter // nil before the first line; guarded by mu
+	suppressed int           // lines dropped since the last one written, guarded by mu
 }
 
 // warn, error and info log at these levels.
@@ -49,7 +50,10 @@ func (n *notice) log(log *zap.Logger, level zapcore.Level, message string, field
 func (n *notice) allow(now time.Time) (suppressed int, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.spent.take(now, noticeBurst, noticePerSecond) {
+	if n.rate == nil {
+		n.rate = rate.NewLimiter(noticePerSecond, noticeBurst)
+	}
+	if !n.rate.AllowN(now, 1) {
 		n.suppressed++
 		return 0, false
 	}

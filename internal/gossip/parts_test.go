@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 func sized(sizes ...int) []*outgoing {
@@ -77,22 +78,22 @@ func TestQueueDropsEverythingOnOverflow(t *testing.T) {
 }
 
 func TestBackoffGrowsToItsLimitAndStartsAnew(t *testing.T) {
-	b := backoff{least: 50 * time.Millisecond, most: 5 * time.Second}
+	b := pace.Backoff{Min: 50 * time.Millisecond, Max: 5 * time.Second, Jitter: 0.5}
 	for range 2 {
-		for step := b.least; step < b.most; step *= 2 {
-			if pause := b.next(); pause < step/2 || pause > step {
+		for step := b.Min; step < b.Max; step *= 2 {
+			if pause := b.Next(); pause < step/2 || pause > step {
 				t.Errorf("pause %v at step %v", pause, step)
 			}
 		}
 		for range 10 {
-			if pause := b.next(); pause < b.most/2 || pause > b.most {
+			if pause := b.Next(); pause < b.Max/2 || pause > b.Max {
 				t.Errorf("pause %v at the limit", pause)
 			}
 		}
-		b.adjust(endedLate)
+		endedLate.adjust(&b)
 	}
-	b.adjust(endedBlamed)
-	if pause := b.next(); pause < b.most/2 {
+	endedBlamed.adjust(&b)
+	if pause := b.Next(); pause < b.Max/2 {
 		t.Errorf("pause %v after a fault", pause)
 	}
 }

@@ -10,8 +10,10 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // peer is the state of one other node in the roster.
@@ -26,27 +28,27 @@ type peer struct {
 	announced *role              // the role whose handler was told Connected; guarded by handlerMu
 
 	location atomic.Pointer[location]
-	moved    chan struct{} // raised for dial when the location has changed
+	moved    pace.Signal // raised for dial when the location has changed
 
-	wake    chan struct{} // raised for serve when link was set
+	wake    pace.Signal   // raised for serve when link was set
 	lost    chan ending   // how the last link ended, for dial
 	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
 
 	mu           sync.Mutex
-	link         *link       // in use, or about to be; guarded by mu
-	queue        *queue      // of the link in use, or nil; guarded by mu
-	generation   uint64      // the highest generation of any link; guarded by mu
-	arrivals     tokenBucket // limits new links; guarded by mu
-	asks         tokenBucket // limits requests; guarded by mu
-	questions    tokenBucket // limits how often the peer is asked for the founding book; guarded by mu
-	blockedUntil time.Time   // the peer is blocked until then; guarded by mu
-	offences     int         // count of recent offences; guarded by mu
-	replaced     tokenBucket // tolerates a few links that the peer replaced; guarded by mu
-	returns      tokenBucket // tolerates a few returns of the peer's previous process; guarded by mu
-	former       uint64      // instance of the peer's previous process, guarded by mu
-	stopped      bool        // no more links are accepted; guarded by mu
-	changed      time.Time   // when the peer last connected or disconnected; guarded by mu
-	cancelDial   func()      // aborts the current attempt to reach the peer, or does nothing; guarded by mu
+	link         *link         // in use, or about to be; guarded by mu
+	queue        *queue        // of the link in use, or nil; guarded by mu
+	generation   uint64        // the highest generation of any link; guarded by mu
+	arrivals     *rate.Limiter // limits new links; guarded by mu
+	asks         pace.Meter    // limits requests; unlike a Limiter, it can refund one; guarded by mu
+	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
+	blockedUntil time.Time     // the peer is blocked until then; guarded by mu
+	penalty      pace.Backoff  // how long the next offence blocks the peer; guarded by mu
+	replaced     *rate.Limiter // tolerates a few links that the peer replaced; guarded by mu
+	returns      *rate.Limiter // tolerates a few returns of the peer's previous process; guarded by mu
+	former       uint64        // instance of the peer's previous process, guarded by mu
+	stopped      bool          // no more links are accepted; guarded by mu
+	changed      time.Time     // when the peer last connected or disconnected; guarded by mu
+	cancelDial   func()        // aborts the current attempt to reach the peer, or does nothing; guarded by mu
 
 	resolved []netip.AddrPort // addresses that its name last resolved to; guarded by mu
 	seen     netip.AddrPort   // address of its last link, or zero; guarded by mu
@@ -67,16 +69,18 @@ const (
 	arrivalPerSecond = 0.5
 )
 
-// maxDoublings limits how often a penalty doubles: from 1 ms it reaches more than a week.
-const maxDoublings = 30
-
 func newPeer(t *Transport, m membership.Member) *peer {
 	p := &peer{
 		t: t, rank: t.rank(m.Key), key: m.Key, cancelDial: func() {}, changed: time.Now(),
-		moved:   make(chan struct{}, 1),
-		wake:    make(chan struct{}, 1),
-		lost:    make(chan ending, 1),
-		serving: make(chan struct{}, 1),
+		moved:     pace.NewSignal(),
+		wake:      pace.NewSignal(),
+		lost:      make(chan ending, 1),
+		serving:   make(chan struct{}, 1),
+		penalty:   pace.Backoff{Min: t.cfg.Penalty, Max: t.cfg.MaxPenalty},
+		arrivals:  rate.NewLimiter(arrivalPerSecond, arrivalBurst),
+		questions: rate.NewLimiter(questionPerSecond, questionBurst),
+		replaced:  rate.NewLimiter(chancePerSecond, chanceBurst),
+		returns:   rate.NewLimiter(chancePerSecond, chanceBurst),
 	}
 	p.locate(m)
 	return p
@@ -97,10 +101,7 @@ func (p *peer) offer(l *link) {
 		old.close(codeReplaced, l.replaces(old))
 		p.checkPeerDouble(l, old)
 	}
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	p.wake.Raise()
 }
 
 // refusal is the code and reason for closing an unwanted link.
@@ -126,7 +127,7 @@ func (p *peer) adopt(l *link) (old *link, no *refusal) {
 		return nil, outdated
 	case p.link != nil && !l.beats(p.link):
 		return nil, &refusal{codeReplaced, "another connection is in use"}
-	case !p.arrivals.take(now, arrivalBurst, arrivalPerSecond):
+	case !p.arrivals.AllowN(now, 1):
 		p.blockedUntil = now.Add(p.t.cfg.Penalty)
 		return nil, crowding
 	}
@@ -172,18 +173,14 @@ func (p *peer) nextGeneration() uint64 {
 func (p *peer) block() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, most := time.Now(), p.t.cfg.MaxPenalty
+	now := time.Now()
 	if left := p.blockedUntil.Sub(now); left > 0 {
 		return left
 	}
-	if now.Sub(p.blockedUntil) > most {
-		p.offences = 0
+	if now.Sub(p.blockedUntil) > p.penalty.Max {
+		p.penalty.Reset()
 	}
-	penalty := p.t.cfg.Penalty
-	for range p.offences {
-		penalty = min(2*penalty, most)
-	}
-	p.offences = min(p.offences+1, maxDoublings)
+	penalty := p.penalty.Next()
 	p.blockedUntil = now.Add(penalty)
 	return penalty
 }

@@ -4,13 +4,14 @@ import (
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // queue holds the messages to be sent to one peer on one connection.
 type queue struct {
 	maxMessages, maxBytes int
 
-	ready chan struct{} // raised when there may be messages
+	ready pace.Signal // raised when there may be messages
 	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.
 	direct func(*outgoing) bool
 
@@ -21,7 +22,7 @@ type queue struct {
 }
 
 func newQueue(maxMessages, maxBytes int) *queue {
-	return &queue{maxMessages: maxMessages, maxBytes: maxBytes, ready: make(chan struct{}, 1)}
+	return &queue{maxMessages: maxMessages, maxBytes: maxBytes, ready: pace.NewSignal()}
 }
 
 // push appends a message. If the queue is full, it drops all messages, the new one included, and returns their number. Keeping some
@@ -38,10 +39,7 @@ func (q *queue) push(o *outgoing) (dropped int) {
 	}
 	q.items.Push(o)
 	q.bytes += o.size
-	select {
-	case q.ready <- struct{}{}:
-	default:
-	}
+	q.ready.Raise()
 	return 0
 }
 
@@ -54,10 +52,7 @@ func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	for total := 0; q.items.Len() > 0; {
 		o := *q.items.First()
 		if total += o.size; total > limit && len(dst) > 0 {
-			select {
-			case q.ready <- struct{}{}:
-			default:
-			}
+			q.ready.Raise()
 			return dst
 		}
 		dst = append(dst, o)

@@ -376,7 +376,7 @@ func TestWhoAsksTooOftenIsHeardLater(t *testing.T) {
 				t.Fatal(err) // nothing is served here
 			}
 		}
-		if took := time.Since(start); took < (later-1)*time.Second/requestPerSecond {
+		if took := time.Since(start); took < (later-1)*requestEvery {
 			t.Errorf("took %v", took)
 		}
 		if s := nodes[0].Peers()[0]; s.RequestsDelayed != later {

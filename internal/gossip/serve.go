@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Limits on concurrent requests. Each peer may have peerRequests. Its first is always served; further ones share moreRequests with
@@ -21,8 +24,8 @@ const (
 
 // How often a peer may ask, which is more than catching up needs. Further requests are delayed.
 const (
-	requestBurst     = 32
-	requestPerSecond = 4
+	requestBurst = 32
+	requestEvery = time.Second / 4
 )
 
 // serveChunk is how many bytes of an answer are written with one call.
@@ -42,11 +45,11 @@ var (
 func (p *peer) serveRequests(l *link) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	// QUIC may admit a new stream before the handler of the last one has returned; slots enforces the limit.
-	slots := make(chan struct{}, peerRequests)
+	// QUIC may admit a new stream before the handler of the last one has returned; running enforces the limit.
+	running := make(chan struct{}, peerRequests)
 	for {
 		select {
-		case slots <- struct{}{}:
+		case running <- struct{}{}:
 		case <-l.conn.Context().Done():
 			return
 		}
@@ -55,7 +58,7 @@ func (p *peer) serveRequests(l *link) {
 			return
 		}
 		requests.Go(func() {
-			defer func() { <-slots }()
+			defer func() { <-running }()
 			if p.mayAsk(l.conn) {
 				p.serveStream(l.conn, stream, p.serveRequest)
 			}
@@ -68,7 +71,11 @@ func (p *peer) mayAsk(conn *quic.Conn) bool {
 	delayed := false
 	for {
 		p.mu.Lock()
-		ok := p.asks.take(time.Now(), requestBurst, requestPerSecond)
+		now := int64(time.Since(p.t.created))
+		ok := p.asks.Debt(now) <= (requestBurst-1)*requestEvery
+		if ok {
+			p.asks.Spend(now, requestEvery)
+		}
 		p.mu.Unlock()
 		if ok {
 			return true
@@ -77,11 +84,7 @@ func (p *peer) mayAsk(conn *quic.Conn) bool {
 			delayed = true
 			p.requestsDelayed.Add(1)
 		}
-		timer := time.NewTimer(time.Second / requestPerSecond)
-		select {
-		case <-timer.C:
-		case <-conn.Context().Done():
-			timer.Stop()
+		if !pace.Sleep(conn.Context(), requestEvery) {
 			return false
 		}
 	}
@@ -140,27 +143,27 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	s := p.announce()
 	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
 		p.mu.Lock()
-		p.asks.giveBack()
+		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // refunded: Questions has its own limit
 		p.mu.Unlock()
 		return questions.Serve(r.stream.Context(), p.number(), request, r.buffer)
 	}
 	if s.Server == nil {
 		return errNoServer
 	}
-	place := p.takeServeToken()
-	if place == nil {
+	token := p.takeServeToken()
+	if token == nil {
 		return errBusy
 	}
-	defer func() { <-place }()
+	defer func() { <-token }()
 	return s.Server.Serve(r.stream.Context(), s.index, request, r.buffer)
 }
 
 // takeServeToken takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
 func (p *peer) takeServeToken() chan struct{} {
-	for _, places := range []chan struct{}{p.serving, p.t.serving} {
+	for _, tokens := range []chan struct{}{p.serving, p.t.serving} {
 		select {
-		case places <- struct{}{}:
-			return places
+		case tokens <- struct{}{}:
+			return tokens
 		default:
 		}
 	}
@@ -217,4 +220,32 @@ func (r *reply) refuse(reason error) {
 		}
 	}
 	r.stream.CancelWrite(streamBroken)
+}
+
+// pacerSlack is how far a pacer may fall behind its rate and still catch up, since timers fire late.
+const pacerSlack = 10 * time.Millisecond
+
+// pacer limits the total rate at which several goroutines write.
+type pacer struct {
+	rate  int       // bytes per second
+	start time.Time // zero of the meter
+
+	mu    sync.Mutex
+	meter pace.Meter // guarded by mu
+}
+
+// wait returns when n more bytes may be sent, or the context's error.
+func (p *pacer) wait(ctx context.Context, n int) error {
+	if pause := p.grant(time.Now(), n); pause > 0 {
+		pace.Sleep(ctx, pause)
+	}
+	return context.Cause(ctx)
+}
+
+// grant returns how long to wait before n more bytes may be sent.
+func (p *pacer) grant(now time.Time, n int) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	cost := time.Duration(float64(n) / float64(p.rate) * float64(time.Second))
+	return p.meter.Spend(int64(now.Sub(p.start)), cost) - cost - pacerSlack
 }

@@ -274,7 +274,7 @@ func TestMalformedAnswerEndsTheConnection(t *testing.T) {
 }
 
 func TestPacerSharesTheRate(t *testing.T) {
-	p := pacer{rate: 1000}
+	p := pacer{rate: 1000, start: time.Unix(0, 0)}
 	now := time.Unix(1, 0)
 	for i, want := range []time.Duration{-pacerSlack, 90, 190, 290} {
 		if i > 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/tlsutil"
@@ -58,7 +59,7 @@ func throng(t *testing.T, n *node) (stop func()) {
 func (n *node) spend() {
 	n.entrance.mu.Lock()
 	defer n.entrance.mu.Unlock()
-	n.entrance.general.spent = tokenBucket{spent: 1e9, last: time.Now()}
+	n.entrance.general.rate = rate.NewLimiter(0, 0)
 }
 
 // again starts a member anew, at the same address.

@@ -27,6 +27,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -51,9 +52,10 @@ type Transport struct {
 	bookHex  string
 	cert     tls.Certificate
 	instance uint64
-	strange  notice // logs unknown keys
-	refused  notice // logs peers that refuse this node's key
-	tooOld   notice // logs programs that are too old for the cluster
+	created  time.Time // zero of the peers' meters
+	strange  notice    // logs unknown keys
+	refused  notice    // logs peers that refuse this node's key
+	tooOld   notice    // logs programs that are too old for the cluster
 
 	view     atomic.Pointer[View] // the view of the current roster
 	rosterMu sync.Mutex
@@ -86,11 +88,12 @@ func New(cfg Config) (*Transport, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("gossip configuration: %w", err)
 	}
-	t := &Transport{cfg: cfg.withDefaults(), instance: rand.Uint64()}
+	t := &Transport{cfg: cfg.withDefaults(), instance: rand.Uint64(), created: time.Now()}
 	t.log, t.book = t.cfg.Log, t.cfg.Cluster.Hash()
 	t.failed = make(chan error, 1)
 	t.serving = make(chan struct{}, moreRequests)
-	t.pacer.rate = t.cfg.ServeRate
+	t.pacer.rate, t.pacer.start = t.cfg.ServeRate, t.created
+	t.entrance.init()
 	t.bookHex = hex.EncodeToString(t.book[:])
 	// The certificate's name has the book's hash, so that a peer that refuses the key can log it.
 	var err error
@@ -256,4 +259,17 @@ func (t *Transport) outgoing(m *event.Message, epoch uint64) *outgoing {
 		t.last = newOutgoing(m, epoch)
 	}
 	return t.last
+}
+
+// ErrSocket is wrapped by the error of a socket that cannot be opened.
+var ErrSocket = errors.New("open gossip socket")
+
+// openSocket opens the UDP socket that the QUIC transport uses for listening and dialling.
+func openSocket(ctx context.Context, addr string) (net.PacketConn, error) {
+	var config net.ListenConfig
+	conn, err := config.ListenPacket(ctx, "udp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrSocket, err)
+	}
+	return conn, nil
 }

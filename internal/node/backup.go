@@ -7,9 +7,10 @@ import (
 	"io"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
-	"go.uber.org/zap"
 )
 
 // A backup waits orderedWithin for the cluster to order a transaction, and then checkpointWithin for a checkpoint. Checkpoints can
@@ -51,7 +52,7 @@ func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkpointWithin)
 	defer cancel()
 	for round := uint64(0); ; {
-		c, err := n.awaitCertified(ctx, round)
+		c, err := n.server.awaitCertified(ctx, round)
 		switch {
 		case errors.Is(err, errNothing) && ctx.Err() == nil:
 			continue // awaitCertified has a shorter timeout

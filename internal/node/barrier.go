@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // barrier receives the result of a command when that has been applied on this node.
@@ -54,10 +55,8 @@ func (n *Node) completeBarrier(b barrier, r *replica.Result) {
 func (n *Node) Drain(ctx context.Context) {
 	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // is ordered after all earlier transactions
 	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {
-		select {
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, time.Millisecond) {
 			return
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

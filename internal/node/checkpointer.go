@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -11,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // retryCheckpoint is how long after a failure the checkpointer tries again.
@@ -32,6 +34,13 @@ type checkpointer struct {
 	node      *Node
 	jobs      chan checkpointJob
 	unwritten map[string][]byte // changes of a job that was interrupted
+
+	last        atomic.Pointer[checkpoint.OwnVote] // the vote on the last checkpoint on the disk; nil: none, or not read yet
+	failure     atomic.Pointer[error]              // why the last checkpoint could not be written; nil: no problem
+	busy        atomic.Bool                        // a checkpoint is being made; set by the loop, reset by the checkpointer
+	manyChanges atomic.Bool                        // the changes that wait for a checkpoint have reached maxChangedBytes; set by the applier
+	took        atomic.Int64                       // how long the last checkpoint took to write, in ns
+	purged      atomic.Uint64                      // the round up to which the driver is to drop events; set by the purger, reset by the loop
 }
 
 // run writes checkpoints until ctx is done.
@@ -50,9 +59,9 @@ func (c *checkpointer) run(ctx context.Context) {
 			look.Reset(min(c.forceIfNeeded(), purger.step(ctx)))
 		case j := <-c.jobs:
 			if c.write(ctx, &j) {
-				c.node.checkpointErr.Store(nil)
-				c.node.lastCheckpoint.Store(&j.vote)
-				c.node.checkpointing.Store(false)
+				c.failure.Store(nil)
+				c.last.Store(&j.vote)
+				c.busy.Store(false)
 				purger.committed(j.base)
 			} else {
 				c.unwritten = j.changes
@@ -80,7 +89,7 @@ const checkEvery = time.Second
 // forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle cluster
 // writes no checkpoints. It returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
-	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.node.manyChanges.Load() {
+	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
 		return checkEvery
 	}
 	c.node.submitTick()
@@ -92,7 +101,7 @@ func (c *checkpointer) forceIfNeeded() time.Duration {
 func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 	next := store.Checkpoint{
 		Segment: j.segment, Base: j.base.Append(nil), Meta: j.meta, Changes: j.changes, Full: j.full,
-		Proof: c.node.awaitCertificate(ctx, j.vote),
+		Proof: c.node.voter.awaitCertificate(ctx, j.vote),
 	}
 	c.node.cfg.History.Sync(ctx)
 	for {
@@ -101,15 +110,13 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 		if err == nil {
 			err = c.node.cfg.Disk.Commit(next)
 		}
-		c.node.checkpointTook.Store(c.node.cfg.Now() - began)
+		c.took.Store(c.node.cfg.Now() - began)
 		if err == nil || errors.Is(err, store.ErrInstalled) {
 			return err == nil
 		}
 		c.failed(err)
-		select {
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, retryCheckpoint) {
 			return false
-		case <-time.After(retryCheckpoint):
 		}
 	}
 }
@@ -118,28 +125,22 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 // tolerates a missing member, the node stops; its data directory is then set aside, and the state is fetched from the peers.
 func (c *checkpointer) failed(err error) {
 	n := c.node
-	if damage := (*store.CorruptError)(nil); errors.As(err, &damage) && n.ballots.faults > 0 {
+	if damage := (*store.CorruptError)(nil); errors.As(err, &damage) && n.ballots.Faults > 0 {
 		n.fail(fmt.Errorf("write a checkpoint: %w", err))
 		return
 	}
-	if n.checkpointErr.Swap(&err) == nil {
+	if n.checkpointer.failure.Swap(&err) == nil {
 		n.cfg.Logger.Error("checkpoint cannot be written; retrying", zap.Error(err))
 	}
 }
 
-// certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
-const certifiedWithin = time.Second
+// pause returns the time between two checkpoints, in ns.
+func (c *checkpointer) pause() int64 {
+	return min(max(checkpointShare*c.took.Load(), checkpointInterval), checkpointLongest)
+}
 
-// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
-// needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
-// same round.
-func (n *Node) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
-	for end := time.Now().Add(certifiedWithin); ; {
-		if votes := n.ballots.certificate(of.Round, of.Digest); votes != nil {
-			return checkpoint.EncodeVotes(votes)
-		}
-		if !n.member() || time.Now().After(end) || !rest(ctx, tickEvery) {
-			return nil
-		}
-	}
+// lastIsCertified reports whether a peer would accept the last checkpoint, which must exist.
+func (c *checkpointer) lastIsCertified() bool {
+	kept := c.last.Load()
+	return c.node.ballots.AtLeast(c.node.voter.fallbackVotes(), kept.Round, kept.Digest) != nil
 }

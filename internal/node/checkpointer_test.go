@@ -105,7 +105,7 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 		t.Errorf("the segment belongs to %+v", list)
 	}
 	l.segment = 0
-	n.checkpointing.Store(false)
+	n.checkpointer.busy.Store(false)
 	l.checkpointed = 0
 	empty := readyWith(t, n, 64)
 	empty.Persist = nil
@@ -148,10 +148,10 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		all.Go(func() { c.run(ctx) })
-		n.checkpointing.Store(true)
+		n.checkpointer.busy.Store(true)
 		c.jobs <- checkpointJob{segment: 1, base: &driver.Snapshot{}, changes: map[string][]byte{"key": []byte("value")}}
 		time.Sleep(10*retryCheckpoint + retryCheckpoint/2)
-		if tried, _ := disk.look(full); tried < 10 || tried > 12 || !n.checkpointing.Load() {
+		if tried, _ := disk.look(full); tried < 10 || tried > 12 || !n.checkpointer.busy.Load() {
 			t.Errorf("tried %d times", tried)
 		}
 		if l.logged = maxLogWithoutCheckpoint - 1; l.persist(readyWith(t, n, 32)) != nil {
@@ -163,7 +163,7 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 		disk.look(nil)
 		time.Sleep(2 * retryCheckpoint)
 		_, committed := disk.look(nil)
-		if len(committed) != 1 || string(committed[0].Changes["key"]) != "value" || n.checkpointing.Load() {
+		if len(committed) != 1 || string(committed[0].Changes["key"]) != "value" || n.checkpointer.busy.Load() {
 			t.Errorf("committed: %+v", committed)
 		}
 		if err := l.persist(readyWith(t, n, 96)); err != nil {

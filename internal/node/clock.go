@@ -16,15 +16,15 @@ func (n *Node) SystemTime(at int64) time.Time {
 // ClockTolerance is how far the system's clock may differ from those of the other members before a warning is logged.
 const ClockTolerance = 10 * time.Second
 
-// clocks compares the system's clock with those of the other members.
-type clocks struct {
+// clockSkew compares the system's clock with those of the other members.
+type clockSkew struct {
 	ahead atomic.Pointer[time.Duration] // how far this clock is ahead of the members' median; nil: too few clocks are known
 	off   bool                          // the last log line said that the clock is wrong; only compare uses it
 }
 
 // compare updates ahead. members says how far each member's clock is ahead of this node's, with nil for unknown. For an even count
 // the later of the two middle values is used, as it is for the consensus time.
-func (c *clocks) compare(members []*time.Duration, quorum int, log *zap.Logger) {
+func (c *clockSkew) compare(members []*time.Duration, quorum int, log *zap.Logger) {
 	known := []time.Duration{0} // this node's own clock
 	for _, m := range members {
 		if m != nil {

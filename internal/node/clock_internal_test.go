@@ -13,7 +13,7 @@ import (
 // logged once.
 func TestCompareClocks(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
-	var c clocks
+	var c clockSkew
 	for i, step := range []struct {
 		others string // by how much they are ahead; ? does not say
 		want   string

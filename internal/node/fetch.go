@@ -6,31 +6,56 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
+
+// fetchLimit is the total time allowed to the first peer that is asked. A malicious peer could otherwise send at the lowest pace for
+// days.
+const fetchLimit = 30 * time.Minute
+
+// errTooLong ends a transfer that has exceeded its time limit.
+var errTooLong = errors.New("transfer exceeded its time limit")
 
 // fetchPause is how long a node waits between two rounds of asking its peers.
 const fetchPause = time.Second
 
-// fetch reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
+// fetcher catches up a node that gossip cannot help, because the peers no longer have the missing events in memory. Such a node
+// is called lost. The fetcher reads a peer's log or, if that is not enough, fetches and installs a peer's checkpoint.
+type fetcher struct {
+	node      *Node
+	wanted    pace.Signal                         // raised when the node lacks events that peers may have on disk
+	installs  chan *installation                  // fetched checkpoints, for the loop
+	firstPeer int                                 // rotates the order in which peers are asked; only run uses it
+	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
+	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
+	// fetching is set while the records of a checkpoint are being fetched. A lost node cannot use what its peers gossip, and asking
+	// them for events that they do not have would only delay the transfer.
+	fetching   atomic.Bool
+	readingLog atomic.Bool // a peer's log is being read
+}
+
+// run reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
 // once a checkpoint is on the disk. Without a disk it does nothing.
-func (n *Node) fetch(ctx context.Context) error {
+func (f *fetcher) run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.wanted:
+		case <-f.wanted:
 		}
-		if n.cfg.Disk == nil || n.recovery.JustRestored() { // only the operator may replace a restored backup with other data
+		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() { // only the operator may replace a restored backup with other data
 			continue
 		}
-		if err := n.fetchFromAny(ctx); err != nil {
+		if err := f.fetchFromAny(ctx); err != nil {
 			return err
 		}
 	}
@@ -38,17 +63,17 @@ func (n *Node) fetch(ctx context.Context) error {
 
 // fetchFromAny asks one peer after the other for the missing log, and if the node is still lost then, for a checkpoint. After a
 // peer has exceeded the time limit, the next one may take twice as long, since the state may be large.
-func (n *Node) fetchFromAny(ctx context.Context) error {
-	defer n.progress.Store(nil)
-	defer func() { n.firstPeer++ }()
-	n.readLogs(ctx)
-	for limit := fetchLimit; n.lost() && ctx.Err() == nil; n.readLogs(ctx) {
-		alone := n.whyOutside() != "" && n.connected.Load() == 0 // normal for a newcomer until a member admits it
-		for _, peer := range n.peersToAsk() {
-			if !n.lost() {
+func (f *fetcher) fetchFromAny(ctx context.Context) error {
+	defer f.progress.Store(nil)
+	defer func() { f.firstPeer++ }()
+	f.readLogs(ctx)
+	for limit := fetchLimit; f.lost() && ctx.Err() == nil; f.readLogs(ctx) {
+		alone := f.node.whyOutside() != "" && f.node.connected.Load() == 0 // normal for a newcomer until a member admits it
+		for _, peer := range f.peersToAsk() {
+			if !f.lost() {
 				break
 			}
-			err := within(ctx, limit, func(ctx context.Context) error { return n.fetchFrom(ctx, peer) })
+			err := within(ctx, limit, func(ctx context.Context) error { return f.fetchFrom(ctx, peer) })
 			if err == nil {
 				return ErrInstalled
 			}
@@ -56,13 +81,13 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 				limit *= 2
 			}
 			if !alone {
-				n.cfg.Logger.Info("checkpoint cannot be fetched", n.memberField(peer), zap.Error(err))
+				f.node.cfg.Logger.Info("checkpoint cannot be fetched", f.node.memberField(peer), zap.Error(err))
 			}
 		}
 		if alone {
-			rest(ctx, changeCheckEvery)
+			pace.Sleep(ctx, changeCheckEvery)
 		} else {
-			rest(ctx, fetchPause)
+			pace.Sleep(ctx, fetchPause)
 		}
 	}
 	return nil
@@ -70,7 +95,8 @@ func (n *Node) fetchFromAny(ctx context.Context) error {
 
 // peersToAsk returns the peers to ask, in an order that changes each time. A malicious peer that always came first could keep this node
 // busy with old certified checkpoints, or with logs that help only a little.
-func (n *Node) peersToAsk() (peers []int) {
+func (f *fetcher) peersToAsk() (peers []int) {
+	n := f.node
 	all := len(n.peers)
 	if n.lacksState() && n.epoch > 0 { // members that have just left may be the only ones with the state
 		all += len(n.lists[n.epoch-1].Without(n.list))
@@ -80,7 +106,7 @@ func (n *Node) peersToAsk() (peers []int) {
 			peers = append(peers, peer)
 		}
 	}
-	first := n.firstPeer % max(1, len(peers))
+	first := f.firstPeer % max(1, len(peers))
 	return slices.Concat(peers[first:], peers[:first])
 }
 
@@ -95,18 +121,19 @@ func within(ctx context.Context, limit time.Duration, f func(ctx context.Context
 	return err
 }
 
-func (n *Node) lost() bool {
-	p := n.driverStatus.Load()
-	return p != nil && n.lostInState(p.State, p.Pending)
+func (f *fetcher) lost() bool {
+	p := f.node.driverStatus.Load()
+	return p != nil && f.lostInState(p.State, p.Pending)
 }
 
 // lostInState reports whether the node needs a peer's log or checkpoint, given its driver's state and the round being decided.
-func (n *Node) lostInState(s driver.State, pending uint64) bool {
+func (f *fetcher) lostInState(s driver.State, pending uint64) bool {
+	n := f.node
 	switch {
 	case n.left || n.ended() || n.listIsOld():
 		return false
 	case n.learner():
-		return n.lacksState() || n.lostAtRound.Load() == pending
+		return n.lacksState() || n.feedReader.lostAtRound.Load() == pending
 	}
 	return s == driver.Lost || n.lacksState() || n.recovery.NeedsCheckpoint()
 }
@@ -118,13 +145,14 @@ func (n *Node) active() bool {
 }
 
 // fetchFrom fetches a checkpoint from a peer and installs it. It resumes an earlier transfer of the same checkpoint.
-func (n *Node) fetchFrom(ctx context.Context, peer int) error {
+func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
+	n := f.node
 	round := n.driverStatus.Load().Pending
-	o, err := n.requestOffer(ctx, peer, round)
+	o, err := f.requestOffer(ctx, peer, round)
 	if err != nil {
 		return fmt.Errorf("ask for an offer: %w", err)
 	}
-	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.epochDigest, Least: n.fallbackVotes(), Events: n.verifier}
+	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.epochDigest, Least: n.voter.fallbackVotes(), Events: n.verifier}
 	p, base, err := voters.Check(o)
 	if err != nil {
 		return fmt.Errorf("check the offer: %w", err)
@@ -145,35 +173,35 @@ func (n *Node) fetchFrom(ctx context.Context, peer int) error {
 			n.cfg.Logger.Warn("cannot close fetched checkpoint", zap.Error(err))
 		}
 	}()
-	n.fetching.Store(true)
-	defer n.unmute()
-	if err := n.fetchRecords(ctx, peer, i, o.Records, p); err != nil {
+	f.fetching.Store(true)
+	defer f.unmute()
+	if err := f.fetchRecords(ctx, peer, i, o.Records, p); err != nil {
 		return fmt.Errorf("fetch the records: %w", err)
 	}
-	return n.installOnLoop(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
+	return f.installOnLoop(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
 }
 
-func (n *Node) requestOffer(ctx context.Context, peer int, round uint64) (*checkpoint.Offer, error) {
-	answer, err := n.requestLong(ctx, peer, &fetchRequest{round: round})
+func (f *fetcher) requestOffer(ctx context.Context, peer int, round uint64) (*checkpoint.Offer, error) {
+	answer, err := transfer.Long(ctx, f.node.transport, peer, &transfer.CheckpointRequest{Round: round})
 	if err != nil {
 		return nil, err
 	}
-	defer answer.close()
-	return checkpoint.ReadOffer(bufio.NewReader(answer), n.domain)
+	defer answer.Close()
+	return checkpoint.ReadOffer(bufio.NewReader(answer), f.node.domain)
 }
 
 // fetchRecords fetches the records that the import lacks, and verifies all of them. If they do not match the certificate, it deletes
 // them.
-func (n *Node) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
+func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
 	after, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
 	progress.Done.Store(have)
-	n.progress.Store(progress)
-	answer, err := n.requestLong(ctx, peer, &fetchRequest{digest: p.Digest(), after: after})
+	f.progress.Store(progress)
+	answer, err := transfer.Long(ctx, f.node.transport, peer, &transfer.CheckpointRequest{Digest: p.Digest(), After: after})
 	if err != nil {
 		return err
 	}
-	defer answer.close()
+	defer answer.Close()
 	var refused error // set if the disk refuses a record
 	add := func(key, value []byte) error { refused = i.Add(key, value); return refused }
 	if err := checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add); refused != nil {

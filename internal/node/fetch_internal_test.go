@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
@@ -60,7 +61,7 @@ func (p *peersOf) Send(int, *event.Message) bool { return true }
 
 func (p *peersOf) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	answer := p.answer
-	if request[0] == askLog {
+	if request[0] == transfer.AskLog {
 		answer = p.log
 	}
 	if answer == nil {
@@ -106,7 +107,7 @@ func TestPeerThatStalls(t *testing.T) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			default:
-				return &drip{ctx, fetchPatience / 2, 1}, nil
+				return &drip{ctx, transfer.Patience / 2, 1}, nil
 			}
 		}
 		n := newTestNode(t, 4, nil)
@@ -116,10 +117,10 @@ func TestPeerThatStalls(t *testing.T) {
 		defer cancel()
 		for peer := 1; peer < 4; peer++ {
 			start := time.Now()
-			if err := n.fetchFrom(ctx, peer); !errors.Is(err, errStalled) {
+			if err := n.fetcher.fetchFrom(ctx, peer); !errors.Is(err, transfer.ErrStalled) {
 				t.Errorf("peer %d: %v", peer, err)
 			}
-			if took := time.Since(start); took < fetchPatience || took > 2*fetchPatience {
+			if took := time.Since(start); took < transfer.Patience || took > 2*transfer.Patience {
 				t.Errorf("peer %d was given up after %v", peer, took)
 			}
 		}
@@ -135,23 +136,23 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 		want  error
 	}{
 		{100 * time.Millisecond, 12_500, nil}, // 1 Mbit/s
-		{fetchPatience * 9 / 10, fetchPace * 10, nil},
-		{fetchPatience * 9 / 10, 4 << 10, errStalled},
-		{time.Second, fetchPace * 9 / 10, errStalled},
-		{fetchPatience * 11 / 10, fetchPace * 100, errStalled},
+		{transfer.Patience * 9 / 10, transfer.MinRate * 10, nil},
+		{transfer.Patience * 9 / 10, 4 << 10, transfer.ErrStalled},
+		{time.Second, transfer.MinRate * 9 / 10, transfer.ErrStalled},
+		{transfer.Patience * 11 / 10, transfer.MinRate * 100, transfer.ErrStalled},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newTestNode(t, 2, nil)
 			n.transport = &peersOf{answer: func(ctx context.Context, _ int) (io.ReadCloser, error) {
 				return &drip{ctx, c.every, c.bytes}, nil
 			}}
-			answer, err := n.requestLong(t.Context(), 1, &fetchRequest{})
+			answer, err := transfer.Long(t.Context(), n.transport, 1, &transfer.CheckpointRequest{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer answer.close()
-			in := bufio.NewReaderSize(answer, fetchPace*100)
-			if got, err := io.CopyN(io.Discard, in, 200*fetchPace); !errors.Is(err, c.want) {
+			defer answer.Close()
+			in := bufio.NewReaderSize(answer, transfer.MinRate*100)
+			if got, err := io.CopyN(io.Discard, in, 200*transfer.MinRate); !errors.Is(err, c.want) {
 				t.Errorf("%d bytes every %v: after %d bytes: %v", c.bytes, c.every, got, err)
 			}
 		})
@@ -172,14 +173,14 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 			}
 			start := (&checkpoint.Offer{}).Append(nil)
 			start = binary.AppendUvarint(start[:len(start)-1], 1<<30) // instead of the length 0
-			rest := &drip{ctx, time.Second, fetchPace + 1}
+			rest := &drip{ctx, time.Second, transfer.MinRate + 1}
 			return struct {
 				io.Reader
 				io.Closer
 			}{io.MultiReader(bytes.NewReader(start), rest), rest}, nil
 		}
 		n.transport = peers
-		if err := n.fetchFromAny(ctx); err != nil || !slices.Equal(peers.asked, []int{1, 2}) {
+		if err := n.fetcher.fetchFromAny(ctx); err != nil || !slices.Equal(peers.asked, []int{1, 2}) {
 			t.Errorf("peers %v were asked: %v", peers.asked, err)
 		}
 	})
@@ -212,7 +213,7 @@ func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 		if _, have := i.Progress(); have > 0 {
 			t.Errorf("%d records are there from the time before", have)
 		}
-		if err := n.fetchRecords(t.Context(), 1, i, 9, &checkpoint.Position{}); err == nil {
+		if err := n.fetcher.fetchRecords(t.Context(), 1, i, 9, &checkpoint.Position{}); err == nil {
 			t.Error("they are taken")
 		}
 		i.Close()

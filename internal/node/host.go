@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/node/txpool"
 	"github.com/foxmq/foxmq/internal/trace/graph"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // shared is the state that lasts from the start of a node to its stop. A Node belongs to one list of members. When the members change,
@@ -23,7 +24,7 @@ type shared struct {
 	graph   *graph.Recorder
 	applied *applier.Progress
 	calls   applier.Calls
-	wakes   chan struct{} // wakes the loop
+	wakes   pace.Signal   // wakes the loop
 	done    chan struct{} // closed when the last Node has stopped
 
 	proof    proof                    // whether the cluster orders what this node submits
@@ -42,8 +43,8 @@ type shared struct {
 	barriers   atomic.Int32 // barriers submitted and not applied yet; lowered by the applier
 }
 
-func newBoot(cfg *Config) *shared {
-	b := &shared{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: make(chan struct{}, 1), done: make(chan struct{})}
+func newShared(cfg *Config) *shared {
+	b := &shared{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: pace.NewSignal(), done: make(chan struct{})}
 	b.pool = txpool.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)
@@ -127,8 +128,26 @@ func (h *Host) Confirm(ctx context.Context) error {
 func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
 		err := h.Node().Backup(ctx, of, to) // ErrStopped is only returned before anything is written
-		if !errors.Is(err, ErrStopped) || closed(h.done) || !rest(ctx, tickEvery) {
+		if !errors.Is(err, ErrStopped) || closed(h.done) || !pace.Sleep(ctx, tickEvery) {
 			return err
 		}
 	}
 }
+
+// wake makes the loop run another iteration.
+func (b *shared) wake() { b.wakes.Raise() }
+
+// Pool returns the pool to which commands are submitted. Their results come to the Consumer.
+func (b *shared) Pool() *txpool.Pool { return b.pool }
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Graph returns the recorder of the hashgraph as this node sees it.
+func (b *shared) Graph() *graph.Recorder { return b.graph }

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -40,6 +41,7 @@ type levels struct {
 	begun int64
 
 	promise promiseState
+	skew    clockSkew
 
 	mu         sync.Mutex       // taken after promise.mu
 	tracker    *level.Roster    // guarded by mu
@@ -52,15 +54,15 @@ func newLevels(n *Node) *levels {
 	v := &levels{
 		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First}, clocks: make([]*time.Duration, len(n.cfg.Keys)),
 	}
-	speaks := uint64(level.Highest)
+	supports := uint64(level.Highest)
 	if v.holdsBack {
-		speaks = n.Level()
+		supports = n.Level()
 	}
 	delay := n.cfg.RiseAfter
 	if v.startedEmpty = !v.holdsBack && n.recovered.Empty; v.startedEmpty {
 		delay = 0
 	}
-	v.tracker = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), speaks, delay)
+	v.tracker = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
 	return v
 }
 
@@ -72,23 +74,18 @@ func (v *levels) run(ctx context.Context) error {
 	if !v.holdsBack {
 		every = min(askEvery, max(askSoonest, v.node.cfg.RiseAfter/4))
 	}
-	for timer := time.NewTimer(0); ; timer.Reset(v.pause(every)) {
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return nil
-		case <-timer.C:
-		}
+	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = v.pause(every) {
 		if err := v.pollPeers(ctx); err != nil {
 			return err
 		}
-		v.node.clocks.compare(v.clockOffsets(), v.node.quorum, v.node.cfg.Logger)
+		v.skew.compare(v.clockOffsets(), v.node.quorum, v.node.cfg.Logger)
 		v.releaseExpired()
 		v.logProgress()
 		if next, ok := v.due(); ok {
 			v.proposeRise(ctx, next)
 		}
 	}
+	return nil
 }
 
 // askAll asks all peers at once. It fails if more than f of them, so at least one correct member, are at a level that this program
@@ -110,7 +107,7 @@ func (v *levels) askAll(ctx context.Context) error {
 			count++
 		}
 	}
-	if count > v.node.ballots.faults {
+	if count > v.node.ballots.Faults {
 		return level.ErrUnsupported
 	}
 	return nil
@@ -118,7 +115,7 @@ func (v *levels) askAll(ctx context.Context) error {
 
 // ask asks a peer, and reports whether it is at a level that this program does not support.
 func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
-	s, err := v.node.requestLevel(ctx, peer)
+	s, err := v.requestLevel(ctx, peer)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err != nil {
@@ -150,17 +147,17 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 		return
 	}
 	now := v.node.applied.Time.Load()
-	words := make([]*event.Word, len(v.node.peers))
+	promises := make([]*event.Word, len(v.node.peers))
 	var all sync.WaitGroup
-	for member := range words {
-		all.Go(func() { words[member] = v.promiseOf(ctx, member, next, now) })
+	for member := range promises {
+		all.Go(func() { promises[member] = v.promiseOf(ctx, member, next, now) })
 	}
 	all.Wait()
 	var lacks []int
-	if rise := newRise(next, words); rise != nil {
+	if rise := newRise(next, promises); rise != nil {
 		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
 	} else {
-		lacks = withoutPromise(words)
+		lacks = withoutPromise(promises)
 	}
 	v.mu.Lock()
 	v.unpromised = lacks
@@ -168,22 +165,22 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 }
 
 // newRise builds the command that raises the level from verified promises. It returns nil if there are too few.
-func newRise(next uint64, words []*event.Word) *replica.Rise {
+func newRise(next uint64, promises []*event.Word) *replica.Rise {
 	rise, latest := &replica.Rise{Level: next}, int64(0)
-	for _, w := range words {
+	for _, w := range promises {
 		if w != nil {
 			rise.Words, latest = append(rise.Words, *w), max(latest, w.Time)
 		}
 	}
-	if !level.Carried(len(words), next, latest, rise.Words, func(*event.Word) bool { return true }) {
+	if !level.Carried(len(promises), next, latest, rise.Words, func(*event.Word) bool { return true }) {
 		return nil
 	}
 	return rise
 }
 
 // withoutPromise returns the members that did not promise.
-func withoutPromise(words []*event.Word) (members []int) {
-	for member, w := range words {
+func withoutPromise(promises []*event.Word) (members []int) {
+	for member, w := range promises {
 		if w == nil {
 			members = append(members, member)
 		}
@@ -198,7 +195,7 @@ func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int
 	if member == v.node.cfg.Self {
 		w, err = v.signPromise(ctx, next, now)
 	} else {
-		w, err = v.node.requestPromise(ctx, member, next, now)
+		w, err = v.requestPromise(ctx, member, next, now)
 	}
 	if err != nil {
 		v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
@@ -212,10 +209,8 @@ func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
 		v.node.submitTick()
-		select {
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, tickEvery) {
 			return false
-		case <-time.After(tickEvery):
 		}
 	}
 	return true
@@ -233,21 +228,21 @@ func (v *levels) logProgress() {
 	s := v.status()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	words, waits := "", s.WaitsFor
+	message, waits := "", s.WaitsFor
 	switch {
 	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // they may not have answered yet
 	case s.Held || s.Level >= level.Highest || v.node.whyOutside() != "":
 	case s.Next > s.Level && len(v.unpromised) > 0:
-		words, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)
+		message, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)
 	case s.Next > s.Level:
-		words = fmt.Sprintf("all members speak machine level %d; the cluster will rise to it", s.Next)
+		message = fmt.Sprintf("all members speak machine level %d; the cluster will rise to it", s.Next)
 	default:
-		words = "the cluster stays at its machine level until all members speak the next"
+		message = "the cluster stays at its machine level until all members speak the next"
 	}
-	if words != "" && words != v.lastLogged {
-		v.node.cfg.Logger.Info(words, zap.Uint64("level", s.Level), zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
+	if message != "" && message != v.lastLogged {
+		v.node.cfg.Logger.Info(message, zap.Uint64("level", s.Level), zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
 	}
-	v.lastLogged = words
+	v.lastLogged = message
 }
 
 // LevelStatus describes the state machine's level and the progress towards the next one.

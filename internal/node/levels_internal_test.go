@@ -134,7 +134,7 @@ func TestFewWordsAreVerified(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if words[w.Time] = w; !n.verifyPromise(w) {
+		if words[w.Time] = w; !n.levels.verifyPromise(w) {
 			t.Fatal("its own word is not genuine")
 		}
 	}
@@ -145,7 +145,7 @@ func TestFewWordsAreVerified(t *testing.T) {
 	for _, w := range words {
 		forged := *w
 		forged.Time++
-		if !n.verifyPromise(w) || n.verifyPromise(&forged) {
+		if !n.levels.verifyPromise(w) || n.levels.verifyPromise(&forged) {
 			t.Error("a genuine word is verified again, or a forged one counts")
 		}
 	}
@@ -157,7 +157,7 @@ func TestStartIsNoRise(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		n := promising(t, &versionFile{}, zap.New(core))
 		n.restored.Store(running)
-		n.setLevel(2)
+		n.levels.setLevel(2)
 		if said := logs.FilterMessage("machine level raised").Len() > 0; said != running || n.Level() != 2 {
 			t.Errorf("running %t: says %t", running, said)
 		}

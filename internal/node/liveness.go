@@ -37,8 +37,8 @@ func (h *Host) Probe() {
 // Reaches implements liveness.Node.
 func (h *Host) Reaches(member int) bool {
 	n := h.Node()
-	p, place := n.driverStatus.Load(), n.list.Place(member)
-	return p != nil && place >= 0 && p.Peers[place].Connected
+	p, slot := n.driverStatus.Load(), n.list.Place(member)
+	return p != nil && slot >= 0 && p.Peers[slot].Connected
 }
 
 // Quorum implements liveness.Node.
@@ -59,6 +59,6 @@ func (h *Host) Admits(embedded bool) bool {
 }
 
 // unresponsive reports whether the peer in that slot does not keep up.
-func (n *Node) unresponsive(place int) bool {
-	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[place].Number)
+func (n *Node) unresponsive(slot int) bool {
+	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[slot].Number)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -21,11 +22,11 @@ type loop struct {
 	transport     Transport
 	driver        *driver.Driver
 	timer         *time.Timer
-	due           int64    // when the timer fires; 0: it is not set
-	newest        uint64   // sequence number of the newest own event
-	ticked        int64    // when the last replica.Tick was submitted
-	absences      absences // how long peers have been unreachable
-	sparedUntil   []int64  // by slot: until when the member is not suspected for being unresponsive
+	due           int64             // when the timer fires; 0: it is not set
+	newest        uint64            // sequence number of the newest own event
+	ticked        int64             // when the last replica.Tick was submitted
+	absences      liveness.Absences // how long peers have been unreachable
+	sparedUntil   []int64           // by slot: until when the member is not suspected for being unresponsive
 	founding      foundingLog
 	resubmittedAt uint64         // the value of newest when the pool last resubmitted its transactions
 	records       []store.Record // reused buffer for the events being written
@@ -53,7 +54,7 @@ type loop struct {
 func newLoop(n *Node, t Transport) *loop {
 	l := &loop{node: n, transport: t, timer: time.NewTimer(time.Hour), forked: make([]bool, len(n.peers))}
 	l.timer.Stop()
-	l.absences = absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, len(n.cfg.Keys))}
+	l.absences = liveness.NewAbsences(n.cfg.NodeTimeout, len(n.cfg.Keys))
 	l.sparedUntil = make([]int64, len(n.cfg.Keys))
 	l.driver = driver.New(l.config())
 	return l
@@ -167,17 +168,17 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() { // the peer dropped what was sent before it switched lists
 			box.gotMessage = true
 			l.resync(peer, now)
-			l.node.links.asks[peer].raise()
+			l.node.links.asks[peer].Raise()
 		}
 		l.receive(peer, m, now)
 	case m.connected && !box.connected:
 		box.connected, l.joined, l.peersChanged = true, true, true
 		l.node.connected.Add(1)
-		l.node.links.asks[peer].raise()
+		l.node.links.asks[peer].Raise()
 		if l.node.member() {
 			l.driver.Connected(peer, now)
 		}
-		l.node.sendVotes(peer)
+		l.node.voter.send(peer)
 		l.node.recovery.Connected(peer)
 	case !m.connected && box.connected:
 		box.connected, l.peersChanged = false, true
@@ -216,7 +217,7 @@ func (l *loop) handleReady() {
 	}
 	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
-	l.node.feed.add(r.Persist)
+	l.node.feed.Add(r.Persist)
 	l.node.backlog.Put(applier.Stages(&r, l.segment))
 	l.segment = 0
 	l.resubmitStale(r.Stale)
@@ -267,7 +268,7 @@ func (l *loop) resendDropped(now int64) {
 // resync has the driver catch up a peer that may have missed messages, and sends it this node's votes again.
 func (l *loop) resync(peer int, now int64) {
 	l.driver.Lost(peer, now)
-	l.node.sendVotes(peer)
+	l.node.voter.send(peer)
 }
 
 // resubmitStale puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones until
@@ -283,4 +284,73 @@ func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.pool.Resubmit()
 	l.resubmittedAt = l.newest
 	l.node.wake()
+}
+
+// sleep waits until something happens or something is due. It reports whether a checkpoint has been installed, which ends the
+// loop.
+func (l *loop) sleep(ctx context.Context) (installed bool) {
+	l.setTimer()
+	select {
+	case <-ctx.Done():
+	case <-l.node.wakes:
+	case i := <-l.node.fetcher.installs:
+		return l.install(i)
+	case <-l.timer.C:
+		l.due = 0
+	}
+	return false
+}
+
+// retryDisk is the time until a failed write is repeated, in ns.
+const retryDisk = int64(250 * time.Millisecond)
+
+// setTimer sets the timer to the next time at which something is due.
+func (l *loop) setTimer() {
+	next := l.nextDue()
+	if next == l.due {
+		return
+	}
+	l.due = next
+	if next == 0 {
+		l.timer.Stop()
+		return
+	}
+	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
+}
+
+// nextDue returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is never.
+func (l *loop) nextDue() (next int64) {
+	if l.stuck {
+		return l.node.cfg.Now() + retryDisk
+	}
+	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due} {
+		if at != 0 && (next == 0 || at < next) {
+			next = at
+		}
+	}
+	return next
+}
+
+// source gives the driver the pool's transactions. It appears empty while the applier lags, and after the graph has ended.
+type source struct{ node *Node }
+
+// slowPayload limits an event's payload while many changes wait for a checkpoint. Otherwise clients could change the state faster
+// than the disk can write it, and each checkpoint would be larger than the last. The pool is fair, so clients that send little are
+// not slowed.
+const slowPayload = 2 << 10
+
+// Waiting implements driver.Source.
+func (s source) Waiting() bool {
+	return s.node.backlog.Bytes() < applier.SoftBacklog && !s.node.ended() && s.node.pool.Waiting()
+}
+
+// Fill implements driver.Source.
+func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
+	if s.node.backlog.Bytes() >= applier.SoftBacklog || s.node.ended() {
+		return dst
+	}
+	if s.node.checkpointer.manyChanges.Load() {
+		limit = min(limit, slowPayload)
+	}
+	return s.node.pool.Fill(dst, incarnation, limit)
 }

@@ -41,12 +41,12 @@ var (
 // while the peer is throttled. A message with a forged event or vote is dropped with an error. While a checkpoint is being fetched,
 // only votes are used. The node keeps references to the message.
 func (n *Node) Message(from int, m *event.Message) error {
-	if err := n.receiveVotes(from, m.Votes); err != nil {
+	if err := n.voter.receive(from, m.Votes); err != nil {
 		return err
 	}
 	waste, fresh := n.wastedCost(m.Events)
 	n.throttlePeer(from, waste)
-	if n.fetching.Load() {
+	if n.fetcher.fetching.Load() {
 		return nil
 	}
 	if !n.verify(from, m) {

@@ -1,16 +1,11 @@
 package node
 
 import (
-	"cmp"
-	"context"
 	"crypto/ecdsa"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
-	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // Lists returns the list of members of each epoch, the current one last.
@@ -46,74 +41,6 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 
 // clusterTime returns what the consensus time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
-
-// currentPoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
-// consensus time stands still in an idle cluster.
-func (n *Node) currentPoll() *membership.Poll { return n.poll.Load().At(n.clusterTime()) }
-
-// watchPoll publishes the state machine's approvals of the next list. Once a list is decided, it submits ticks, so that the graph
-// reaches its last round.
-func (n *Node) watchPoll(m *replica.Machine) {
-	p := m.Poll()
-	if n.poll.Swap(p) != p {
-		n.switcher.news.raise()
-	}
-	if p.Decided != nil && n.member() {
-		n.submitTick()
-	}
-}
-
-// ErrLevel means that the state machine's level is too low for a change of members.
-var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", membership.Level)
-
-// mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for withdrawing the approval.
-func (n *Node) mayApprove(l *membership.List) error {
-	switch {
-	case n.whyOutside() != "" || !n.Restored():
-		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.whyOutside(), "starting"))
-	case n.Level() < membership.Level:
-		return ErrLevel
-	case l == nil:
-		return nil
-	}
-	for _, m := range l.Members {
-		if n.wasMember(m.Key) {
-			return fmt.Errorf("member %d has the key of a former member; it needs a new one", m.Number)
-		}
-	}
-	return l.Follows(n.list)
-}
-
-// Approve submits the operator's approval of a list, valid for the duration lasts, and waits until it is ordered. A nil list
-// withdraws the approval. A list that is already decided counts as approved.
-func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
-	n := h.Node()
-	if l != nil && n.decided(l) {
-		return nil
-	}
-	if err := n.mayApprove(l); err != nil {
-		return err
-	}
-	r, err := n.order(ctx, &replica.Approve{List: l, Until: n.clusterTime() + int64(lasts)})
-	switch {
-	case l != nil && h.Node().decided(l):
-		return nil
-	case err != nil:
-		return err
-	case r.outcome != replica.Applied:
-		return errors.New("too late: a list has been decided, or the approval has lapsed")
-	}
-	return nil
-}
-
-// decided reports whether the list is the current one, or the next.
-func (n *Node) decided(l *membership.List) bool {
-	known := cmp.Or(n.poll.Load().Decided, n.list)
-	return known.Digest() == l.Digest()
-}
-
-// listStatus describes the current list of members and the proposals for the next one.
-func (n *Node) listStatus() membership.Status { return n.currentPoll().Status(n.list, n.notSwitched()) }
 
 // whyOutside returns why the list of members keeps this node from taking part, whatever its driver's state, or "".
 func (n *Node) whyOutside() string {

@@ -10,8 +10,10 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 )
 
 // founders returns member 0 of four, and a function that has so many of them vote for a list without one member.
@@ -37,29 +39,29 @@ func founders(t *testing.T) (*Node, func(without, votes int) []epoch.Link) {
 
 func TestOnlyOneWholeLinkIsFollowed(t *testing.T) {
 	n, link := founders(t)
-	if n.receiveLinks(1, link(2, 2)); len(n.links.known()) > 0 {
+	if n.links.receive(1, link(2, 2)); len(n.links.known()) > 0 {
 		t.Fatal("two votes of four are a link")
 	}
-	n.receiveLinks(1, link(3, 3))
-	n.receiveLinks(2, link(3, 4))
-	if n.receiveLinks(3, link(2, 2)); len(n.links.known()) != 1 || len(n.fatal) > 0 {
+	n.links.receive(1, link(3, 3))
+	n.links.receive(2, link(3, 4))
+	if n.links.receive(3, link(2, 2)); len(n.links.known()) != 1 || len(n.fatal) > 0 {
 		t.Fatal("the same link with other votes, or half of another, stops the node")
 	}
-	if n.receiveLinks(3, link(2, 3)); len(n.fatal) == 0 || !errors.Is(<-n.fatal, ErrTwoLinks) {
+	if n.links.receive(3, link(2, 3)); len(n.fatal) == 0 || !errors.Is(<-n.fatal, ErrTwoLinks) {
 		t.Error("a second link does not")
 	}
 }
 
 func TestAnotherEndThanTheLinkIsDivergence(t *testing.T) {
 	n, link := founders(t)
-	n.receiveLinks(1, link(3, 3))
+	n.links.receive(1, link(3, 3))
 	for without, want := range map[int]error{3: errSwitch, 2: ErrDiverged} {
 		n.switcher.graphEnd.Store(&graphEnd{Change: *link(without, 0)[0].Change})
-		if n.switcher.synced.Store(false); n.switchDue() != nil {
+		if n.switcher.synced.Store(false); n.switcher.due() != nil {
 			t.Error("the node does not wait for its log")
 		}
-		if n.switcher.synced.Store(true); !errors.Is(n.switchDue(), want) {
-			t.Errorf("got %v, want %v", n.switchDue(), want)
+		if n.switcher.synced.Store(true); !errors.Is(n.switcher.due(), want) {
+			t.Errorf("got %v, want %v", n.switcher.due(), want)
 		}
 	}
 }
@@ -74,41 +76,19 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	if r.Peers[former].Number != 1 || r.Dials(former) {
 		t.Fatalf("roster %+v", r)
 	}
-	for _, kind := range []byte{askCheckpoint, askLog, askLevel, askPromise, askFeed, askReady, '?'} {
+	for _, kind := range []byte{transfer.AskCheckpoint, transfer.AskLog, transfer.AskLevel, transfer.AskPromise, transfer.AskFeed, transfer.AskReady, '?'} {
 		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNotAllowed) {
 			t.Errorf("request %d: %v", kind, err)
 		}
 	}
 	var answer bytes.Buffer
-	if err := r.Serve(t.Context(), former, []byte{askLinks, 0}, &answer); err != nil || !bytes.Equal(answer.Bytes(), n.notes.Links[0].Append([]byte{1})) {
+	if err := r.Serve(t.Context(), former, []byte{transfer.AskLinks, 0}, &answer); err != nil || !bytes.Equal(answer.Bytes(), n.notes.Links[0].Append([]byte{1})) {
 		t.Errorf("links: %x, %v", answer.Bytes(), err)
 	}
 	n.restored.Store(true)
-	n.level.Store(membership.Level)
-	if err := n.mayApprove(&membership.List{Number: 3, Members: before.Members}); err == nil || !strings.Contains(err.Error(), "former member") {
+	n.level.Store(level.Queues)
+	if err := n.switcher.mayApprove(&membership.List{Number: 3, Members: before.Members}); err == nil || !strings.Contains(err.Error(), "former member") {
 		t.Errorf("its key returns: %v", err)
-	}
-}
-
-func TestFeedIsBounded(t *testing.T) {
-	var f feed
-	payload := make([]byte, feedBytes/4)
-	for round := range uint64(10) {
-		f.add([]*event.Event{{BirthRound: round, Payload: payload}})
-	}
-	if _, ok := f.start(6); ok {
-		t.Error("a node is fed that lacks events which are gone")
-	}
-	position, _ := f.start(7)
-	if e, _ := f.at(position); e == nil || e.BirthRound != 7 {
-		t.Errorf("the oldest is at %d", position)
-	}
-	if e, grown := f.at(position - 1); e != nil || grown != nil {
-		t.Error("a reader that has fallen behind goes on")
-	}
-	_, grown := f.at(10)
-	if f.close(); !closed(grown) {
-		t.Error("a reader waits after the end")
 	}
 }
 

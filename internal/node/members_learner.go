@@ -1,16 +1,20 @@
 package node
 
 import (
+	"bufio"
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/util/codec"
-	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -22,32 +26,40 @@ const (
 	readyEvery = int(membership.ReadyFor / 4 / int64(changeCheckEvery))
 )
 
-// catchUp gets the events that gossip does not bring: all of them for a learner, and the last ones for a member whose peers have
+// feedReader gets events from the peers' feeds for a node that cannot get them by gossip.
+type feedReader struct {
+	node        *Node
+	lostAtRound atomic.Uint64 // a round for which no peer's feed had the events
+}
+
+// run gets the events that gossip does not bring: all of them for a learner, and the last ones for a member whose peers have
 // switched to the next list. If no peer has the events, the node restarts in the latest epoch and fetches its state.
-func (n *Node) catchUp(ctx context.Context) error {
-	for n.driverStatus.Load() == nil && rest(ctx, tickEvery) {
+func (r *feedReader) run(ctx context.Context) error {
+	n := r.node
+	for n.driverStatus.Load() == nil && pace.Sleep(ctx, tickEvery) {
 	}
 	learning, stop := context.WithCancel(ctx)
 	var learner sync.WaitGroup
 	if n.learner() && !n.lacksState() {
-		learner.Go(func() { n.followFeeds(learning) })
-		learner.Go(func() { n.reportReady(learning) })
+		learner.Go(func() { r.followFeeds(learning) })
+		learner.Go(func() { r.reportReady(learning) })
 	}
 	select {
 	case <-ctx.Done():
 	case <-n.links.found:
 	}
-	rest(ctx, inFlightWait)
+	pace.Sleep(ctx, inFlightWait)
 	stop()
 	learner.Wait()
-	if ctx.Err() != nil || n.left || n.reachEnd(ctx) || ctx.Err() != nil {
+	if ctx.Err() != nil || n.left || r.reachEnd(ctx) || ctx.Err() != nil {
 		return nil
 	}
-	return n.retryWrite(ctx, func() error { return n.recovery.Leave(n.links.known()) })
+	return n.switcher.retryWrite(ctx, func() error { return n.recovery.Leave(n.links.known()) })
 }
 
 // reachEnd reads the rest of the graph from the peers that have left it, and reports whether the node has applied its last round.
-func (n *Node) reachEnd(ctx context.Context) bool {
+func (r *feedReader) reachEnd(ctx context.Context) bool {
+	n := r.node
 	c := n.links.known()[0].Change
 	if c == nil || n.lacksState() {
 		return false
@@ -56,50 +68,51 @@ func (n *Node) reachEnd(ctx context.Context) bool {
 	for range 2 { // the second pass is for peers that were slow to answer
 		for peer := range n.peers {
 			if ahead, _ := n.links.of(peer); ahead && !decided() {
-				_ = within(ctx, answerWithin, func(ctx context.Context) error { n.readFeed(ctx, peer); return nil })
+				_ = within(ctx, answerWithin, func(ctx context.Context) error { r.read(ctx, peer); return nil })
 			}
-			n.links.asks[peer].raise()
+			n.links.asks[peer].Raise()
 		}
-		for rest(ctx, changeCheckEvery) && n.busy() {
+		for pace.Sleep(ctx, changeCheckEvery) && r.busy() {
 		}
 	}
 	return n.ended()
 }
 
 // busy reports whether events or rounds are on their way to the state machine.
-func (n *Node) busy() bool {
-	return n.backlog.Bytes() > 0 || slices.ContainsFunc(n.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
+func (r *feedReader) busy() bool {
+	return r.node.backlog.Bytes() > 0 || slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
 // followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead, the node counts as lost
 // until it decides another round.
-func (n *Node) followFeeds(ctx context.Context) {
-	for pause := time.Duration(0); rest(ctx, pause); pause = fetchPause {
-		pending, tooFar := n.driverStatus.Load().Pending, false
-		for _, peer := range rand.Perm(len(n.peers)) {
-			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = n.readFeed(ctx, peer) || tooFar; return nil })
-			n.links.asks[peer].raise() // the feed may have ended because the graph did
+func (r *feedReader) followFeeds(ctx context.Context) {
+	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
+		pending, tooFar := r.node.driverStatus.Load().Pending, false
+		for _, peer := range rand.Perm(len(r.node.peers)) {
+			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = r.read(ctx, peer) || tooFar; return nil })
+			r.node.links.asks[peer].Raise() // the feed may have ended because the graph did
 		}
 		if tooFar {
-			n.lostAtRound.Store(pending)
-			n.wake()
+			r.lostAtRound.Store(pending)
+			r.node.wake()
 		}
 	}
 }
 
 // reportReady tells a member how far this learner has come, for each proposed list that includes it. In an idle cluster the first
 // report carries a consensus time that is too old to count, but ordering that report advances the time.
-func (n *Node) reportReady(ctx context.Context) {
-	for turn := 0; rest(ctx, changeCheckEvery); turn++ {
-		for _, t := range n.poll.Load().At(n.applied.Time.Load()).Tallies() {
-			place := t.List.Find(&n.cfg.Key.PublicKey)
-			if place < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[place].Number) {
+func (r *feedReader) reportReady(ctx context.Context) {
+	n := r.node
+	for turn := 0; pace.Sleep(ctx, changeCheckEvery); turn++ {
+		for _, t := range n.switcher.poll.Load().At(n.applied.Time.Load()).Tallies() {
+			slot := t.List.Find(&n.cfg.Key.PublicKey)
+			if slot < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[slot].Number) {
 				continue
 			}
 			_ = within(ctx, time.Second, func(ctx context.Context) error { // on failure, the next attempt picks a member again
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
-					_, err = n.requestShort(ctx, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{askReady}), 0)
+					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{transfer.AskReady}), 0)
 				}
 				return err
 			})
@@ -107,14 +120,34 @@ func (n *Node) reportReady(ctx context.Context) {
 	}
 }
 
-// serveReady submits a learner's signed report that it is ready. The state machine verifies the signature.
-func (n *Node) serveReady(request []byte) error {
-	cmd, _ := replica.DecodeCommand(request[1:])
-	if _, ok := cmd.(*replica.Confirm); !ok {
-		return codec.ErrMalformed
+// previousFeedKept is how long the feed of the previous graph is kept after a change of members, in ns.
+const previousFeedKept = int64(time.Minute)
+
+// trimFeed limits the feed to what the driver holds anyway, unless there are learners.
+func (n *Node) trimFeed() {
+	if p := n.driverStatus.Load(); len(n.peerSet.Load().admitted) == 0 {
+		n.feed.Limit(p.Kept, p.KeptBytes)
 	}
-	if !n.Quorum() {
-		return errNothing
+}
+
+// read gives the driver the events of a peer's feed, until the feed ends or stalls. It reports whether the peer seems too far
+// ahead for its feed to help.
+func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool) {
+	n := r.node
+	p := n.driverStatus.Load()
+	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.FeedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
+	if err != nil {
+		return transfer.Refused(err, errGone)
 	}
-	return n.pool.TrySubmit(fair.Key{}, cmd, replica.Token{})
+	defer answer.Close()
+	in := bufio.NewReaderSize(answer, 64<<10)
+	target, err := binary.ReadUvarint(in)
+	reader := &logReader{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}
+	for more := true; more && err == nil; {
+		var events []*event.Event
+		if events, more, err = transfer.ReadEvents(in, n.domain); err == nil {
+			err = reader.deliver(ctx, events)
+		}
+	}
+	return err != nil && target > p.Pending && reader.pending == p.Pending
 }

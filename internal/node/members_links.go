@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more than f members are faulty.
@@ -25,8 +27,9 @@ const maxLinks = 16 << 20
 //
 // Concurrency: safe for use by many goroutines.
 type links struct {
+	node  *Node
 	found chan struct{} // closed when there are later links
-	asks  []signal      // by peer: raised to ask that peer at once
+	asks  []pace.Signal // by peer: raised to ask that peer at once
 
 	mu       sync.Mutex
 	later    []epoch.Link // verified, from the current epoch on; guarded by mu
@@ -34,10 +37,10 @@ type links struct {
 	hasState map[int]bool // peers that reported a state of this epoch or a later one; guarded by mu
 }
 
-func newLinks(peers int) *links {
-	l := &links{found: make(chan struct{}), ahead: map[int]bool{}, hasState: map[int]bool{}}
+func newLinks(n *Node, peers int) *links {
+	l := &links{node: n, found: make(chan struct{}), ahead: map[int]bool{}, hasState: map[int]bool{}}
 	for range peers {
-		l.asks = append(l.asks, make(signal, 1))
+		l.asks = append(l.asks, pace.NewSignal())
 	}
 	return l
 }
@@ -57,36 +60,35 @@ func (l *links) of(peer int) (ahead, holds bool) {
 }
 
 // notSwitched returns the slots of the members that are not known to have a state of this epoch.
-func (n *Node) notSwitched() (places []int) {
-	for place := range n.peers {
-		if _, holds := n.links.of(place); !holds && (place != n.cfg.Self || n.lacksState()) {
-			places = append(places, place)
+func (l *links) notSwitched() (slots []int) {
+	for slot := range l.node.peers {
+		if _, holds := l.of(slot); !holds && (slot != l.node.cfg.Self || l.node.lacksState()) {
+			slots = append(slots, slot)
 		}
 	}
-	return places
+	return slots
 }
 
-// receiveLinks verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
-func (n *Node) receiveLinks(peer int, shown []epoch.Link) {
-	if _, err := n.notes.Follow(shown, n.founders, n.cfg.Domain); err != nil || len(shown) == 0 {
+// receive verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
+func (l *links) receive(peer int, shown []epoch.Link) {
+	if _, err := l.node.notes.Follow(shown, l.node.founders, l.node.cfg.Domain); err != nil || len(shown) == 0 {
 		return
 	}
-	n.links.mu.Lock()
-	n.links.ahead[peer] = true
-	n.links.mu.Unlock()
-	n.addLinks(shown)
-	n.switcher.news.raise()
+	l.mu.Lock()
+	l.ahead[peer] = true
+	l.mu.Unlock()
+	l.add(shown)
+	l.node.switcher.news.Raise()
 }
 
-// addLinks records verified links, which begin at the current epoch.
-func (n *Node) addLinks(shown []epoch.Link) {
-	l := n.links
+// add records verified links, which begin at the current epoch.
+func (l *links) add(shown []epoch.Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range min(len(shown), len(l.later)) {
 		if shown[i].Next() != l.later[i].Next() {
 			if shown[i].Change != nil || l.later[i].Change != nil { // of two links made by recovery, the first one wins
-				n.fail(ErrTwoLinks)
+				l.node.fail(ErrTwoLinks)
 			}
 			return
 		}
@@ -100,51 +102,52 @@ func (n *Node) addLinks(shown []epoch.Link) {
 }
 
 // watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a link, or for the peer to switch.
-func (n *Node) watchPeer(ctx context.Context, peer int) {
-	for pause := time.Duration(0); n.links.asks[peer].await(ctx, pause); {
+func (l *links) watchPeer(ctx context.Context, peer int) {
+	n := l.node
+	for pause := time.Duration(0); l.asks[peer].Wait(ctx, pause); {
 		later := n.list.Number > 1
-		if later || !n.member() || n.listIsOld() || n.Level() >= membership.Level {
-			n.askLinks(ctx, peer)
+		if later || !n.member() || n.listIsOld() || n.Level() >= level.Queues {
+			l.ask(ctx, peer)
 		}
 		pause = askEvery
-		if _, holds := n.links.of(peer); later && !holds || n.learner() && n.lacksState() || n.listIsOld() || n.ended() {
+		if _, holds := l.of(peer); later && !holds || n.learner() && n.lacksState() || n.listIsOld() || n.ended() {
 			pause = askSoonest
 		}
 	}
 }
 
-func (n *Node) askLinks(ctx context.Context, peer int) {
+func (l *links) ask(ctx context.Context, peer int) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	b, err := n.requestShort(ctx, peer, binary.AppendUvarint([]byte{askLinks}, n.epoch), maxLinks)
+	b, err := transfer.Short(ctx, l.node.transport, peer, binary.AppendUvarint([]byte{transfer.AskLinks}, l.node.epoch), maxLinks)
 	if err != nil || len(b) == 0 {
 		return
 	}
-	n.links.mu.Lock()
-	n.links.hasState[peer] = b[0] == 1
-	n.links.mu.Unlock()
+	l.mu.Lock()
+	l.hasState[peer] = b[0] == 1
+	l.mu.Unlock()
 	if shown, err := epoch.DecodeLinks(b[1:]); err == nil {
-		n.receiveLinks(peer, shown)
+		l.receive(peer, shown)
 	}
-	if n.left {
-		n.switcher.news.raise()
+	if l.node.left {
+		l.node.switcher.news.Raise()
 	}
 }
 
-// serveLinks answers an askLinks request: whether this node has a state of the peer's epoch or a later one, and the links from that
+// serve answers a transfer.AskLinks request: whether this node has a state of the peer's epoch or a later one, and the links from that
 // epoch on.
-func (n *Node) serveLinks(request []byte, answer io.Writer) error {
+func (l *links) serve(request []byte, answer io.Writer) error {
 	at, size := binary.Uvarint(request[1:])
 	if size <= 0 {
 		return codec.ErrMalformed
 	}
 	b := []byte{0}
-	if n.epoch >= at && !n.lacksState() {
+	if l.node.epoch >= at && !l.node.lacksState() {
 		b[0] = 1
 	}
-	all := slices.Concat(n.notes.Links, n.links.known())
-	for _, l := range all[min(at, uint64(len(all))):] {
-		b = l.Append(b)
+	all := slices.Concat(l.node.notes.Links, l.known())
+	for _, link := range all[min(at, uint64(len(all))):] {
+		b = link.Append(b)
 	}
 	_, err := answer.Write(b)
 	return err

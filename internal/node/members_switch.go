@@ -5,20 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // errSwitch ends the node's goroutines once it has both the link to the next list and the state with which that list begins.
@@ -29,11 +29,13 @@ const changeCheckEvery = 250 * time.Millisecond
 
 // switcher moves a node from its list of members to the next one (docs/decisions/0009-members.md).
 type switcher struct {
-	news       signal
+	node       *Node
+	poll       atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch
+	news       pace.Signal
 	graphEnd   atomic.Pointer[graphEnd] // nil: the last round has not been applied
 	synced     atomic.Bool              // the log up to the last round is synced
-	lastLogged []membership.Proposal    // the proposals that were last logged; only awaitSwitch uses it
-	since      time.Time                // when the wait for votes on the end began; only awaitSwitch uses it
+	lastLogged []membership.Proposal    // the proposals that were last logged; only run uses it
+	since      time.Time                // when the wait for votes on the end began; only run uses it
 }
 
 // graphEnd describes the end of the graph, as computed from this node's own state.
@@ -42,38 +44,15 @@ type graphEnd struct {
 	mayVote bool // this node may vote for this end
 }
 
-// signal has capacity 1, and says that something is to be looked at.
-type signal chan struct{}
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// await waits for the signal, at most so long. It reports false if ctx is done.
-func (s signal) await(ctx context.Context, most time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-s:
-	case <-time.After(most):
-	}
-	return ctx.Err() == nil
-}
-
-// rest waits so long, and reports false if ctx is done.
-func rest(ctx context.Context, d time.Duration) bool { return signal(nil).await(ctx, d) }
-
 // ended reports whether the last round of the graph has been applied.
 func (n *Node) ended() bool { return n.switcher.graphEnd.Load() != nil }
 
 // endGraph ends the graph after the round that has just been applied.
-func (n *Node) endGraph(a *applier.Applier, next *membership.List) {
+func (s *switcher) endGraph(a *applier.Applier, next *membership.List) {
 	round, _ := a.Round()
-	p, _ := n.nextEpochStart(a)
-	n.switcher.graphEnd.Store(&graphEnd{*membership.End(n.domain, next, round, p.Digest()), n.recovery.End()})
-	n.wake()
+	p, _ := s.node.nextEpochStart(a)
+	s.graphEnd.Store(&graphEnd{*membership.End(s.node.domain, next, round, p.Digest()), s.node.recovery.End()})
+	s.node.wake()
 }
 
 // syncAndVoteEnd syncs the log of a graph that has ended, and only then votes for that end: after a power loss the node must reach the
@@ -88,85 +67,66 @@ func (l *loop) syncAndVoteEnd() error {
 		return err
 	}
 	if e.mayVote {
-		n.vote(e.Round, e.Next)
+		n.voter.vote(e.Round, e.Next)
 	}
 	n.switcher.synced.Store(true)
-	n.switcher.news.raise()
+	n.switcher.news.Raise()
 	if n.learner() { // a learner gets no votes, so it asks for the link
 		for _, ask := range n.links.asks {
-			ask.raise()
+			ask.Raise()
 		}
 	}
 	return nil
 }
 
-// awaitSwitch watches the proposals for the next list until the node can switch, or has to stop.
-func (n *Node) awaitSwitch(ctx context.Context) error {
-	for pause := time.Duration(0); n.switcher.news.await(ctx, pause); {
-		n.logProposals()
-		if err := cmp.Or(n.switchDue(), n.checkRemoved()); err != nil {
+// run watches the proposals for the next list until the node can switch, or has to stop.
+func (s *switcher) run(ctx context.Context) error {
+	for pause := time.Duration(0); s.news.Wait(ctx, pause); {
+		s.logProposals()
+		if err := cmp.Or(s.due(), s.checkRemoved()); err != nil {
 			return err
 		}
-		n.admit()
-		if n.cfg.Now() > n.switchedAt+previousFeedKept {
-			n.previousFeed.Store(nil)
+		s.admitLearners()
+		if s.node.cfg.Now() > s.node.switchedAt+previousFeedKept {
+			s.node.previousFeed.Store(nil)
 		}
-		if pause = askEvery; !n.currentPoll().Empty() {
+		if pause = askEvery; !s.currentPoll().Empty() {
 			pause = changeCheckEvery
 		}
 	}
 	return nil
 }
 
-// switchDue returns errSwitch if the node has a link that matches its own end of the graph.
-func (n *Node) switchDue() error {
-	if !n.switcher.synced.Load() {
+// due returns errSwitch if the node has a link that matches its own end of the graph.
+func (s *switcher) due() error {
+	if !s.synced.Load() {
 		return nil
 	}
-	own := n.switcher.graphEnd.Load().Change
-	if own.Votes = n.ballots.atLeast(n.votesForLink(), own.Round, own.Next); own.Votes != nil {
-		n.addLinks([]epoch.Link{{Change: &own}})
+	own := s.graphEnd.Load().Change
+	if own.Votes = s.node.ballots.AtLeast(s.votesForLink(), own.Round, own.Next); own.Votes != nil {
+		s.node.links.add([]epoch.Link{{Change: &own}})
 	}
-	switch later := n.links.known(); {
+	switch later := s.node.links.known(); {
 	case len(later) == 0 || later[0].Change == nil:
 		return nil
 	case later[0].Next() != own.Next:
-		return n.divergence(own.Round)
+		return s.node.voter.divergence(own.Round)
 	}
 	return errSwitch
 }
 
 // checkRemoved returns membership.ErrRemoved if this node has been removed, and the new members no longer need its state.
-func (n *Node) checkRemoved() error {
-	if n.left && (n.lacksState() || len(n.links.known()) > 0 || len(n.peers)-len(n.notSwitched()) >= n.quorum) {
+func (s *switcher) checkRemoved() error {
+	n := s.node
+	if n.left && (n.lacksState() || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
 		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
 	}
 	return nil
 }
 
-// logProposals logs the proposals that have changed.
-func (n *Node) logProposals() {
-	all := n.listStatus().Proposals
-	for _, p := range all {
-		// Skip lists that may be approved only by faulty members, who could flood the log by changing them.
-		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.faults && !slices.Contains(p.Approved, n.number()) ||
-			slices.ContainsFunc(n.switcher.lastLogged, func(told membership.Proposal) bool { return reflect.DeepEqual(told, p) }) {
-			continue
-		}
-		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),
-			zap.Ints("leaving", p.Leaving))
-		if p.Decided {
-			log.Info("next list of members decided")
-		} else {
-			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp),
-				zap.String("waits_for", p.WaitsFor))
-		}
-	}
-	n.switcher.lastLogged = all
-}
-
 // switchOver writes the link and the state to disk, and makes the Node of the next list. All other goroutines of Run have ended.
-func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
+func (s *switcher) switchOver(ctx context.Context, a *applier.Applier) error {
+	n := s.node
 	began, link := n.cfg.Now(), n.links.known()[0]
 	ready, _ := n.Ready()
 	var notes epoch.Notes
@@ -176,7 +136,7 @@ func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
 		func() (err error) { notes, err = n.recovery.Switch(link); return err },
 		func() error { return n.writeEpochStart(a, p, base) },
 	} {
-		if err := n.retryWrite(ctx, step); err != nil {
+		if err := s.retryWrite(ctx, step); err != nil {
 			return err
 		}
 	}
@@ -193,7 +153,7 @@ func (n *Node) switchOver(ctx context.Context, a *applier.Applier) error {
 }
 
 // retryWrite repeats a write until it succeeds or fails for good.
-func (n *Node) retryWrite(ctx context.Context, write func() error) error {
+func (s *switcher) retryWrite(ctx context.Context, write func() error) error {
 	for {
 		err := write()
 		_, damaged := errors.AsType[*store.CorruptError](err)
@@ -202,10 +162,10 @@ func (n *Node) retryWrite(ctx context.Context, write func() error) error {
 			return ErrInstalled
 		case err == nil || damaged || errors.Is(err, ErrEpoch):
 			return err
-		case n.diskErr.Swap(new(err.Error())) == nil:
-			n.cfg.Logger.Error("cannot write the change of members; retrying", zap.Error(err))
+		case s.node.diskErr.Swap(new(err.Error())) == nil:
+			s.node.cfg.Logger.Error("cannot write the change of members; retrying", zap.Error(err))
 		}
-		if !rest(ctx, time.Duration(retryDisk)) {
+		if !pace.Sleep(ctx, time.Duration(retryDisk)) {
 			return ctx.Err()
 		}
 	}
@@ -221,7 +181,7 @@ type handover struct {
 func (n *Node) takeOver(l *loop, a *applier.Applier) (err error) {
 	base := n.handover.base
 	a.Adopt(n.handover.machine, base.Round, base.Time)
-	n.lastCheckpoint.Store(&checkpoint.OwnVote{Round: base.Round, Digest: n.epochDigest})
+	n.checkpointer.last.Store(&checkpoint.OwnVote{Round: base.Round, Digest: n.epochDigest})
 	n.pool.Resubmit()
 	l.orphans, l.checkpointed = true, n.cfg.Now()
 	l.driver, err = driver.Restore(l.config(), *base, n.cfg.Now())
@@ -233,4 +193,21 @@ const switchPause = int64(time.Second)
 
 func (n *Node) switching() bool {
 	return n.wasReady && n.member() && n.cfg.Now() < n.switchedAt+switchPause
+}
+
+// lastVoteWithin is how long a change of members waits for the last vote in a cluster of two or three.
+const lastVoteWithin = 10 * time.Second
+
+// votesForLink returns how many votes this node waits for before it switches to the next list. In a cluster of two or three, one
+// vote less than a supermajority is enough to switch. But receipts can only be verified across a link with a supermajority, so the
+// node waits a while for that.
+func (s *switcher) votesForLink() int {
+	if s.since.IsZero() {
+		s.since = time.Now()
+		time.AfterFunc(lastVoteWithin, s.news.Raise)
+	}
+	if s.node.Level() >= level.Queues && time.Since(s.since) < lastVoteWithin {
+		return s.node.quorum
+	}
+	return s.node.ballots.Enough
 }

@@ -39,7 +39,7 @@ func TestMute(t *testing.T) {
 	if err := e.Seal(n.cfg.Domain); err != nil {
 		t.Fatal(err)
 	}
-	n.readingLog.Store(true)
+	n.fetcher.readingLog.Store(true)
 	l.handleMail(1, mail{message: &event.Message{Events: []*event.Event{e}}}, 2)
 	for now := int64(3); now < 10e9; now += 1e9 {
 		l.driver.Tick(now)
@@ -48,7 +48,7 @@ func TestMute(t *testing.T) {
 	if sent := out.take(); len(sent) > 0 {
 		t.Errorf("%d messages are sent while a log is read", len(sent))
 	}
-	n.unmute()
+	n.fetcher.unmute()
 	l.readInputs()
 	l.handleReady()
 	boot := false

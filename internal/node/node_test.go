@@ -235,10 +235,11 @@ func TestMine(t *testing.T) {
 	c.submit(0, 0, 0)
 	c.awaitAgreement(1, 0)
 	n := c.members[0].node
-	if !n.Mine(replica.Conn{Node: 0, Incarnation: 1, Number: 1}) {
+	mine := func(c replica.Conn) bool { return c.Node == 0 && c.Incarnation == n.Pool().Incarnation() }
+	if !mine(replica.Conn{Node: 0, Incarnation: 1, Number: 1}) {
 		t.Error("not its own")
 	}
-	if n.Mine(replica.Conn{Node: 1, Incarnation: 1}) || n.Mine(replica.Conn{Node: 0, Incarnation: 2}) {
+	if mine(replica.Conn{Node: 1, Incarnation: 1}) || mine(replica.Conn{Node: 0, Incarnation: 2}) {
 		t.Error("takes others' for its own")
 	}
 }

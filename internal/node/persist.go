@@ -25,7 +25,7 @@ const maxChangedBytes = 32 << 20
 
 // persist writes the events in Ready to the log, in a new segment if a checkpoint is due.
 func (l *loop) persist(r *driver.Ready) error {
-	if why := l.node.checkpointErr.Load(); why != nil && l.logged >= maxLogWithoutCheckpoint {
+	if why := l.node.checkpointer.failure.Load(); why != nil && l.logged >= maxLogWithoutCheckpoint {
 		return fmt.Errorf("log reached its size limit without a checkpoint: %w", *why)
 	}
 	if l.segment == 0 {
@@ -98,9 +98,9 @@ const slowWrite = int64(5 * time.Millisecond)
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
-	urgent := n.manyChanges.Load()
-	due := urgent || now >= l.checkpointed+n.checkpointPause() || l.logged >= checkpointBytes
-	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointing.Load() {
+	urgent := n.checkpointer.manyChanges.Load()
+	due := urgent || now >= l.checkpointed+n.checkpointer.pause() || l.logged >= checkpointBytes
+	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointer.busy.Load() {
 		return 0, nil
 	}
 	if !urgent && l.logged < min(baseShare*heavyBase(r), maxLogWithoutCheckpoint) && now < l.checkpointed+checkpointLongest {
@@ -110,7 +110,7 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("begin a segment: %w", err)
 	}
-	n.checkpointing.Store(true)
+	n.checkpointer.busy.Store(true)
 	l.checkpointed, l.logged = now, 0
 	return segment, nil
 }
@@ -125,9 +125,4 @@ func heavyBase(r *driver.Ready) (bytes int) {
 		bytes += len(e.Payload)
 	}
 	return bytes >> 20 << 20
-}
-
-// checkpointPause returns the time between two checkpoints, in ns.
-func (n *Node) checkpointPause() int64 {
-	return min(max(checkpointShare*n.checkpointTook.Load(), checkpointInterval), checkpointLongest)
 }

@@ -105,22 +105,16 @@ func (p *purger) purge(ctx context.Context) error {
 		return errNoRounds
 	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
 		return errGrace
-	case n.member() && !n.checkpointIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
+	case n.member() && !n.checkpointer.lastIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
 		return errNoVotes
-	case (n.offered.holds(0) || n.tails.holds(1)) && time.Since(p.began) < purgePatience:
+	case (n.server.offered.Holds(0) || n.server.tails.Holds(1)) && time.Since(p.began) < purgePatience:
 		return errPeerFetching
 	}
-	n.purged.Store(p.round)
+	n.checkpointer.purged.Store(p.round)
 	n.wake()
-	n.feed.forget(p.round)
+	n.feed.Forget(p.round)
 	n.previousFeed.Store(nil)
 	return n.cfg.Disk.Purge(ctx, p.erasure)
-}
-
-// checkpointIsCertified reports whether a peer would accept the last checkpoint, which must exist.
-func (n *Node) checkpointIsCertified() bool {
-	kept := n.lastCheckpoint.Load()
-	return n.ballots.atLeast(n.fallbackVotes(), kept.Round, kept.Digest) != nil
 }
 
 func (p *purger) finish() {
@@ -134,7 +128,7 @@ func (p *purger) finish() {
 
 // dropPurged drops the events that the driver keeps for peers, if the purger has asked for that.
 func (l *loop) dropPurged() {
-	if l.node.purged.Load() != 0 {
-		l.driver.Forget(l.node.purged.Swap(0))
+	if l.node.checkpointer.purged.Load() != 0 {
+		l.driver.Forget(l.node.checkpointer.purged.Swap(0))
 	}
 }

@@ -30,8 +30,8 @@ func TestPurgeWaitsForACertificate(t *testing.T) {
 		n := newTestNode(t, 4, func(c *Config) { c.Disk = disk })
 		n.driverStatus.Store(&driver.Status{State: driver.Active})
 		kept := checkpoint.OwnVote{Round: 64, Digest: [sha256.Size]byte{'A'}}
-		vote := func(member int) { n.ballots.add(event.Vote{Creator: member, Round: kept.Round, Digest: kept.Digest}) }
-		n.lastCheckpoint.Store(&kept)
+		vote := func(member int) { n.ballots.Add(event.Vote{Creator: member, Round: kept.Round, Digest: kept.Digest}) }
+		n.checkpointer.last.Store(&kept)
 		vote(0)
 		vote(1)
 		p := &purger{node: n, erasure: 7, round: 10, began: time.Now()}

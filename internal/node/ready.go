@@ -2,9 +2,13 @@ package node
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // readyPatience is how long a node may be behind, or have none of its transactions ordered, before it is not ready, in ns. Under
@@ -15,7 +19,7 @@ const readyPatience = int64(3 * time.Second)
 // that was ordered before it last joined, and the cluster orders what it submits.
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.driverStatus.Load()
-	switch disk, fetched := n.diskErr.Load(), n.progress.Load(); {
+	switch disk, fetched := n.diskErr.Load(), n.fetcher.progress.Load(); {
 	case n.switching():
 		return true, ""
 	case p == nil && n.replayed.Load() > 0:
@@ -56,4 +60,93 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 		return false, "joining"
 	}
 	return true, ""
+}
+
+// proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not
+// prove that, because peers may lack events or only observe. So the node submits a replica.Tick when it joins, and whenever a peer
+// connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An idle cluster with stable
+// connections stays idle.
+type proof struct {
+	submitted atomic.Uint32 // count of ticks; at most one of them is not applied yet
+	applied   atomic.Uint32
+	revoked   atomic.Uint32 // the first this many ticks no longer count as proof
+}
+
+func (p *proof) holds() bool   { return p.applied.Load() > p.revoked.Load() }
+func (p *proof) pending() bool { return p.submitted.Load() > p.applied.Load() }
+
+// revoke discards the ticks submitted so far as proof.
+func (p *proof) revoke() { p.revoked.Store(p.submitted.Load()) }
+
+// prove submits a tick if a proof is due. If the pool is full it is submitted later.
+func (l *loop) prove() {
+	p := &l.node.proof
+	due := l.peersChanged || !p.holds()
+	if !l.node.cfg.Prove || !due || p.pending() || !l.node.active() || !l.node.Quorum() {
+		return
+	}
+	p.submitted.Add(1)
+	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.shared, Kind: tokenProof}) != nil {
+		p.submitted.Add(^uint32(0))
+		return
+	}
+	l.peersChanged = false
+}
+
+// oldestTransaction records since when a transaction has been the oldest in the pool.
+type oldestTransaction struct {
+	number uint64
+	since  int64
+}
+
+// oldestWait returns how long the oldest transaction in the pool has been the oldest, in ns. The time counts from the first call that
+// sees that transaction, so it does not depend on the loop, which may hang in a write.
+func (n *Node) oldestWait() int64 {
+	w := n.waiting.Load()
+	switch number, ok := n.pool.Oldest(); {
+	case !ok:
+		n.waiting.CompareAndSwap(w, nil)
+	case w == nil || w.number != number:
+		n.waiting.CompareAndSwap(w, &oldestTransaction{number, n.cfg.Now()})
+	default:
+		return n.cfg.Now() - w.since
+	}
+	return 0
+}
+
+// lagTime returns for how long the node has been lagging, in ns.
+func (n *Node) lagTime() int64 {
+	if since := n.lagging.Load(); since != 0 {
+		return n.cfg.Now() - since
+	}
+	return 0
+}
+
+// trackProgress records since when the node has made no progress. It revokes the proof if the node has no quorum, has lagged for
+// long, or too many peers have just begun to only observe. The last condition counts only at its start: peers report late that they
+// take part again, and a new proof shows that sooner.
+func (l *loop) trackProgress(s *driver.Status) {
+	n := l.node
+	n.oldestWait()
+	if s.State != driver.Behind && n.backlog.Bytes() < applier.SoftBacklog {
+		n.lagging.Store(0)
+	} else if n.lagging.Load() == 0 {
+		n.lagging.Store(n.cfg.Now())
+	}
+	few := n.activeMembers(s) < n.quorum
+	if !n.Quorum() || n.lagTime() > readyPatience || few && !l.tooFewActive {
+		n.proof.revoke()
+	}
+	l.tooFewActive = few
+}
+
+// activeMembers returns how many members say that they take part, this node included.
+func (n *Node) activeMembers(s *driver.Status) int {
+	count := 1
+	for _, p := range s.Peers {
+		if p.Connected && !p.Observing {
+			count++
+		}
+	}
+	return count
 }

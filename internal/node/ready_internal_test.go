@@ -24,8 +24,8 @@ func TestReasons(t *testing.T) {
 		{"replaying the log, at index 7", nil, func(n *Node) { n.replayed.Store(7) }},
 		{"disk: full", &active, func(n *Node) { n.diskErr.Store(new("full")) }},
 		{"catching up, 25 %", &active, func(n *Node) {
-			n.progress.Store(&checkpoint.Progress{Total: 4})
-			n.progress.Load().Done.Store(1)
+			n.fetcher.progress.Store(&checkpoint.Progress{Total: 4})
+			n.fetcher.progress.Load().Done.Store(1)
 		}},
 		{"ordering has stopped: too many liars", &driver.Status{Err: errors.New("too many liars")}, func(*Node) {}},
 		{"another process signs with this node's key", &driver.Status{State: driver.Doubled}, func(*Node) {}},

@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history/receipt"
-	"github.com/foxmq/foxmq/internal/node/checkpoint"
-	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // voteCheckEvery is how often a request for a certificate checks the votes, and submits a tick if the node is idle.
@@ -25,8 +24,8 @@ func (h *Host) Reach(ctx context.Context, index uint64) error {
 			return fmt.Errorf("index %d has not been ordered yet", index)
 		}
 	}
-	if at := h.level.Load(); at < leaf.Level {
-		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level", leaf.Level, at)
+	if at := h.level.Load(); at < level.Queues {
+		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level", level.Queues, at)
 	}
 	return nil
 }
@@ -35,11 +34,11 @@ func (h *Host) Reach(ctx context.Context, index uint64) error {
 func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate, error) {
 	for {
 		n := h.Node()
-		if c := n.certificateOver(index); c != nil {
+		if c := n.voter.certificateOver(index); c != nil {
 			return c, nil
 		}
 		n.submitTick() // without transactions no rounds are decided, and no vote falls due
-		if !rest(ctx, voteCheckEvery) {
+		if !pace.Sleep(ctx, voteCheckEvery) {
 			return nil, ctx.Err()
 		}
 	}
@@ -47,12 +46,13 @@ func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate,
 
 // certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. A proof for the oldest one needs the
 // least history.
-func (n *Node) certificateOver(index uint64) *receipt.Certificate {
-	for _, p := range n.positions() {
+func (v *voter) certificateOver(index uint64) *receipt.Certificate {
+	n := v.node
+	for _, p := range v.positions() {
 		if p.Tree.Last < index {
 			continue
 		}
-		if votes := n.ballots.atLeast(n.quorum, p.Round, p.Digest()); votes != nil {
+		if votes := n.ballots.AtLeast(n.quorum, p.Round, p.Digest()); votes != nil {
 			return &receipt.Certificate{
 				Head: p.Tree, State: p.StateDigest(), Domain: n.domain, Round: p.Round, Votes: votes[:n.quorum], Links: n.changesOfMembers(),
 			}
@@ -70,35 +70,4 @@ func (n *Node) changesOfMembers() (links []receipt.Link) {
 		}
 	}
 	return links
-}
-
-// positions returns the latest positions on which this node voted, the oldest first.
-func (n *Node) positions() []*checkpoint.Position {
-	if list := n.ballots.positions.Load(); list != nil {
-		return *list
-	}
-	return nil
-}
-
-// keepPosition records a position on which this node votes. Only the applier calls it.
-func (n *Node) keepPosition(p *checkpoint.Position) {
-	list := append(slices.Clone(n.positions()), p)
-	n.ballots.positions.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
-}
-
-// lastVoteWithin is how long a change of members waits for the last vote in a cluster of two or three.
-const lastVoteWithin = 10 * time.Second
-
-// votesForLink returns how many votes this node waits for before it switches to the next list. In a cluster of two or three, one
-// vote less than a supermajority is enough to switch. But receipts can only be verified across a link with a supermajority, so the
-// node waits a while for that.
-func (n *Node) votesForLink() int {
-	if n.switcher.since.IsZero() {
-		n.switcher.since = time.Now()
-		time.AfterFunc(lastVoteWithin, n.switcher.news.raise)
-	}
-	if n.Level() >= leaf.Level && time.Since(n.switcher.since) < lastVoteWithin {
-		return n.quorum
-	}
-	return n.ballots.enough
 }

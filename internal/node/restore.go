@@ -7,7 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/applier"
@@ -15,48 +17,6 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 )
-
-// Disk stores events and checkpoints. *store.Store implements it.
-type Disk interface {
-	// SetLevel locks out programs that do not support the machine level, before it returns.
-	SetLevel(level uint64) error
-	// SetEpoch locks out programs that do not support epochs. SetNotes stores the node's epoch notes. Both are durable when they
-	// return.
-	SetEpoch(later bool) error
-	SetNotes(notes []byte) error
-	// Append writes records to the log. After an error none of them is stored, and they may be appended again. Records that are not
-	// urgent can be lost in a power failure until the next urgent ones are written.
-	Append(records []store.Record, urgent bool) error
-	// Sync returns when everything appended is durable.
-	Sync() error
-	// Rotate begins a new segment of the log.
-	Rotate() (segment uint64, err error)
-	// Commit writes a checkpoint: the changes of the state, a consensus snapshot, and the segment with which the log continues.
-	Commit(store.Checkpoint) error
-	// Trim removes the old log that a checkpoint marked Untrimmed has left behind.
-	Trim()
-	// Damaged reports whether the state on the disk is known to need a full checkpoint.
-	Damaged() bool
-	// Purge removes everything older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
-	// that were set aside; Purge does not touch them.
-	Purge(ctx context.Context, mark uint64) error
-	Purged() uint64
-	Aside() []string
-	Archive
-}
-
-// Archive is the part of a Disk from which the node starts, serves its peers, and installs their checkpoints.
-type Archive interface {
-	Recovered() store.Recovered
-	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
-	View() (*store.View, error)
-	NewImport(identity []byte) (*store.Import, error)
-	// State calls f with the records of the last checkpoint. Replay calls it with the log after that checkpoint, and Old with what
-	// is left of the log before it. The oldest records come first.
-	State(f func(key, value []byte) error) error
-	Replay(f func(record []byte) error) error
-	Old(f func(record []byte) error) error
-}
 
 // ErrCorrupt means that the data on disk is unreadable or inconsistent. The caller must set the data directory aside; the node
 // can start without it, and gets the state from its peers.
@@ -97,7 +57,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.outdated() {
 		return n.enterNextEpoch(a)
 	}
-	n.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
+	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
 	if err := n.loadOldEvents(ctx, l); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
@@ -150,32 +110,19 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 		return err
 	}
 	a.Adopt(machine, base.Round, base.Time)
-	n.feed.add(base.Events)
+	n.feed.Add(base.Events)
 	n.applied.Chain.Store(&m.Chain)
 	if a.Position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
 	}
 	_ = base.EachEvent(func(e *event.Event) error { n.trackOwnEvent(e); return nil })
 	for _, v := range m.Votes {
-		n.vote(v.Round, v.Digest)
+		n.voter.vote(v.Round, v.Digest)
 	}
-	n.restoreVotes(r.Proof)
-	n.vote(m.Round, m.Digest)
-	n.lastCheckpoint.Store(&checkpoint.OwnVote{Round: m.Round, Digest: m.Digest})
+	n.voter.restore(r.Proof)
+	n.voter.vote(m.Round, m.Digest)
+	n.checkpointer.last.Store(&checkpoint.OwnVote{Round: m.Round, Digest: m.Digest})
 	return nil
-}
-
-// restoreVotes restores the votes of the certificate that was stored with the last checkpoint.
-func (n *Node) restoreVotes(proof []byte) {
-	m, err := event.DecodeMessage(proof, n.domain)
-	if err != nil {
-		return // there is none, or another program wrote it
-	}
-	for _, v := range m.Votes {
-		if v.Creator < len(n.cfg.Keys) && v.Creator != n.cfg.Self && v.Verify(n.cfg.Keys[v.Creator], n.domain) {
-			n.ballots.add(v)
-		}
-	}
 }
 
 // corrupt wraps the error of data that was read but is invalid in ErrCorrupt. I/O errors must not be passed here: they may be
@@ -205,7 +152,7 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 		for _, e := range piece {
 			n.trackOwnEvent(e)
 		}
-		n.feed.add(piece)
+		n.feed.Add(piece)
 		l.driver.Replay(piece, n.cfg.Now())
 		r := l.driver.Ready()
 		for _, s := range applier.Stages(&r, 0) {
@@ -249,4 +196,37 @@ func (n *Node) trackOwnEvent(e *event.Event) {
 	if last := n.lastOwn.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
 		n.lastOwn.Store(e)
 	}
+}
+
+// Salvage is the latest state that can be rebuilt from the disk of a stopped node.
+type Salvage struct {
+	List     *membership.List
+	Machine  *replica.Machine
+	Position checkpoint.Position // the position at which a new graph would begin
+	Time     int64               // consensus time of the last transaction, in ns
+}
+
+// ReadSalvage restores the state from the disk as a starting node would, without contacting any peer.
+func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
+	n, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil { // the data may be of an earlier epoch than the notes
+		n.epoch = min(n.epoch, m.Epoch)
+	} else {
+		n.epoch = 0
+	}
+	n.notes, n.staleData = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
+	n.init()
+	n.cfg.Self = -1 // it casts no votes
+	a := n.newApplier(nil)
+	if err := n.restore(ctx, newLoop(n, nil), a); err != nil {
+		return nil, err
+	}
+	if a.Machine().Index() == 0 {
+		return nil, errors.New("the node has no data")
+	}
+	p, base := n.nextEpochStart(a)
+	return &Salvage{List: n.list, Machine: a.Machine(), Position: *p, Time: base.Time}, nil
 }

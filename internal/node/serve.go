@@ -11,10 +11,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
-	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/codec"
-	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 const (
@@ -34,16 +33,23 @@ var (
 	errUnreadable = errors.New("the checkpoint cannot be read here")
 )
 
+// server answers the requests of peers that catch up: for checkpoints, logs and feeds.
+type server struct {
+	node    *Node
+	offered transfer.Shelf[*certified] // checkpoints that peers are fetching
+	tails   transfer.Shelf[*tail]      // the logs that follow those checkpoints
+}
+
 // Serve answers a peer's request: for an offer of the last checkpoint, for its records, for the log after it, or about machine
 // levels, epochs and members.
 func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	switch {
-	case len(request) == 1 && request[0] == askLevel:
+	case len(request) == 1 && request[0] == transfer.AskLevel:
 		_, err := answer.Write(n.levels.appendAnswer(nil))
 		return err
-	case request[0] == askPromise:
-		return n.servePromise(ctx, request, answer)
-	case request[0] == askReport:
+	case request[0] == transfer.AskPromise:
+		return n.levels.servePromise(ctx, request, answer)
+	case request[0] == transfer.AskReport:
 		if n.cfg.Disk == nil || n.outdated() {
 			return errNothing
 		}
@@ -52,43 +58,44 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 			_, err = answer.Write(b)
 		}
 		return err
-	case request[0] == askLinks:
-		return n.serveLinks(request, answer)
-	case request[0] == askFeed:
-		return n.serveFeed(ctx, request, answer)
-	case request[0] == askReady:
-		return n.serveReady(request)
+	case request[0] == transfer.AskLinks:
+		return n.links.serve(request, answer)
+	case request[0] == transfer.AskFeed:
+		return n.server.serveFeed(ctx, request, answer)
+	case request[0] == transfer.AskReady:
+		return n.switcher.serveReady(request)
 	case n.cfg.Disk == nil || n.lacksState():
 		return errNothing
 	}
-	if r, err := decodeLogRequest(request); err == nil {
-		return n.serveLog(peer, r.birth, answer)
+	if r, err := transfer.DecodeLogRequest(request); err == nil {
+		return n.server.serveLog(peer, r.Birth, answer)
 	}
-	r, err := decodeFetchRequest(request)
+	r, err := transfer.DecodeCheckpointRequest(request)
 	switch {
 	case err != nil:
 		return err
-	case r.digest != [sha256.Size]byte{}:
-		return n.serveRecords(r, answer)
+	case r.Digest != [sha256.Size]byte{}:
+		return n.server.serveRecords(r, answer)
 	}
-	return n.serveOffer(ctx, peer, r, answer)
+	return n.server.serveOffer(ctx, peer, r, answer)
 }
 
 // serveOffer offers the last checkpoint, and keeps it and the log after it for the peer.
-func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer io.Writer) error {
+func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.CheckpointRequest, answer io.Writer) error {
+	n := s.node
 	start := time.Now()
-	c, err := n.awaitCertified(ctx, r.round)
-	if errors.Is(err, errNothing) && n.fallbackVotes() < n.ballots.enough {
-		if c, _ = n.openCertified(r.round, n.fallbackVotes()); c != nil { // an error is already logged
+	c, err := s.awaitCertified(ctx, r.Round)
+	if errors.Is(err, errNothing) && n.voter.fallbackVotes() < n.ballots.Enough {
+		if c, _ = s.openCertified(r.Round, n.voter.fallbackVotes()); c != nil { // an error is already logged
 			err = nil
 		}
 	}
 	if err != nil {
 		return err
 	}
-	defer n.offered.release(n.offered.put(peer, c))
-	if err := n.keepLog(peer, c.View); err != nil {
-		return n.unreadable(err)
+	defer s.offered.Release(s.offered.Put(peer, c))
+	if err := s.keepLog(peer, c.View); err != nil {
+		return s.unreadable(err)
 	}
 	n.cfg.Logger.Info("offering a checkpoint", n.memberField(peer), zap.Uint64("round", c.round),
 		zap.Uint64("records", c.Count), zap.Int("base_bytes", len(c.Base)), zap.Duration("waited", time.Since(start)))
@@ -96,20 +103,10 @@ func (n *Node) serveOffer(ctx context.Context, peer int, r *fetchRequest, answer
 	return err
 }
 
-// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
-// f+1 votes are enough, since one of them is from a correct member. The newcomer cannot vote yet, so faulty members could otherwise
-// keep it out by making events but not voting.
-func (n *Node) fallbackVotes() int {
-	if n.list.Number > 1 {
-		return n.ballots.faults + 1
-	}
-	return n.ballots.enough
-}
-
 // serveRecords writes the records after the requested key.
-func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
-	c := n.offered.get(func(c *certified) int64 {
-		if c.digest != r.digest {
+func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) error {
+	c := s.offered.Get(func(c *certified) int64 {
+		if c.digest != r.Digest {
 			return -1
 		}
 		return 0
@@ -117,30 +114,31 @@ func (n *Node) serveRecords(r *fetchRequest, answer io.Writer) error {
 	if c == nil {
 		return errNothing
 	}
-	defer n.offered.release(c)
+	defer s.offered.Release(c)
 	w := codec.NewWriter(answer)
-	err := c.item.Records(r.after, w.Record)
+	err := c.Item.Records(r.After, w.Record)
 	if err != nil && w.Err() == nil {
-		return n.unreadable(err)
+		return s.unreadable(err)
 	}
 	return w.End()
 }
 
 // awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been lost, or
 // the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
-func (n *Node) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
-	if c, err := n.openCertified(round, n.ballots.enough); c != nil || err != nil {
+func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
+	n := s.node
+	if c, err := s.openCertified(round, n.ballots.Enough); c != nil || err != nil {
 		return c, err
 	}
-	if votes := n.ballots.signed(); len(votes) > 0 { // without votes, Run may not have set the transport yet
-		n.broadcastVotes(votes)
+	if votes := n.ballots.Signed(); len(votes) > 0 { // without votes, Run may not have set the transport yet
+		n.voter.broadcast(votes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
 	nudge := time.NewTicker(tickEvery)
 	defer nudge.Stop()
 	for {
-		c, err := n.openCertified(round, n.ballots.enough)
+		c, err := s.openCertified(round, n.ballots.Enough)
 		if c != nil || err != nil {
 			return c, err
 		}
@@ -152,14 +150,6 @@ func (n *Node) awaitCertified(ctx context.Context, round uint64) (*certified, er
 			return nil, ErrStopped
 		case <-nudge.C:
 		}
-	}
-}
-
-// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
-// client.
-func (n *Node) submitTick() {
-	if count, _ := n.pool.Load(); count == 0 {
-		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
 	}
 }
 
@@ -179,10 +169,11 @@ func (c *certified) offer() *checkpoint.Offer {
 func (c *certified) each(f func(key, value []byte) error) error { return c.Records(nil, f) }
 
 // openCertified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
-func (n *Node) openCertified(round uint64, votes int) (*certified, error) {
+func (s *server) openCertified(round uint64, votes int) (*certified, error) {
+	n := s.node
 	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never comes. So check first without reading
 	// the disk.
-	if k := n.lastCheckpoint.Load(); k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.atLeast(votes, k.Round, k.Digest) == nil) {
+	if k := n.checkpointer.last.Load(); k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}
 	v, err := n.cfg.Disk.View()
@@ -190,14 +181,14 @@ func (n *Node) openCertified(round uint64, votes int) (*certified, error) {
 	case errors.Is(err, store.ErrNoCheckpoint):
 		return nil, nil
 	case err != nil:
-		return nil, n.unreadable(err)
+		return nil, s.unreadable(err)
 	}
 	m, err := checkpoint.DecodeMeta(v.Meta)
 	if err != nil {
 		v.Close()
-		return nil, n.unreadable(err)
+		return nil, s.unreadable(err)
 	}
-	c := &certified{View: v, round: m.Round, digest: m.Digest, votes: n.ballots.atLeast(votes, m.Round, m.Digest)}
+	c := &certified{View: v, round: m.Round, digest: m.Digest, votes: n.ballots.AtLeast(votes, m.Round, m.Digest)}
 	if m.Round < round || c.votes == nil && m.Digest != n.epochDigest {
 		v.Close()
 		return nil, nil
@@ -206,7 +197,7 @@ func (n *Node) openCertified(round uint64, votes int) (*certified, error) {
 }
 
 // unreadable logs a disk error and returns the one for the peer.
-func (n *Node) unreadable(why error) error {
-	n.cfg.Logger.Error("checkpoint cannot be read for a peer", zap.Error(why))
+func (s *server) unreadable(why error) error {
+	s.node.cfg.Logger.Error("checkpoint cannot be read for a peer", zap.Error(why))
 	return errUnreadable
 }

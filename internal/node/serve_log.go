@@ -1,6 +1,9 @@
 package node
 
 import (
+	"cmp"
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
@@ -25,8 +29,8 @@ type tail struct {
 }
 
 // keepLog keeps the log after a checkpoint for the peer that is offered it.
-func (n *Node) keepLog(peer int, v *store.View) error {
-	base, err := driver.DecodeSnapshot(v.Base, n.domain)
+func (s *server) keepLog(peer int, v *store.View) error {
+	base, err := driver.DecodeSnapshot(v.Base, s.node.domain)
 	if err != nil {
 		return err
 	}
@@ -37,18 +41,18 @@ func (n *Node) keepLog(peer int, v *store.View) error {
 	case err != nil:
 		return err
 	}
-	n.tails.release(n.tails.put(peer, &tail{Tail: t, birth: base.Thresholds[len(base.Thresholds)-1]}))
+	s.tails.Release(s.tails.Put(peer, &tail{Tail: t, birth: base.Thresholds[len(base.Thresholds)-1]}))
 	return nil
 }
 
 // serveLog writes the round that this node is deciding, and then the logged events born in round birth or later, parents first. It
 // includes events that are logged while it writes.
-func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
-	p := n.driverStatus.Load()
+func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
+	p := s.node.driverStatus.Load()
 	if p == nil {
 		return errNothing // the node is still restoring its data
 	}
-	t := n.tails.get(func(t *tail) int64 { // picks the shortest log that has all events asked for
+	t := s.tails.Get(func(t *tail) int64 { // picks the shortest log that has all events asked for
 		if t.birth > birth {
 			return -1
 		}
@@ -57,11 +61,11 @@ func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 	if t == nil {
 		return errNothing
 	}
-	defer n.tails.release(t)
-	n.cfg.Logger.Info("sending log to peer", n.memberField(peer), zap.Uint64("birth_round", birth))
+	defer s.tails.Release(t)
+	s.node.cfg.Logger.Info("sending log to peer", s.node.memberField(peer), zap.Uint64("birth_round", birth))
 	w := codec.NewWriter(answer)
 	_ = w.Number(p.Pending) // End returns the error
-	err := n.eachRecord(t.item, func(record []byte) error {
+	err := s.eachRecord(t.Item, func(record []byte) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {
 			return err
 		}
@@ -71,18 +75,18 @@ func (n *Node) serveLog(peer int, birth uint64, answer io.Writer) error {
 	case errors.Is(err, store.ErrLetGo):
 		return errNothing
 	case err != nil && w.Err() == nil:
-		return n.unreadable(err)
+		return s.unreadable(err)
 	}
 	return w.End()
 }
 
 // eachRecord calls f with the encoded events of the checkpoint and of the log after it.
-func (n *Node) eachRecord(t *tail, f func(record []byte) error) error {
+func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
 	b, err := t.Base()
 	if err != nil {
 		return err
 	}
-	base, err := driver.DecodeSnapshot(b, n.domain)
+	base, err := driver.DecodeSnapshot(b, s.node.domain)
 	if err != nil {
 		return fmt.Errorf("consensus snapshot: %w", err)
 	}
@@ -92,4 +96,43 @@ func (n *Node) eachRecord(t *tail, f func(record []byte) error) error {
 		}
 	}
 	return t.Records(f)
+}
+
+// errGone is what a peer is told that needs a log or a checkpoint first.
+var errGone = errors.New("these events are no longer in memory")
+
+// serveFeed answers a transfer.FeedRequest. It writes the round that this node is deciding, and then events until the graph ends.
+func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer) error {
+	n := s.node
+	var r transfer.FeedRequest
+	if _, err := binary.Decode(request[1:], binary.BigEndian, &r); err != nil {
+		return codec.ErrMalformed
+	}
+	f, pending := n.previousFeed.Load(), uint64(0)
+	if p := n.driverStatus.Load(); r.Epoch == n.epoch && p != nil && !n.lacksState() {
+		f, pending = n.feed, p.Pending
+	} else if r.Epoch+1 != n.epoch || f == nil {
+		return errNothing
+	}
+	offset, ok := f.Start(r.Pending)
+	if !ok {
+		return errGone
+	}
+	w := codec.NewWriter(answer)
+	for err := w.Number(pending); err == nil; err = cmp.Or(w.Err(), ctx.Err()) {
+		switch e, grown := f.At(offset); {
+		case e != nil:
+			if offset++; e.BirthRound >= r.Birth {
+				_ = w.Block(e.Append(nil)) // Err returns the error
+			}
+		case grown == nil:
+			return w.End()
+		case w.Flush() == nil:
+			select {
+			case <-grown:
+			case <-ctx.Done():
+			}
+		}
+	}
+	return cmp.Or(w.Err(), ctx.Err())
 }

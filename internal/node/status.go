@@ -88,7 +88,7 @@ func (n *Node) Status() Status {
 		Connected:     int(n.connected.Load()),
 		Quorum:        n.Quorum(),
 		State:         "starting",
-		List:          n.listStatus(),
+		List:          n.switcher.status(),
 		Epoch:         n.epoch - (n.list.Number - 1),
 		Index:         n.applied.Index.Load(),
 		Stream:        markOf(n.applied.Chain.Load()),
@@ -98,7 +98,7 @@ func (n *Node) Status() Status {
 		BadSignatures: n.verifier.Refused.Load(),
 		Withdrawn:     n.verdict.Load().Withdrawn(),
 		Level:         n.levels.status(),
-		ClockAhead:    n.clocks.ahead.Load(),
+		ClockAhead:    n.levels.skew.ahead.Load(),
 		Machine:       *n.applied.Counts.Load(),
 	}
 	s.PoolCount, s.PoolBytes = n.pool.Load()
@@ -106,7 +106,7 @@ func (n *Node) Status() Status {
 		s.Disk = *reason
 	}
 	s.Disputes, s.Deaths, s.Catchup = n.disputes.Load(), n.deaths(n.cfg.Self), 100
-	if p := n.progress.Load(); p != nil {
+	if p := n.fetcher.progress.Load(); p != nil {
 		s.Catchup = p.Percent()
 	}
 	if p := n.driverStatus.Load(); p != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -22,8 +23,8 @@ type memberState struct {
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.memberStates.Load()
 	now := make([]memberState, 0, 16) // on the stack, because the states seldom change
-	for place := range n.peers {
-		member := n.list.Members[place].Number
+	for slot := range n.peers {
+		member := n.list.Members[slot].Number
 		by := m.Suspected(member)
 		now = append(now, memberState{
 			incarnation: m.Incarnation(member),
@@ -61,16 +62,16 @@ func (n *Node) logDeaths(last, next []memberState) {
 // pool is full.
 func (l *loop) suspect(now int64) {
 	members := l.node.memberStates.Load()
-	if l.absences.timeout == 0 || members == nil {
+	if l.absences.Timeout == 0 || members == nil {
 		return
 	}
-	l.absences.check(now, l.node.Quorum(), func(member int) bool {
+	l.absences.Check(now, l.node.Quorum(), func(member int) bool {
 		s := (*members)[member]
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
 		if !s.connections { // a recovering member admits clients a little before this node learns of its recovery
-			l.sparedUntil[member] = now + l.absences.timeout/2
+			l.sparedUntil[member] = now + l.absences.Timeout/2
 		}
 	}
 	if l.node.driverStatus.Load().State != driver.Active || l.node.suspecting.Load() > 0 {
@@ -80,7 +81,7 @@ func (l *loop) suspect(now int64) {
 		unresponsive := l.node.unresponsive(member)
 		back := s.mine && l.node.peers[member].connected && !unresponsive
 		behind := unresponsive && !s.mine && now >= l.sparedUntil[member] && l.node.Quorum()
-		if back || behind || l.absences.timedOut(member, now) {
+		if back || behind || l.absences.TimedOut(member, now) {
 			l.submitSuspicion(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
 		}
 	}
@@ -89,17 +90,18 @@ func (l *loop) suspect(now int64) {
 // submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all others may
 // reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the suspicions, and a
 // lagging member still submits some.
-func (l *loop) submitSuspicion(place int, now int64, s *replica.Suspect) {
+func (l *loop) submitSuspicion(slot int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.shared, Kind: tokenSuspect}) != nil {
 		l.node.suspecting.Add(-1)
 		return
 	}
-	pause := l.absences.timeout
-	if l.node.peers[place].connected {
-		pause /= checksPerTimeout
+	pause := l.absences.Timeout
+	if l.node.peers[slot].connected {
+		pause /= liveness.AbsenceChecks
 	}
-	l.absences.since[place], l.sparedUntil[place] = 0, now+pause
+	l.absences.Reset(slot)
+	l.sparedUntil[slot] = now + pause
 }
 
 // deaths returns how often a member was declared dead since this node started.

@@ -33,7 +33,7 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		"here":                     {alive, true, 3, driver.Active, ""},
 		"back":                     {blamed, true, 3, driver.Active, "withdraw 3@7"},
 	} {
-		n := &Node{shared: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
+		n := &Node{shared: newShared(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
 		for range n.cfg.Keys {
 			n.peers = append(n.peers, newMailbox())
 		}
@@ -41,7 +41,7 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		n.connected.Store(test.peers)
 		n.driverStatus.Store(&driver.Status{State: test.state})
 		n.memberStates.Store(&[]memberState{{}, {}, {}, test.of})
-		l := &loop{node: n, sparedUntil: make([]int64, 4), absences: absences{timeout: int64(n.cfg.NodeTimeout), since: make([]int64, 4)}}
+		l := &loop{node: n, sparedUntil: make([]int64, 4), absences: liveness.NewAbsences(n.cfg.NodeTimeout, 4)}
 		for now := int64(1); now < 14*int64(time.Second); now += int64(time.Second) {
 			l.suspect(now)
 		}
@@ -54,14 +54,14 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 // A peer that has just admitted its first clients may have recovered, and this node has not heard of it yet.
 func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
 	keys := make([]*ecdsa.PublicKey, 4)
-	n := &Node{shared: newBoot(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
+	n := &Node{shared: newShared(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
 	for range keys {
 		n.peers = append(n.peers, &mailbox{connected: true})
 	}
 	n.connected.Store(3)
 	n.driverStatus.Store(&driver.Status{State: driver.Active})
 	n.Judge(&liveness.Verdict{Unresponsive: []int{3}})
-	l := &loop{node: n, sparedUntil: make([]int64, 4), absences: absences{timeout: int64(10 * time.Second), since: make([]int64, 4)}}
+	l := &loop{node: n, sparedUntil: make([]int64, 4), absences: liveness.NewAbsences(10*time.Second, 4)}
 	for second := range int64(10) {
 		n.memberStates.Store(&[]memberState{{}, {}, {}, {incarnation: 7, connections: second > 3}})
 		l.suspect(second * int64(time.Second))

@@ -56,10 +56,8 @@ func (n *Node) throttlePeer(from int, cost int64) {
 		return
 	}
 	t.slowed.Add(int64(pause))
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(pause):
 	case <-n.stopped:
 	}
 }

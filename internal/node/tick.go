@@ -103,3 +103,11 @@ func (l *loop) tick(now int64) {
 		l.node.ticking.Store(false)
 	}
 }
+
+// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
+// client.
+func (n *Node) submitTick() {
+	if count, _ := n.pool.Load(); count == 0 {
+		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full
+	}
+}

@@ -29,7 +29,7 @@ func TestNextTick(t *testing.T) {
 		{"on its way", 2, &deadline{at, 2}, at + 5, true, driver.Active, 0},
 		{"behind", 2, &deadline{at, 2}, 0, false, driver.Behind, 0},
 	} {
-		n := &Node{shared: newBoot(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Self: test.self, Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
+		n := &Node{shared: newShared(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Self: test.self, Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
 		n.driverStatus.Store(&driver.Status{State: test.state})
 		n.deadline.Store(test.wait)
 		n.ticking.Store(test.ticking)

@@ -9,6 +9,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // kind is the first byte of a request that is a question. The name, a space and the arguments follow.
@@ -46,7 +48,7 @@ type peer struct {
 	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
 	serving sync.Mutex
-	paid    time.Time // how far the peer's questions are over their share of the time; guarded by serving
+	used    pace.Meter // how far the peer's questions are over their share of the time; guarded by serving
 }
 
 // peer returns the state of the lane that a request takes.
@@ -145,18 +147,13 @@ func (m *Members) Serve(ctx context.Context, member int, request []byte, answer 
 	p := m.peer(member, request)
 	p.serving.Lock()
 	defer p.serving.Unlock()
-	select {
-	case <-time.After(time.Until(p.paid.Add(-burst))):
-	case <-ctx.Done():
+	if !pace.Sleep(ctx, p.used.Debt(int64(time.Since(m.start)))-burst) {
 		return ctx.Err()
 	}
 	start := time.Now()
 	encoded, err := json.Marshal(m.answer(context.WithValue(ctx, askerKey{}, member), request[1:]))
-	if p.paid.Before(start) {
-		p.paid = start
-	}
 	// The cost is capped, so that the peer is not charged for time in which this node was suspended.
-	p.paid = p.paid.Add(timeShare * min(max(time.Since(start), leastCost), Timeout))
+	p.used.Spend(int64(start.Sub(m.start)), timeShare*min(max(time.Since(start), leastCost), Timeout))
 	if err == nil {
 		_, err = answer.Write(encoded)
 	}

@@ -31,6 +31,7 @@ type Config struct {
 // Members asks the members and answers them.
 type Members struct {
 	cfg     Config
+	start   time.Time                                                          // zero of the meters
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
 	urgent  map[string]bool                                                    // the names of the urgent questions
 
@@ -41,7 +42,8 @@ type Members struct {
 // New returns Members that know no question yet.
 func New(cfg Config) *Members {
 	return &Members{
-		cfg: cfg, answers: map[string]func(context.Context, []byte) (any, error){}, urgent: map[string]bool{}, peers: map[lane]*peer{},
+		cfg: cfg, start: time.Now(),
+		answers: map[string]func(context.Context, []byte) (any, error){}, urgent: map[string]bool{}, peers: map[lane]*peer{},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Bounds on the backlog, in bytes. Each event counts as its payload plus EventOverhead.
@@ -44,8 +45,8 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 //
 // Concurrency: the loop puts, the applier takes, and any goroutine may call Bytes.
 type Backlog struct {
-	ready chan struct{} // raised when there are rounds to take
-	wake  func()        // called without mu held when Bytes has fallen below a bound
+	ready pace.Signal // raised when there are rounds to take
+	wake  func()      // called without mu held when Bytes has fallen below a bound
 
 	mu     sync.Mutex
 	stages []Stage // guarded by mu
@@ -54,7 +55,7 @@ type Backlog struct {
 
 // NewBacklog returns an empty backlog. It calls wake when it has fallen below one of its bounds.
 func NewBacklog(wake func()) *Backlog {
-	return &Backlog{ready: make(chan struct{}, 1), wake: wake}
+	return &Backlog{ready: pace.NewSignal(), wake: wake}
 }
 
 // Put adds rounds to the end.
@@ -70,10 +71,7 @@ func (b *Backlog) Put(stages []Stage) {
 	b.stages = append(b.stages, stages...)
 	b.bytes += size
 	b.mu.Unlock()
-	select {
-	case b.ready <- struct{}{}:
-	default:
-	}
+	b.ready.Raise()
 }
 
 // take removes and returns all rounds.

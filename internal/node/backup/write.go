@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const magic = "FoxMQbak"
@@ -37,7 +38,7 @@ func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *
 	if s.History == nil || s.History.Empty() {
 		version = versionState
 	}
-	to = &pacedWriter{to: to}
+	to = &pacedWriter{to: to, start: time.Now()}
 	if _, err := to.Write(binary.BigEndian.AppendUint32([]byte(magic), version)); err != nil {
 		return err
 	}
@@ -72,16 +73,14 @@ const writeRate = 48 << 20
 
 // pacedWriter writes no faster than writeRate.
 type pacedWriter struct {
-	to   io.Writer
-	next time.Time // when the next write may begin
+	to    io.Writer
+	start time.Time
+	meter pace.Meter
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
-	now := time.Now()
-	time.Sleep(p.next.Sub(now))
-	if p.next.Before(now) {
-		p.next = now
-	}
-	p.next = p.next.Add(time.Duration(len(b)) * time.Second / writeRate)
+	now := int64(time.Since(p.start))
+	time.Sleep(p.meter.Debt(now))
+	p.meter.Spend(now, time.Duration(len(b))*time.Second/writeRate)
 	return p.to.Write(b)
 }

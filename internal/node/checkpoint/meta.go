@@ -51,7 +51,7 @@ func (m *Meta) Append(dst []byte) []byte {
 	default:
 		dst = binary.BigEndian.AppendUint64(append(dst, metaLevel), m.Level)
 	}
-	if m.Level >= leaf.Level {
+	if m.Level >= level.Queues {
 		dst = m.Tree.Append(dst)
 	}
 	dst = binary.BigEndian.AppendUint64(dst, m.Round)
@@ -85,7 +85,7 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	if m.Level > level.Highest {
 		return nil, fmt.Errorf("checkpoint metadata: %w: %w", store.ErrVersion, level.ErrUnsupported)
 	}
-	if m.Level >= leaf.Level {
+	if m.Level >= level.Queues {
 		if len(b) < leaf.HeadSize {
 			return nil, errMeta
 		}

@@ -1,3 +1,8 @@
+// Package checkpoint describes the states that the members of a cluster compare, certify, store and hand to each other.
+//
+// A Position identifies the state machine's state after a round, together with the stream up to it and the consensus snapshot of the
+// round. Members vote on its digest, and Ballots counts the votes. A node can accept a state from any source, such as a peer's Offer
+// or a backup, if it comes with the votes of a supermajority.
 package checkpoint
 
 import (
@@ -5,6 +10,7 @@ import (
 	"encoding/binary"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
@@ -21,7 +27,7 @@ type Position struct {
 
 // Digest returns what members vote on.
 func (p *Position) Digest() [sha256.Size]byte {
-	if p.Level < leaf.Level {
+	if p.Level < level.Queues {
 		return p.StateDigest()
 	}
 	return p.Tree.Digest(p.StateDigest())
@@ -42,4 +48,38 @@ func (p *Position) StateDigest() [sha256.Size]byte {
 // Meta returns what is stored with a checkpoint of the position.
 func (p *Position) Meta(earlier []OwnVote) Meta {
 	return Meta{Epoch: p.Epoch, Level: p.Level, Round: p.Round, Chain: p.Chain, State: p.State, Tree: p.Tree, Digest: p.Digest(), Votes: earlier}
+}
+
+// Chain identifies a stream up to an index: its hash is over the events with transactions, their times and their effects.
+type Chain struct {
+	Index uint64 // of the last transaction of an event, 0 before the first
+	Hash  [sha256.Size]byte
+}
+
+// chainSize is the length in bytes of an encoded Chain.
+const chainSize = 8 + sha256.Size
+
+// Next returns the chain extended by one event, whose last transaction has the index. The event's ID covers its transactions;
+// effects are their results, in canonical form.
+func (c *Chain) Next(o *consensus.Ordered, index uint64, effects []byte) *Chain {
+	id := o.Event.ID()
+	h := sha256.New()
+	h.Write(c.Hash[:])
+	h.Write(id[:])
+	h.Write(binary.BigEndian.AppendUint64(nil, uint64(o.Time)))
+	h.Write(effects)
+	next := &Chain{Index: index}
+	h.Sum(next.Hash[:0])
+	return next
+}
+
+func (c *Chain) append(dst []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(dst, c.Index), c.Hash[:]...)
+}
+
+// decodeChain reads a chain from the start of b, which is long enough.
+func decodeChain(b []byte) (c Chain) {
+	c.Index = binary.BigEndian.Uint64(b)
+	copy(c.Hash[:], b[8:])
+	return c
 }

@@ -99,8 +99,8 @@ func (a *Coordinator) away() (members []int) {
 }
 
 // name returns text such as "members 1, 2" for the members in these slots.
-func (a *Coordinator) name(places []int) string {
-	members := a.cfg.List.Numbers(places)
+func (a *Coordinator) name(slots []int) string {
+	members := a.cfg.List.Numbers(slots)
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = strconv.Itoa(m)

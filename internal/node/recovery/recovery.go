@@ -21,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Errors that stop the node.
@@ -87,13 +88,13 @@ type Config struct {
 type Coordinator struct {
 	cfg             Config
 	members         event.Members
-	news            chan struct{} // raised to make Run check at once
-	waits           atomic.Bool   // the node makes no events
-	mayBegin        atomic.Bool   // the node may make events although it has forgotten earlier ones
-	mayFound        atomic.Bool   // the node may make events although no member has made any
-	sealing         atomic.Bool   // see Sealing
-	needsCheckpoint atomic.Bool   // see NeedsCheckpoint
-	founded         atomic.Bool   // see Founded
+	news            pace.Signal // raised to make Run check at once
+	waits           atomic.Bool // the node makes no events
+	mayBegin        atomic.Bool // the node may make events although it has forgotten earlier ones
+	mayFound        atomic.Bool // the node may make events although no member has made any
+	sealing         atomic.Bool // see Sealing
+	needsCheckpoint atomic.Bool // see NeedsCheckpoint
+	founded         atomic.Bool // see Founded
 
 	mu           sync.Mutex
 	rules        *epoch.Assembly // guarded by mu
@@ -109,7 +110,7 @@ type Coordinator struct {
 // New returns a Coordinator. Run starts it.
 func New(cfg Config) *Coordinator {
 	a := &Coordinator{
-		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: make(chan struct{}, 1), acknowledged: make([]event.Domain, cfg.List.Size()),
+		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: pace.NewSignal(), acknowledged: make([]event.Domain, cfg.List.Size()),
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails
@@ -132,13 +133,7 @@ func (a *Coordinator) Run(ctx context.Context) error {
 	if !a.cfg.Durable {
 		return nil
 	}
-	for pause := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-a.news:
-		case <-time.After(pause):
-		}
+	for pause := time.Duration(0); a.news.Wait(ctx, pause); {
 		pause = checkEvery
 		s, concerned, err := a.updateReport(ctx)
 		if err != nil {
@@ -149,15 +144,11 @@ func (a *Coordinator) Run(ctx context.Context) error {
 			a.endEpochIfSealed()
 		}
 	}
+	return nil
 }
 
 // Wake makes Run check at once.
-func (a *Coordinator) Wake() {
-	select {
-	case a.news <- struct{}{}:
-	default:
-	}
-}
+func (a *Coordinator) Wake() { a.news.Raise() }
 
 // updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever the
 // report commits the node to is written to disk first.

@@ -3,12 +3,14 @@
 package txpool
 
 import (
+	crand "crypto/rand"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -269,4 +271,37 @@ func (p *Pool) Load() (count, bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.waiting.Len() + p.flying.Len(), p.bytes
+}
+
+// Follower is implemented by a token's Owner that wants to trace its transaction. Its methods must not block.
+type Follower interface {
+	// Pooled is called when the transaction has entered the pool.
+	Pooled()
+	// Packed is called for each event that carries the transaction.
+	Packed(event.ID)
+}
+
+// Packed tells the Followers of the last Fill which event was made from it. The same goroutine must call both methods.
+func (p *Pool) Packed(id event.ID) {
+	for _, f := range p.filled {
+		f.Packed(id)
+	}
+	p.filled = nil
+}
+
+// Salt makes Fill add random bytes to each transaction from now on. The state machine must be at a level that has receipts.
+func (p *Pool) Salt() {
+	var seed [32]byte
+	_, _ = crand.Read(seed[:]) // never fails
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.salts = rand.NewChaCha8(seed)
+}
+
+// appendSalt appends a transaction's salt, if it gets one. The caller holds mu.
+func (p *Pool) appendSalt(dst []byte) []byte {
+	if p.salts == nil {
+		return dst
+	}
+	return replica.AppendSalt(dst, p.salts.Uint64(), p.salts.Uint64())
 }

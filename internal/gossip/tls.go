@@ -1,0 +1,81 @@
+package gossip
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/tlsutil"
+)
+
+// errRefused is wrapped by the refusal of a peer, which has been logged.
+var errRefused = errors.New("refused")
+
+// clientTLS returns the configuration for dialling the peer.
+func (p *peer) clientTLS(remote net.Addr) *tls.Config {
+	return tlsutil.Mutual(p.t.cert, p.t.offered(), func(who tlsutil.Peer) error {
+		if p.key.Equal(who.Key) {
+			return nil
+		}
+		p.notices.wrongKey.warn(p.log(), "peer's address answers with another key",
+			p.t.describe(who, remote)...)
+		return fmt.Errorf("%w: not the key of member %d", errRefused, p.number())
+	})
+}
+
+// serverTLS returns the configuration for accepting members' connections.
+func (t *Transport) serverTLS() *tls.Config {
+	config := t.memberTLS(nil)
+	config.GetConfigForClient = func(client *tls.ClientHelloInfo) (*tls.Config, error) {
+		t.noticeOutdated(client)
+		return t.memberTLS(client.Conn.RemoteAddr()), nil
+	}
+	return config
+}
+
+// memberTLS returns the configuration for a connection that a member opens from the remote address.
+func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
+	return tlsutil.Mutual(t.cert, t.offered(), func(who tlsutil.Peer) error {
+		switch own := t.cfg.Key.PublicKey.Equal(who.Key); {
+		case !own && t.view.Load().find(who.Key) == nil:
+			t.strangers.Add(1)
+			t.strange.warn(t.log, "peer's key is not in the address book", t.describe(who, remote)...)
+			return fmt.Errorf("%w: key is not in the address book", errRefused)
+		case own && t.isSelf(who):
+			return fmt.Errorf("%w: the other side is this process", errRefused)
+		case own:
+			t.strangers.Add(1)
+			t.reportDouble(who, remote)
+			return fmt.Errorf("%w: key is this node's own", errRefused)
+		}
+		return nil
+	})
+}
+
+// describe returns log fields about a node with a wrong key. Its name is the hash of its address book if it is a foxmq
+// node, but is not proven.
+func (t *Transport) describe(who tlsutil.Peer, remote net.Addr) []zap.Field {
+	return []zap.Field{
+		zap.Stringer("remote_addr", remote),
+		zap.String("peer_key", addressbook.Fingerprint(who.Key)),
+		zap.String("address_book", t.bookHex),
+		zap.String("peer_address_book", who.Name),
+	}
+}
+
+// identify returns the member whose key the other side has proved.
+func (t *Transport) identify(state tls.ConnectionState) (*peer, error) {
+	who, err := tlsutil.Proven(state)
+	if err != nil {
+		return nil, err
+	}
+	p := t.view.Load().find(who.Key)
+	if p == nil {
+		return nil, errRefused
+	}
+	return p, nil
+}

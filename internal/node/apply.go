@@ -1,0 +1,80 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Do runs f on the goroutine that owns the state machine, between two transactions: every result up to Machine.Index has been given
+// to the Consumer, and no later one. It waits for f to return. If the node stops before f runs, it returns ErrStopped.
+func (b *shared) Do(f func(*replica.Machine)) error {
+	if !b.calls.Do(context.Background(), b.done, func(a *applier.Applier) { f(a.Machine()) }) {
+		return ErrStopped
+	}
+	return nil
+}
+
+// applierNode adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
+type applierNode struct{ *Node }
+
+func (n *Node) newApplier(c Consumer) *applier.Applier {
+	return applier.New(applier.Config{
+		List: n.list, Self: n.number(), Signed: n.levels.verifyPromise, Durable: n.cfg.Disk != nil,
+		Backlog: n.backlog, Calls: n.calls, Progress: n.applied,
+		Node: applierNode{n}, History: n.cfg.History, Pool: n.pool, Graph: n.graph, Consumer: c,
+	}, replica.New(len(n.founders), replica.DefaultLimits))
+}
+
+func (n applierNode) Ended() bool { return n.ended() }
+
+// Watch publishes what the loop needs to know about the state machine. It handles the results of the node's own commands last,
+// because those let the loop submit new ones.
+func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
+	n.levels.setLevel(m.Level())
+	if n.cfg.Clock.Agreed(m.Time()) {
+		n.wake()
+	}
+	n.watchDeadline(m)
+	n.watchMembers(m)
+	n.switcher.watchPoll(m)
+	n.handleOwnResults(results)
+}
+
+// Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
+// checkpointer. If the next list of members is decided, the graph ends instead.
+func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
+	if next := a.Machine().Poll().Decided; next != nil {
+		n.switcher.endGraph(a, next)
+		return
+	}
+	a.Collect()
+	p := a.Position(n.epoch, s.Snapshot)
+	earlier := n.ballots.Own()
+	n.voter.keepPosition(p)
+	n.voter.vote(p.Round, p.Digest())
+	if n.checkpointer.manyChanges.Store(s.Segment == 0 && a.ChangedBytes() >= maxChangedBytes); s.Segment == 0 {
+		return
+	}
+	m := p.Meta(earlier)
+	j := checkpointJob{
+		segment: s.Segment, level: m.Level, base: s.Snapshot, meta: m.Append(nil), changes: a.TakeChanges(), full: n.cfg.Disk.Damaged(),
+		vote: checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
+	}
+	if j.full {
+		a.Machine().EachRecord(func(key, value []byte) { j.changes[string(key)] = value })
+	}
+	n.checkpointer.jobs <- j // does not block: the checkpointer is idle whenever a checkpoint is due
+}
+
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is the
+// next one at which members vote, so that they can certify it.
+func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
+	a.Collect()
+	round, time := a.Round()
+	base := driver.Beginning((round/snapshotEvery+1)*snapshotEvery, time)
+	return a.Position(n.epoch+1, &base), &base
+}

@@ -1,0 +1,143 @@
+package checkpoint
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// Ballots holds the latest votes of each member on its state.
+//
+// Concurrency: safe for use by many goroutines.
+type Ballots struct {
+	self   int
+	Enough int // how many votes make a certificate
+	Faults int // how many members may be Byzantine
+
+	mu    sync.Mutex
+	votes [][]event.Vote // by slot, sorted by round; guarded by mu
+}
+
+func NewBallots(self, members int) *Ballots {
+	return &Ballots{
+		self: self, Enough: event.Members(members).Certifying(), Faults: event.Members(members).Faulty(),
+		votes: make([][]event.Vote, members),
+	}
+}
+
+// Add stores a vote whose signature the caller has verified. It replaces the member's earlier vote on the same round. If a member
+// has votes on too many rounds, its oldest is dropped.
+func (b *Ballots) Add(v event.Vote) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	list := b.votes[v.Creator]
+	at, found := search(list, v.Round)
+	if found {
+		list[at] = v
+		return
+	}
+	list = slices.Insert(list, at, v)
+	if len(list) > VotesKept {
+		list = slices.Delete(list, 0, 1)
+	}
+	b.votes[v.Creator] = list
+}
+
+// search returns the index at which the vote on a round is, or would be inserted.
+func search(votes []event.Vote, round uint64) (at int, found bool) {
+	return slices.BinarySearchFunc(votes, round, func(v event.Vote, round uint64) int { return cmp.Compare(v.Round, round) })
+}
+
+// Has reports whether the same vote is stored.
+func (b *Ballots) Has(v *event.Vote) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	list := b.votes[v.Creator]
+	at, found := search(list, v.Round)
+	return found && list[at].Digest == v.Digest
+}
+
+// on returns the votes on a round, at most one of each member. The caller holds mu.
+func (b *Ballots) on(round uint64) (votes []event.Vote) {
+	for _, list := range b.votes {
+		if at, found := search(list, round); found {
+			votes = append(votes, list[at])
+		}
+	}
+	return votes
+}
+
+// Certificate returns the votes for that state at the round if they are enough to certify it, else nil.
+func (b *Ballots) Certificate(round uint64, digest [sha256.Size]byte) []event.Vote {
+	return b.AtLeast(b.Enough, round, digest)
+}
+
+// AtLeast returns the votes for that state at the round, or nil if there are fewer than enough.
+func (b *Ballots) AtLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	votes := slices.DeleteFunc(b.on(round), func(v event.Vote) bool { return v.Digest != digest })
+	if len(votes) < enough {
+		return nil
+	}
+	return votes
+}
+
+// Own returns this node's votes, the latest last.
+func (b *Ballots) Own() []OwnVote {
+	votes := b.Signed()
+	list := make([]OwnVote, len(votes))
+	for i, v := range votes {
+		list[i] = OwnVote{Round: v.Round, Digest: v.Digest}
+	}
+	return list
+}
+
+// Signed returns this node's votes with their signatures, to be sent to a peer.
+func (b *Ballots) Signed() []event.Vote {
+	if b.self < 0 {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.votes[b.self])
+}
+
+// Verdict says how a node's state compares with the votes of the others.
+type Verdict int
+
+const (
+	Agreed   Verdict = iota // all votes match, or there are too few to tell
+	Disputed                // a member voted for another state
+	Outvoted                // one other state has more than f votes, and more than this node's state
+)
+
+// Judge compares this node's state at the round with those of the others.
+func (b *Ballots) Judge(round uint64) Verdict {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	counts := map[[sha256.Size]byte]int{}
+	var mine *event.Vote
+	for _, v := range b.on(round) {
+		counts[v.Digest]++
+		if v.Creator == b.self {
+			mine = &v
+		}
+	}
+	if mine == nil || len(counts) < 2 {
+		return Agreed
+	}
+	most := 0 // the result does not depend on the order of the map
+	for digest, n := range counts {
+		if digest != mine.Digest {
+			most = max(most, n)
+		}
+	}
+	if most > b.Faults && most > counts[mine.Digest] {
+		return Outvoted
+	}
+	return Disputed
+}

@@ -1,0 +1,97 @@
+package checkpoint
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// ballotsOf has members vote on round 32: each letter is what one of them says, a dot that it says nothing. The first is
+// this node.
+func ballotsOf(says string) *Ballots {
+	b := NewBallots(0, len(says))
+	for i, letter := range says {
+		if letter != '.' {
+			b.Add(event.Vote{Creator: i, Round: 32, Digest: [sha256.Size]byte{byte(letter)}})
+		}
+	}
+	return b
+}
+
+// TestVerdict shows when a node takes itself to be wrong: f others that lie never bring it there, and no more than one
+// that is correct among those who say the same is needed.
+func TestVerdict(t *testing.T) {
+	for says, want := range map[string]Verdict{
+		"A":       Agreed,
+		"A...":    Agreed,
+		"AAAA":    Agreed,
+		".BBB":    Agreed, // it says nothing itself
+		"AB..":    Disputed,
+		"ABCD":    Disputed,
+		"AABB":    Disputed, // more are to say the other thing
+		"ABB.":    Outvoted,
+		"ABBC":    Outvoted,
+		"ABBB":    Outvoted,
+		"AAAB":    Disputed,
+		"ABB....": Disputed, // both may lie
+		"ABBB...": Outvoted,
+		"AAABBB.": Disputed,
+		"AAABBBB": Outvoted,
+		"AB":      Disputed, // nobody knows who of two is wrong
+		"ABB":     Outvoted,
+	} {
+		if got := ballotsOf(says).Judge(32); got != want {
+			t.Errorf("%s: verdict %d, want %d", says, got, want)
+		}
+	}
+	if got := ballotsOf("ABBB").Judge(64); got != Agreed {
+		t.Errorf("votes on another round count: verdict %d", got)
+	}
+}
+
+func TestCertificateTakesASupermajorityOrAllOthers(t *testing.T) {
+	for says, want := range map[string]int{
+		"AAA.": 3, ".AAA": 3, "AAAA": 4, "AA..": 0, "AABB": 0, "AAAB": 3, "AAAAB..": 0, "AAAAAB.": 5, "AAAA..": 0, "AAAAA.": 5,
+		"A": 1, ".A": 1, "A.": 1, "AA": 2, "AB": 1, "A..": 0, ".AA": 2, "AAB": 2, "AAA": 3, // a lost one cannot vote
+	} {
+		votes := ballotsOf(says).Certificate(32, [sha256.Size]byte{'A'})
+		if len(votes) != want {
+			t.Errorf("%s: %d votes certify, want %d", says, len(votes), want)
+		}
+	}
+}
+
+// TestBallotsKeepTheLatest: a member that votes without end, or on rounds that are far away, displaces its own votes only.
+func TestBallotsKeepTheLatest(t *testing.T) {
+	b := NewBallots(0, 4)
+	b.Add(event.Vote{Creator: 1, Round: 32, Digest: [sha256.Size]byte{1}})
+	for i := range uint64(10 * VotesKept) {
+		b.Add(event.Vote{Creator: 2, Round: (i * 7919 % 1000) * 32})
+	}
+	if n := len(b.votes[2]); n != VotesKept {
+		t.Errorf("%d votes of one member are kept, want %d", n, VotesKept)
+	}
+	for i := 1; i < VotesKept; i++ {
+		if b.votes[2][i-1].Round >= b.votes[2][i].Round {
+			t.Fatalf("votes out of order: %d, %d", b.votes[2][i-1].Round, b.votes[2][i].Round)
+		}
+	}
+	if len(b.votes[1]) != 1 {
+		t.Error("another member's vote has gone")
+	}
+}
+
+// TestVoteIsReplaced: a member that has fetched its state anew says something else than before.
+func TestVoteIsReplaced(t *testing.T) {
+	b := ballotsOf("AAB.")
+	v := event.Vote{Creator: 2, Round: 32, Digest: [sha256.Size]byte{'A'}}
+	if b.Has(&v) {
+		t.Error("it is known before it was cast")
+	}
+	b.Add(v)
+	if !b.Has(&v) || b.Judge(32) != Agreed || len(b.Certificate(32, v.Digest)) != 3 {
+		t.Errorf("the old vote counts still: %v", fmt.Sprint(b.votes[2]))
+	}
+}

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/clock"
+)
+
+// Config configures a node. Self, Keys, Key and Domain must be set.
+type Config struct {
+	Syncs bool // each own event waits until the disk has it
+
+	Self   int                // this node's index in Keys; -1: look it up by Key, which need not be in Keys
+	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
+	Key    *ecdsa.PrivateKey  // this node's key
+	Domain event.Domain       // the founding address book's domain, under which events of the first epoch are signed
+
+	// Expected is the latest list of members in the address book; nil means the founding list. Proposed is true if the cluster may
+	// not have decided on that list yet.
+	Expected *membership.List
+	Proposed bool
+
+	Disk   Disk          // nil: everything is kept in memory only
+	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
+	Policy driver.Policy // zero: the driver's defaults
+	Limits driver.Limits // zero: the driver's defaults
+	// History records what is applied; nil: nothing does.
+	History History
+	// NodeTimeout is how long a peer with clients may be unreachable before this node suspects it to be dead; 0: never.
+	NodeTimeout time.Duration
+	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. With 0,
+	// this node keeps the level from being raised.
+	RiseAfter time.Duration
+	// Risen is called with the state machine's level if that is above the first: after a start, and after each rise. It must not
+	// block.
+	Risen func(level uint64)
+	// Prove submits a replica.Tick after the start and whenever a peer connects or disconnects, so that Ready knows that the
+	// cluster orders this node's transactions. Without it Ready relies on connections and on what clients submit.
+	Prove bool
+	// KeyInUse reports whether another process has authenticated with this node's key since the start; nil: unknown.
+	KeyInUse func() bool
+	// PoolBytes bounds what was submitted here and is not applied yet, each transaction counting its bytes and 256
+	// more; default 64 MiB, which is at most 262,144 transactions.
+	PoolBytes int
+	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and stores nothing.
+	Clock *clock.Clock
+	// Now is overwritten with Clock.Now. If Clock is nil, Now may be set to the clock's only time source: ns since 1970, without
+	// jumps.
+	Now    func() int64
+	Logger *zap.Logger // nil: silent
+}
+
+func (c *Config) validate() error {
+	switch {
+	case len(c.Keys) == 0 || len(c.Keys) > event.MaxMembers:
+		return fmt.Errorf("%d members", len(c.Keys))
+	case c.Self == -1 && c.Key != nil:
+	case c.Self < 0 || c.Self >= len(c.Keys):
+		return fmt.Errorf("self %d of %d members", c.Self, len(c.Keys))
+	case c.Key == nil || !c.Key.PublicKey.Equal(c.Keys[c.Self]):
+		return errors.New("the key is not that of self")
+	}
+	return nil
+}
+
+func (c *Config) defaults() {
+	c.PoolBytes = cmp.Or(c.PoolBytes, 64<<20)
+	if c.History == nil {
+		c.History = noHistory{}
+	}
+	c.Logger = cmp.Or(c.Logger, zap.NewNop())
+	if c.Clock == nil {
+		c.Clock = clock.New(clock.Config{Steady: c.Now, Logger: c.Logger})
+	}
+	c.Now = c.Clock.Now
+}

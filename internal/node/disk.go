@@ -1,0 +1,69 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+// Disk stores events and checkpoints. *store.Store implements it.
+type Disk interface {
+	// SetLevel locks out programs that do not support the machine level, before it returns.
+	SetLevel(level uint64) error
+	// SetEpoch locks out programs that do not support epochs. SetNotes stores the node's epoch notes. Both are durable when they
+	// return.
+	SetEpoch(later bool) error
+	SetNotes(notes []byte) error
+	// Append writes records to the log. After an error none of them is stored, and they may be appended again. Records that are not
+	// urgent can be lost in a power failure until the next urgent ones are written.
+	Append(records []store.Record, urgent bool) error
+	// Sync returns when everything appended is durable.
+	Sync() error
+	// Rotate begins a new segment of the log.
+	Rotate() (segment uint64, err error)
+	// Commit writes a checkpoint: the changes of the state, a consensus snapshot, and the segment with which the log continues.
+	Commit(store.Checkpoint) error
+	// Trim removes the old log that a checkpoint marked Untrimmed has left behind.
+	Trim()
+	// Damaged reports whether the state on the disk is known to need a full checkpoint.
+	Damaged() bool
+	// Purge removes everything older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
+	// that were set aside; Purge does not touch them.
+	Purge(ctx context.Context, mark uint64) error
+	Purged() uint64
+	Aside() []string
+	Archive
+}
+
+// Archive is the part of a Disk from which the node starts, serves its peers, and installs their checkpoints.
+type Archive interface {
+	Recovered() store.Recovered
+	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
+	View() (*store.View, error)
+	NewImport(identity []byte) (*store.Import, error)
+	// State calls f with the records of the last checkpoint. Replay calls it with the log after that checkpoint, and Old with what
+	// is left of the log before it. The oldest records come first.
+	State(f func(key, value []byte) error) error
+	Replay(f func(record []byte) error) error
+	Old(f func(record []byte) error) error
+}
+
+// History records the ordered stream. *history.Store implements it.
+type History interface {
+	// Resume is called first, with the state of the last checkpoint.
+	Resume(m *replica.Machine)
+	applier.History
+	// Sync is called before a checkpoint is written, because transactions before a checkpoint are never replayed.
+	Sync(ctx context.Context)
+	// LastErasure returns the index of the latest transaction that erased a message, or 0.
+	LastErasure() uint64
+}
+
+type noHistory struct{}
+
+func (noHistory) Resume(*replica.Machine)                  {}
+func (noHistory) Append(*replica.Machine, *replica.Result) {}
+func (noHistory) Sync(context.Context)                     {}
+func (noHistory) LastErasure() uint64                      { return 0 }

@@ -1,0 +1,185 @@
+package node
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/node/transfer"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+const (
+	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach extra bytes, roughly
+	// what arrives while its signature is verified.
+	idleLog  = 512 << 20
+	idleEach = 4 << 10
+	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than it needs,
+	// because gossip has meanwhile moved it further. And it asks for a log again if the last one advanced it this much.
+	farBehind = 64
+	// activePatience is how long a node without Config.Prove must be active before it stops reading a log, in ns.
+	activePatience = int64(time.Second)
+)
+
+// Reasons to stop reading a peer's log.
+var (
+	errForged = errors.New("an event is not signed by its creator")
+	errOld    = errors.New("an event is older than requested")
+	errIdle   = errors.New("the peer's log completes no round")
+	errPassed = errors.New("this node is already past the peer's log")
+)
+
+// readLogs reads the logs of peers, one after the other, if this node is lost or has installed a checkpoint. The peers need not
+// be trusted: the driver treats the events as if they came by gossip.
+func (f *fetcher) readLogs(ctx context.Context) {
+	for _, peer := range f.peersToAsk() {
+		if !f.needsLog() || ctx.Err() != nil {
+			return
+		}
+		if err := f.readLogUntilCurrent(ctx, peer); err != nil {
+			f.node.cfg.Logger.Debug("log of a peer cannot be read", f.node.memberField(peer), zap.Error(err))
+		}
+	}
+}
+
+// needsLog reports whether this node lacks events that peers may no longer have in memory: it is lost, or it has installed a
+// checkpoint. After an installation it may look active until a peer's message shows how far behind it is.
+func (f *fetcher) needsLog() bool {
+	return !f.node.lacksState() && (f.lost() || f.installed.Load())
+}
+
+// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so much
+// during one long read that gossip alone could not close the gap.
+func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
+	for {
+		before := f.node.driverStatus.Load().Pending
+		err := within(ctx, fetchLimit, func(ctx context.Context) error { return f.readLog(ctx, peer) })
+		if err != nil && !errors.Is(err, errPassed) {
+			return err
+		}
+		if err == nil {
+			pace.Sleep(ctx, fetchPause) // lets the driver process the last events
+		}
+		after := f.node.driverStatus.Load().Pending
+		if after == before && !f.node.active() {
+			return errIdle
+		}
+		f.installed.Store(false)
+		if after < before+farBehind || f.node.active() {
+			return nil
+		}
+	}
+}
+
+// readLog reads the log of a peer to its end, or until this node takes part again.
+func (f *fetcher) readLog(ctx context.Context, peer int) error {
+	n := f.node
+	before := n.driverStatus.Load()
+	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.LogRequest{Birth: before.Ancient})
+	if err != nil {
+		return err
+	}
+	defer answer.Close()
+	in := bufio.NewReaderSize(answer, 64<<10)
+	target, err := binary.ReadUvarint(in)
+	if err != nil {
+		return err
+	}
+	n.cfg.Logger.Info("reading the log of a peer", n.memberField(peer), zap.Uint64("round", before.Pending),
+		zap.Uint64("to_round", target))
+	r := &logReader{
+		node: n, peer: peer, birth: before.Ancient, target: target, begin: before.Pending, pending: before.Pending,
+	}
+	r.progress.Total = max(target, before.Pending+1) - before.Pending
+	f.progress.Store(&r.progress)
+	f.readingLog.Store(true)
+	defer f.unmute()
+	err = r.read(ctx, in)
+	n.cfg.Logger.Info("read the log of a peer", n.memberField(peer), zap.Uint64("round", r.pending), zap.Error(err))
+	return err
+}
+
+// logReader reads the log of a peer.
+type logReader struct {
+	node        *Node
+	peer        int
+	birth       uint64 // the lowest birth round that was asked for
+	target      uint64 // the round that the peer claims to be deciding
+	begin       uint64 // the round that this node was deciding at the start
+	pending     uint64 // the round that this node is deciding now
+	idle        int    // bytes read since pending last changed
+	activeSince int64  // since when this node has been active, in ns; 0: it is not
+	progress    checkpoint.Progress
+}
+
+func (r *logReader) read(ctx context.Context, in *bufio.Reader) error {
+	for more := true; more && ctx.Err() == nil; {
+		var events []*event.Event
+		var err error
+		if events, more, err = transfer.ReadEvents(in, r.node.domain); err != nil {
+			return err
+		}
+		if err := r.deliver(ctx, events); err != nil {
+			return err
+		}
+		if r.caughtUp() {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+// caughtUp reports whether this node takes part again. Being active is not enough: a node that is far behind looks active until a
+// peer's message arrives, which can take long under load. The proof is that its transactions are ordered.
+func (r *logReader) caughtUp() bool {
+	n := r.node
+	if !n.active() {
+		r.activeSince = 0
+		return false
+	}
+	now := n.cfg.Now()
+	if r.activeSince == 0 {
+		r.activeSince = now
+	}
+	switch {
+	case r.pending >= r.target:
+		return true
+	case n.cfg.Prove && n.driverStatus.Load().State == driver.Active:
+		return n.proof.holds()
+	}
+	return now >= r.activeSince+activePatience
+}
+
+// deliver gives events to the driver, and waits until it accepts them.
+func (r *logReader) deliver(ctx context.Context, events []*event.Event) error {
+	for _, e := range events {
+		if e.BirthRound < r.birth {
+			return errOld
+		}
+		r.idle += len(e.Payload) + idleEach
+	}
+	m := &event.Message{Events: events}
+	if !r.node.verify(r.peer, m) {
+		return errForged
+	}
+	r.node.deliver(r.peer, mail{message: m}, ctx.Done())
+	p := r.node.driverStatus.Load()
+	if p.Pending > r.pending {
+		r.pending, r.idle = p.Pending, 0
+		r.progress.Done.Store(p.Pending - r.begin)
+	}
+	switch {
+	case r.idle > idleLog:
+		return errIdle
+	case len(events) > 0 && events[len(events)-1].BirthRound+farBehind < p.Ancient:
+		return errPassed
+	}
+	return nil
+}

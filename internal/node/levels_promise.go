@@ -1,0 +1,164 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// errNotReady is the answer to a peer that asks too early for this node's promise.
+var errNotReady = errors.New("this node is not ready for that machine level")
+
+// renewEvery is how long, in consensus time, this node hands out the same promise. That keeps the number of signatures to verify
+// low.
+const renewEvery = level.Lifetime / 4
+
+// signPromise returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
+// programs out of the data directory, until the promise expires.
+func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.Word, error) {
+	n := v.node
+	for n.applied.Time.Load() < now {
+		if !pace.Sleep(ctx, tickEvery) {
+			return nil, ctx.Err()
+		}
+	}
+	p := &v.promise
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	without, ready := v.mayPromise(next)
+	if !n.member() || next <= n.Level() || !ready || v.requireLocked(next) != nil {
+		return nil, errNotReady
+	}
+	at := n.applied.Time.Load()
+	if w := p.latest; w != nil && w.Level == next && at-w.Time < renewEvery && slices.Equal(w.Without, without) {
+		return w, nil
+	}
+	w := &event.Word{Creator: n.cfg.Self, Level: next, Time: at, Without: without}
+	if err := w.Sign(n.cfg.Key, n.domain); err != nil {
+		return nil, err
+	}
+	p.given, p.latest = at, w
+	return w, nil
+}
+
+// mayPromise reports whether this node may promise to move to the level, and which members it agrees to leave out.
+func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
+	now := v.node.cfg.Now()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.tracker.Self(now).Without, v.tracker.Give(next, now)
+}
+
+// promiseState is what this node has promised. It has its own lock, which is held while the disk is written.
+type promiseState struct {
+	mu       sync.Mutex
+	required uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
+	latest   *event.Word // the latest promise since the start; guarded by mu
+	given    int64       // consensus time of the latest promise; 0: unknown; guarded by mu
+	failed   bool        // it has been logged that the data directory cannot be written; guarded by mu
+	since    uint64      // the applied index at the start; set before anybody reads it
+}
+
+// requireLocked locks programs out of the data directory that do not support the level. The caller holds promise.mu.
+func (v *levels) requireLocked(least uint64) error {
+	if v.promise.required >= least {
+		return nil
+	}
+	return v.storeRequired(least)
+}
+
+// storeRequired stores the level that a program must support to open the data directory. It logs only the first of several failures in a
+// row. The caller holds promise.mu.
+func (v *levels) storeRequired(least uint64) error {
+	p := &v.promise
+	if v.node.cfg.Disk != nil {
+		err := v.node.cfg.Disk.SetLevel(least)
+		if err != nil && !p.failed {
+			v.node.cfg.Logger.Warn("cannot write machine level to the data directory; retrying",
+				zap.Uint64("level", least), zap.Error(err))
+		}
+		if p.failed = err != nil; p.failed {
+			return err
+		}
+	}
+	p.required = least
+	return nil
+}
+
+// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
+// a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
+// first new transaction. If consensus time stands still, a tick is submitted to advance it.
+func (v *levels) releaseExpired() {
+	n, p := v.node, &v.promise
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	is := n.Level()
+	if p.required <= is || !n.Quorum() {
+		return
+	}
+	now := n.applied.Time.Load()
+	if p.given == 0 && n.applied.Index.Load() > p.since {
+		p.given = now
+	}
+	if p.given == 0 || now <= p.given+level.Lifetime {
+		n.submitTick()
+		return
+	}
+	_ = v.storeRequired(is) // a failure is retried
+}
+
+// noteRequired records the level that the data directory already requires of programs.
+func (v *levels) noteRequired(least uint64) {
+	v.promise.mu.Lock()
+	defer v.promise.mu.Unlock()
+	v.promise.required = max(v.promise.required, least)
+}
+
+// required returns the level that the data directory requires of programs.
+func (v *levels) required() uint64 {
+	v.promise.mu.Lock()
+	defer v.promise.mu.Unlock()
+	return v.promise.required
+}
+
+// require locks programs that do not support the level out of the data directory. It must succeed before anything is written that
+// only programs of that level can read.
+func (v *levels) require(least uint64) error {
+	v.promise.mu.Lock()
+	defer v.promise.mu.Unlock()
+	return v.requireLocked(least)
+}
+
+// verifyPromise reports whether a level promise is signed by its creator. The state machine calls it.
+func (v *levels) verifyPromise(w *event.Word) bool { return v.node.verifier.Word(w, v.node.domain) }
+
+// setLevel records the level of the state machine. The applier calls it after a start and after each batch.
+func (v *levels) setLevel(to uint64) {
+	n := v.node
+	if n.level.Swap(to) == to {
+		return
+	}
+	if to >= level.Queues {
+		n.pool.Salt()
+	}
+	if to >= level.Queues {
+		n.pool.Split()
+	}
+	_ = v.require(to) // on failure, the next checkpoint tries again
+	v.mu.Lock()
+	v.tracker.Speak(to)
+	v.mu.Unlock()
+	if n.cfg.Risen != nil {
+		n.cfg.Risen(to)
+	}
+	if n.restored.Load() {
+		n.cfg.Logger.Info("machine level raised", zap.Uint64("level", to))
+	}
+}

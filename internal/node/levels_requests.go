@@ -1,0 +1,119 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/transfer"
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+// Requests about machine levels; docs/wire.md describes them. The first release refuses them, so a peer that does supports only
+// the first level.
+
+// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
+const maxLevelAnswer = 4 << 10
+
+// longestDelay bounds how long a peer can postpone its promise with one answer.
+const longestDelay = 365 * 24 * time.Hour
+
+// levelAnswer is a peer's answer about its machine levels and its clock.
+type levelAnswer struct {
+	level.Speaker
+	level uint64         // the level of the peer's state machine
+	clock *time.Duration // how far its system clock is ahead of this node's; nil: unknown
+}
+
+// appendAnswer appends this node's answer to an requestLevel request.
+func (v *levels) appendAnswer(dst []byte) []byte {
+	now := v.node.cfg.Now()
+	v.mu.Lock()
+	self := v.tracker.Self(now)
+	v.mu.Unlock()
+	for _, x := range []uint64{
+		v.node.Level(), self.Speaks, self.Next, uint64(self.In), uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
+	} {
+		dst = binary.AppendUvarint(dst, x)
+	}
+	for _, member := range self.Without {
+		dst = binary.AppendUvarint(dst, uint64(member))
+	}
+	return dst
+}
+
+// decodeLevelAnswer decodes the answer to an requestLevel request, with the peer's clock. It ignores extra bytes, which later programs may
+// append.
+func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
+	in := bytes.NewReader(b)
+	next := func() uint64 {
+		x, readErr := binary.ReadUvarint(in)
+		if readErr != nil {
+			err = codec.ErrMalformed
+		}
+		return x
+	}
+	s.level, s.Speaks, s.Next = next(), next(), next()
+	s.In, clock = time.Duration(min(next(), uint64(longestDelay))), int64(next())
+	for count := next(); count > 0 && err == nil; count-- {
+		member := next()
+		if member >= uint64(members) || len(s.Without) == members {
+			return levelAnswer{}, 0, codec.ErrMalformed
+		}
+		s.Without = append(s.Without, int(member))
+	}
+	return s, clock, err
+}
+
+// requestLevel asks a peer which levels it supports.
+func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error) {
+	asked := v.node.cfg.Clock.Wall()
+	b, err := transfer.Short(ctx, v.node.transport, peer, []byte{transfer.AskLevel}, maxLevelAnswer)
+	if transfer.Refused(err, codec.ErrMalformed) {
+		return levelAnswer{Speaker: level.Speaker{Speaks: level.First}, level: level.First}, nil
+	}
+	if err != nil {
+		return levelAnswer{}, err
+	}
+	s, clock, err := decodeLevelAnswer(b, len(v.node.peers))
+	ahead := time.Duration(clock - asked - (v.node.cfg.Clock.Wall()-asked)/2)
+	s.clock = &ahead
+	return s, err
+}
+
+// requestPromise asks a peer for its level promise. The peer answers once it has reached the consensus time now.
+func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
+	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
+	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)
+	if err != nil {
+		return nil, err
+	}
+	w, _, err := event.DecodeWord(b)
+	if err == nil && (w.Creator != peer || w.Level != next || !v.verifyPromise(&w)) {
+		err = fmt.Errorf("%w: no word of member %d", codec.ErrMalformed, peer)
+	}
+	return &w, err
+}
+
+// servePromise answers a peer that asks for this node's level promise.
+func (v *levels) servePromise(ctx context.Context, request []byte, answer io.Writer) error {
+	in := bytes.NewReader(request[1:])
+	next, err1 := binary.ReadUvarint(in)
+	now, err2 := binary.ReadUvarint(in)
+	if err1 != nil || err2 != nil {
+		return codec.ErrMalformed
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	w, err := v.signPromise(ctx, next, int64(now))
+	if err != nil {
+		return err
+	}
+	_, err = answer.Write(w.Append(nil))
+	return err
+}

@@ -1,0 +1,127 @@
+package node
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+)
+
+// publishStatus publishes the driver's status, and logs the changes that an operator should know.
+func (l *loop) publishStatus() {
+	s := l.driver.Status()
+	if l.node.whyOutside() != "" {
+		s.Absent = nil // a node outside the list does not found the cluster
+	}
+	l.node.driverStatus.Store(&s)
+	l.trackProgress(&s)
+	l.prove()
+	l.logKeyInUse(s.Double)
+	l.notifyRecovery(&s)
+	l.founding.logIfDue(s.Absent, l.node.cfg.Now(), l.node.cfg.Logger)
+	if s.Err != nil && !l.failed {
+		l.failed = true
+		l.node.cfg.Logger.Error("ordering has stopped for good", zap.Error(s.Err))
+	}
+	lost := l.node.fetcher.lost()
+	l.logLost(lost && !l.node.fetcher.readingLog.Load()) // while a peer's log is being read, the missing events are not gone
+	l.wakeFetcher(lost)
+	l.logForks(&s)
+	quorum := l.node.Quorum()
+	switch {
+	case quorum && !l.quorum:
+		l.node.cfg.Logger.Info("quorum reached", zap.Ints("missing_members", l.missing()))
+	case !quorum && l.quorum:
+		l.node.cfg.Logger.Warn("quorum lost", zap.Ints("missing_members", l.missing()))
+	}
+	l.quorum = quorum
+}
+
+// notifyRecovery wakes recovery and the loop when the driver has learned more about whether this node has forgotten its own events.
+func (l *loop) notifyRecovery(s *driver.Status) {
+	if s.Memory != l.memory || s.Ready != l.ready {
+		l.memory, l.ready = s.Memory, s.Ready
+		l.node.recovery.Wake()
+		l.node.wake()
+	}
+}
+
+// logLost logs when the node becomes lost, and when that ends.
+func (l *loop) logLost(lost bool) {
+	switch {
+	case lost && !l.lost && l.node.whyOutside() != "":
+		l.node.cfg.Logger.Info("this node needs the state of the cluster", zap.Uint64("list", l.node.list.Number))
+	case lost && !l.lost:
+		l.node.cfg.Logger.Warn("missing events are gone from all peers; fetching a checkpoint",
+			zap.Ints("missing_members", l.missing()))
+	case !lost && l.lost:
+		l.node.cfg.Logger.Info("missing events are available from peers again")
+	}
+	l.lost = lost
+}
+
+// wakeFetcher wakes the fetcher while the node is lost, and whenever a peer connects after a checkpoint was installed.
+func (l *loop) wakeFetcher(lost bool) {
+	if lost || l.joined && l.node.fetcher.installed.Load() {
+		l.node.fetcher.wanted.Raise()
+	}
+	l.joined = false
+}
+
+// logForks logs the first fork of each member.
+func (l *loop) logForks(s *driver.Status) {
+	for i, p := range s.Peers {
+		if p.Forks > 0 && !l.forked[i] {
+			l.forked[i] = true
+			l.node.cfg.Logger.Warn("equivocation: member signed two events with one sequence number",
+				l.node.memberField(i))
+		}
+	}
+}
+
+// missing returns the members that are not connected.
+func (l *loop) missing() []int {
+	members := []int{}
+	for i, box := range l.node.peers {
+		if i != l.node.cfg.Self && !box.connected {
+			members = append(members, i)
+		}
+	}
+	return l.node.list.Numbers(members)
+}
+
+// publishDiskError publishes whether the log can be written, and logs when that changes.
+func (l *loop) publishDiskError(err error) {
+	switch {
+	case err != nil && !l.stuck:
+		l.node.cfg.Logger.Error("cannot write log; not participating in consensus",
+			zap.Error(err))
+		reason := err.Error()
+		l.node.diskErr.Store(&reason)
+		l.node.proof.revoke()
+	case err == nil && l.stuck:
+		l.node.cfg.Logger.Info("log can be written again")
+		l.node.diskErr.Store(nil)
+	}
+}
+
+// keyInUse is the reason that Ready gives when another process has made events with this node's key.
+const keyInUse = "another process signs with this node's key"
+
+// checkKeyInUse tells the driver that another process uses this node's key. It does so only if the transport has seen such a process,
+// and the driver has received an event with this node's signature that it did not make.
+func (l *loop) checkKeyInUse() {
+	p := l.node.driverStatus.Load()
+	if p != nil && p.Foreign && p.State != driver.Doubled && l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {
+		l.driver.KeyInUse()
+	}
+}
+
+// logKeyInUse logs once that another process makes events with this node's key.
+func (l *loop) logKeyInUse(d driver.Double) {
+	if d.Seq == 0 || l.doubled {
+		return
+	}
+	l.doubled = true
+	l.node.cfg.Logger.Error(keyInUse+"; this node makes no more events until it restarts",
+		zap.Int("shown_by", l.node.list.Members[d.Member].Number), zap.Uint64("event", d.Seq))
+}

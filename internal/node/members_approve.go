@@ -1,0 +1,139 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// currentPoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
+// consensus time stands still in an idle cluster.
+func (s *switcher) currentPoll() *membership.Poll {
+	return s.poll.Load().At(s.node.clusterTime())
+}
+
+// watchPoll publishes the state machine's approvals of the next list. Once a list is decided, it submits ticks, so that the graph
+// reaches its last round.
+func (s *switcher) watchPoll(m *replica.Machine) {
+	p := m.Poll()
+	if s.poll.Swap(p) != p {
+		s.news.Raise()
+	}
+	if p.Decided != nil && s.node.member() {
+		s.node.submitTick()
+	}
+}
+
+// ErrLevel means that the state machine's level is too low for a change of members.
+var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", level.Queues)
+
+// mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for withdrawing the approval.
+func (s *switcher) mayApprove(l *membership.List) error {
+	n := s.node
+	switch {
+	case n.whyOutside() != "" || !n.Restored():
+		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.whyOutside(), "starting"))
+	case n.Level() < level.Queues:
+		return ErrLevel
+	case l == nil:
+		return nil
+	}
+	for _, m := range l.Members {
+		if n.wasMember(m.Key) {
+			return fmt.Errorf("member %d has the key of a former member; it needs a new one", m.Number)
+		}
+	}
+	return l.Follows(n.list)
+}
+
+// Approve submits the operator's approval of a list, valid for the duration lasts, and waits until it is ordered. A nil list
+// withdraws the approval. A list that is already decided counts as approved.
+func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
+	n := h.Node()
+	if l != nil && n.switcher.decided(l) {
+		return nil
+	}
+	if err := n.switcher.mayApprove(l); err != nil {
+		return err
+	}
+	r, err := n.order(ctx, &replica.Approve{List: l, Until: n.clusterTime() + int64(lasts)})
+	switch {
+	case l != nil && h.Node().switcher.decided(l):
+		return nil
+	case err != nil:
+		return err
+	case r.outcome != replica.Applied:
+		return errors.New("too late: a list has been decided, or the approval has lapsed")
+	}
+	return nil
+}
+
+// decided reports whether the list is the current one, or the next.
+func (s *switcher) decided(l *membership.List) bool {
+	known := cmp.Or(s.poll.Load().Decided, s.node.list)
+	return known.Digest() == l.Digest()
+}
+
+// status describes the current list of members and the proposals for the next one.
+func (s *switcher) status() membership.Status {
+	return s.currentPoll().Status(s.node.list, s.node.links.notSwitched())
+}
+
+// serveReady submits a learner's signed report that it is ready. The state machine verifies the signature.
+func (s *switcher) serveReady(request []byte) error {
+	cmd, _ := replica.DecodeCommand(request[1:])
+	if _, ok := cmd.(*replica.Confirm); !ok {
+		return codec.ErrMalformed
+	}
+	if !s.node.Quorum() {
+		return errNothing
+	}
+	return s.node.pool.TrySubmit(fair.Key{}, cmd, replica.Token{})
+}
+
+// logProposals logs the proposals that have changed.
+func (s *switcher) logProposals() {
+	n := s.node
+	all := s.status().Proposals
+	for _, p := range all {
+		// Skip lists that may be approved only by faulty members, who could flood the log by changing them.
+		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.Faults && !slices.Contains(p.Approved, n.number()) ||
+			slices.ContainsFunc(s.lastLogged, func(told membership.Proposal) bool { return reflect.DeepEqual(told, p) }) {
+			continue
+		}
+		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),
+			zap.Ints("leaving", p.Leaving))
+		if p.Decided {
+			log.Info("next list of members decided")
+		} else {
+			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp),
+				zap.String("waits_for", p.WaitsFor))
+		}
+	}
+	s.lastLogged = all
+}
+
+// admitLearners lets the newcomers of approved lists connect as learners, and drops other learners.
+func (s *switcher) admitLearners() {
+	n := s.node
+	if !n.member() {
+		return
+	}
+	lists := s.currentPoll().Admitted(n.list, n.number())
+	if !slices.EqualFunc(lists, n.peerSet.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
+		n.peerSet.Store(n.newPeerSet(lists))
+		n.network.Seat(n.peerSet.Load())
+	}
+}

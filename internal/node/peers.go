@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/transfer"
+)
+
+// Network connects a Host with the peers of its nodes.
+type Network interface {
+	// SetPeers replaces the set of peers, and returns the transport to them. Calls do not overlap.
+	Seat(r *Roster) Transport
+}
+
+// PeerSet lists the nodes that a Node talks to. Transport and Serve identify peers by their index in it. All sets of one Node use
+// the same indexes, except for learners.
+type Roster struct {
+	Node *Node // receives the members' messages
+	// Peers has, in this order: the members by slot, former members (latest first), the members of Config.Expected, and learners. It
+	// includes this node.
+	Peers   []membership.Member
+	Members int
+	Former  int
+
+	admitted []*membership.List // the approved lists whose newcomers are let in as learners
+}
+
+// maxFormer is how many former members may still connect, to learn that they were removed.
+const maxFormer = event.MaxMembers
+
+// newPeerSet returns the node's peers, with the newcomers of the admitted lists as learners.
+func (n *Node) newPeerSet(admitted []*membership.List) *Roster {
+	all := &membership.List{Members: slices.Clone(n.list.Members)}
+	for i := len(n.lists) - 2; i >= 0 && len(all.Members) < len(n.peers)+maxFormer; i-- {
+		all.Members = append(all.Members, n.lists[i].Without(all)...)
+	}
+	r := &Roster{Node: n, Members: len(n.peers), Former: len(all.Members) - len(n.peers), admitted: admitted}
+	if e := n.cfg.Expected; e != nil && e.Number > n.list.Number {
+		all.Members = append(all.Members, e.Without(all)...)
+	}
+	for _, l := range admitted {
+		all.Members = append(all.Members, l.Without(all)...)
+		if own := l.Find(&n.cfg.Key.PublicKey); own >= 0 && n.member() && n.list.Members[n.cfg.Self].Addr == "" {
+			all.Members[n.cfg.Self] = l.Members[own] // a node that ran alone has no address in the current list
+		}
+	}
+	r.Peers = all.Members
+	return r
+}
+
+// Dials reports whether the peer should be dialled. Former members are not, nor are members that the address book says have left.
+func (r *Roster) Dials(peer int) bool {
+	if peer < r.Members {
+		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
+	}
+	return peer >= r.Members+r.Former
+}
+
+// errNotAllowed is the answer to a request that the peer is not allowed to send.
+var errNotAllowed = errors.New("the asking node may not ask that here")
+
+// Serve answers a peer's request if that peer is allowed to send it.
+func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
+	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
+	switch kind := request[0]; {
+	case kind == transfer.AskReady && (peer < r.Members || !learns):
+		return errNotAllowed
+	case peer < r.Members, kind == transfer.AskLinks, kind == transfer.AskReport:
+	case !learns || !slices.Contains([]byte{transfer.AskCheckpoint, transfer.AskLog, transfer.AskFeed, transfer.AskReady}, kind):
+		return errNotAllowed
+	}
+	select {
+	case <-r.Node.transportSet:
+		return r.Node.Serve(ctx, peer, request, answer)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// memberField returns a log field with the peer's member number.
+func (n *Node) memberField(peer int) zap.Field {
+	if peers := n.peerSet.Load().Peers; peer < len(peers) {
+		return zap.Int("member", peers[peer].Number)
+	}
+	return zap.Skip() // a learner that has just been dropped
+}
+
+// Request sends a request to the member with that number.
+func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
+	if !n.member() {
+		return nil, errors.New("this node is no member; ask one that is")
+	}
+	select {
+	case <-n.transportSet:
+		return n.transport.Request(ctx, n.list.Place(member), request)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,89 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/store"
+)
+
+// notebook is a disk that remembers what the node noted, and when it was first given events to write.
+type notebook struct {
+	Disk
+	notes   epoch.Notes
+	urgent  bool         // what it was last given to write
+	written *epoch.Notes // the notes when it was first given any
+}
+
+func (d *notebook) Recovered() store.Recovered { return store.Recovered{Notes: d.notes.Append(nil)} }
+
+func (d *notebook) SetEpoch(bool) error { return nil }
+
+func (d *notebook) SetNotes(notes []byte) (err error) {
+	d.notes, err = epoch.DecodeNotes(notes)
+	return err
+}
+
+func (d *notebook) Append(_ []store.Record, urgent bool) error {
+	if d.urgent = urgent; d.written == nil {
+		written := d.notes
+		d.written = &written
+	}
+	return nil
+}
+
+// stand returns how the node stands, as it tells a member of a later epoch.
+func stand(t *testing.T, n *Node) event.Stand {
+	t.Helper()
+	b, err := n.recovery.Answer(t.Context(), 0, []byte{9})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, _, err := event.DecodeStand(b[1:])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// TestForgottenEventsAreNotedFirst: whoever is killed when it has written down what it had forgotten knows that after the start,
+// and still does when it is asked before it has read its log.
+func TestForgottenEventsAreNotedFirst(t *testing.T) {
+	disk := &notebook{}
+	n := newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
+	l := newLoop(n, &said{})
+	l.handleMail(1, mail{connected: true}, 1)
+	l.handleMail(1, mail{message: &event.Message{Events: []*event.Event{sealed(t, n, 1)}}}, 1)
+	l.handleReady()
+	if disk.written == nil || !disk.written.Forgotten {
+		t.Fatalf("when the event is written the notes are %+v", disk.written)
+	}
+	n = newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
+	if s := stand(t, n); !s.Forgotten || !disk.notes.Forgotten {
+		t.Errorf("after a start it says %+v", s)
+	}
+}
+
+// TestAStateThatIsSealedIsOnTheDisk: what leads to it must not wait in memory for the next own event, which does not come.
+func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
+	disk := &notebook{notes: epoch.Notes{Forgotten: true}}
+	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk = disk })
+	l := newLoop(n, &said{})
+	l.handleReady()
+	if disk.written != nil {
+		t.Fatal("something is written before there is anything")
+	}
+	go func() { _ = n.newApplier(nil).Run(t.Context()) }()
+	n.driverStatus.Store(&driver.Status{Memory: driver.Forgotten, Pending: 1})
+	for !n.recovery.Sealing() {
+		stand(t, n) // has it look again
+	}
+	if l.handleReady(); !disk.urgent {
+		t.Error("what was written before may still wait in memory")
+	}
+	if err := l.write([]*event.Event{sealed(t, n, 1)}); err != nil || !disk.urgent {
+		t.Errorf("what comes now may wait in memory: %v", err)
+	}
+}

@@ -1,0 +1,100 @@
+package transfer
+
+import (
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
+const feedBytes, feedEach = 64 << 20, 2 << 10
+
+// Feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: learners, and members
+// that had not reached its end when the others switched to the next list.
+//
+// Concurrency: safe for use by many goroutines.
+type Feed struct {
+	mu      sync.Mutex
+	events  container.FIFO[*event.Event] // guarded by mu
+	dropped uint64                       // how many older events were dropped; guarded by mu
+	bytes   int                          // guarded by mu
+	over    bool                         // no more events will be added; guarded by mu
+	grown   chan struct{}                // closed when events are added or the feed ends; nil: nobody waits; guarded by mu
+}
+
+func (f *Feed) Add(events []*event.Event) {
+	if len(events) == 0 {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, e := range events {
+		f.events.Push(e)
+		f.bytes += len(e.Payload) + feedEach
+	}
+	f.trim(feedBytes)
+	f.announce()
+}
+
+// trim drops the oldest events until the feed is within bytes. The caller holds mu.
+func (f *Feed) trim(bytes int) {
+	for ; f.bytes > bytes; f.dropped++ {
+		f.bytes -= len((*f.events.First()).Payload) + feedEach
+		f.events.Pop()
+	}
+}
+
+// Limit drops the oldest events until the feed is no larger than that many events with that many bytes of payload.
+func (f *Feed) Limit(events, bytes int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.trim(bytes + events*feedEach)
+}
+
+// Forget drops the oldest events up to the first one that was born after the round.
+func (f *Feed) Forget(round uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for f.events.Len() > 0 && (*f.events.First()).BirthRound <= round {
+		f.trim(f.bytes - 1)
+	}
+}
+
+func (f *Feed) Close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.over = true
+	f.announce()
+}
+
+// announce wakes the readers. The caller holds mu.
+func (f *Feed) announce() {
+	if f.grown != nil {
+		close(f.grown)
+		f.grown = nil
+	}
+}
+
+// Start returns the offset of the oldest event. ok is false if that event is too new for a node that is deciding the round.
+func (f *Feed) Start(round uint64) (offset uint64, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dropped, f.events.Len() == 0 || (*f.events.First()).BirthRound <= round
+}
+
+// At returns the event at an offset or, if it is not there yet, a channel to wait on. Both are nil if the event was dropped or the
+// feed has ended.
+func (f *Feed) At(offset uint64) (*event.Event, <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case offset < f.dropped:
+		return nil, nil
+	case offset-f.dropped < uint64(f.events.Len()):
+		return *f.events.At(int(offset - f.dropped)), nil
+	case f.grown == nil && !f.over:
+		f.grown = make(chan struct{})
+	}
+	return nil, f.grown
+}

@@ -1,0 +1,77 @@
+// Package transfer has what nodes use to ask each other for checkpoints, logs and recent events: the encoding of the requests,
+// readers for the answers, and the containers from which the answers are served (Shelf, Feed). Package node decides when to ask
+// and what to answer.
+package transfer
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/foxmq/foxmq/internal/util/codec"
+)
+
+// The requests that nodes send each other. docs/wire.md describes them and their answers.
+
+// The first byte of a request.
+const (
+	AskCheckpoint = 1 // a CheckpointRequest
+	AskLog        = 2 // a LogRequest
+	AskLevel      = 3 // which machine levels the peer supports; nothing follows
+	AskPromise    = 4 // the peer's level promise
+	AskReport     = 5 // the peer's recovery report; this node's own follows
+	AskLinks      = 6 // the links from an epoch on
+	AskFeed       = 7 // a FeedRequest
+	AskReady      = 8 // asks a member to submit the replica.Confirm that follows
+)
+
+// Request is a request whose answer may be long.
+type Request interface{ Append(dst []byte) []byte }
+
+// CheckpointRequest asks for an offer of a checkpoint, or for the records of one that was offered.
+type CheckpointRequest struct {
+	Digest [sha256.Size]byte // digest of the offered checkpoint; zero: the request is for an offer
+	Round  uint64            // the lowest round that may be offered
+	After  []byte            // only the records after this key; empty: all
+}
+
+func (r *CheckpointRequest) Append(dst []byte) []byte {
+	dst = append(dst, AskCheckpoint)
+	dst = append(dst, r.Digest[:]...)
+	dst = binary.BigEndian.AppendUint64(dst, r.Round)
+	return append(dst, r.After...)
+}
+
+func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
+	const fixed = 1 + sha256.Size + 8
+	if len(b) < fixed || b[0] != AskCheckpoint {
+		return nil, codec.ErrMalformed
+	}
+	r := &CheckpointRequest{Round: binary.BigEndian.Uint64(b[1+sha256.Size:]), After: b[fixed:]}
+	copy(r.Digest[:], b[1:])
+	return r, nil
+}
+
+// LogRequest asks for the events of the peer's log that were born in that round or later.
+type LogRequest struct{ Birth uint64 }
+
+func (r *LogRequest) Append(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, AskLog), r.Birth)
+}
+
+func DecodeLogRequest(b []byte) (*LogRequest, error) {
+	if len(b) != 1+8 || b[0] != AskLog {
+		return nil, codec.ErrMalformed
+	}
+	return &LogRequest{Birth: binary.BigEndian.Uint64(b[1:])}, nil
+}
+
+// FeedRequest asks for an epoch's events that were born in round Birth or later, including future ones.
+type FeedRequest struct {
+	Epoch, Birth uint64
+	Pending      uint64 // the round that the asking node decides
+}
+
+func (r *FeedRequest) Append(dst []byte) []byte {
+	dst, _ = binary.Append(append(dst, AskFeed), binary.BigEndian, r) // fails only for types without a fixed size
+	return dst
+}

@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// snapshotEvery is the number of rounds between two snapshots. At each one the members compare their states, and a node may write a
+// checkpoint. It must be the same on all members.
+const snapshotEvery = 32
+
+// voter casts this node's votes on its state, collects those of the peers, and stops the node if it is outvoted.
+type voter struct {
+	node     *Node
+	voted    atomic.Pointer[[]*checkpoint.Position] // see positions
+	disputed sync.Once                              // logs the first time that members disagree
+}
+
+// vote signs this node's vote on its state at a round, and sends it to all peers.
+func (v *voter) vote(round uint64, digest [sha256.Size]byte) {
+	n := v.node
+	if !n.member() {
+		return
+	}
+	vote := event.Vote{Creator: n.cfg.Self, Round: round, Digest: digest}
+	if err := vote.Sign(n.cfg.Key, n.domain); err != nil {
+		n.cfg.Logger.Error("vote cannot be signed", zap.Error(err))
+		return
+	}
+	n.ballots.Add(vote)
+	v.broadcast([]event.Vote{vote})
+	v.compare(round)
+}
+
+// broadcast sends votes of this node to all peers. The loop resends them if they are dropped.
+func (v *voter) broadcast(votes []event.Vote) {
+	n := v.node
+	m := &event.Message{Votes: votes}
+	for peer := range n.peers {
+		if peer != n.cfg.Self && !n.transport.Send(peer, m) {
+			n.peers[peer].dropped.Store(true)
+			n.wake()
+		}
+	}
+}
+
+// send sends this node's latest votes to a peer that has connected or may have missed some.
+func (v *voter) send(peer int) {
+	if votes := v.node.ballots.Signed(); len(votes) > 0 {
+		v.node.transport.Send(peer, &event.Message{Votes: votes})
+	}
+}
+
+// receive verifies and stores the votes that a peer has cast. It runs on the peer's goroutine.
+func (v *voter) receive(from int, votes []event.Vote) error {
+	n := v.node
+	for i := range votes {
+		vote := &votes[i]
+		if vote.Creator == from && n.ballots.Has(vote) { // peers repeat their votes when they connect
+			continue
+		}
+		n.throttlePeer(from, verifyCost)
+		if vote.Creator != from || vote.Round%snapshotEvery != 0 || !vote.Verify(n.cfg.Keys[from], n.domain) {
+			n.verifier.Refused.Add(1)
+			n.peers[from].bad.Add(1)
+			return errForgedVote
+		}
+		n.ballots.Add(*vote)
+		v.compare(vote.Round)
+		if n.ended() {
+			n.switcher.news.Raise()
+		}
+	}
+	return nil
+}
+
+// compare checks whether the members agree on a round. A node that is outvoted stops: at least one of the more than f members
+// that voted for the other state is correct.
+func (v *voter) compare(round uint64) {
+	n := v.node
+	switch n.ballots.Judge(round) {
+	case checkpoint.Agreed:
+	case checkpoint.Disputed:
+		n.disputes.Add(1)
+		v.disputed.Do(func() {
+			n.cfg.Logger.Warn("members disagree about the state", zap.Uint64("round", round),
+				zap.Uint64("index", n.applied.Index.Load()))
+		})
+	case checkpoint.Outvoted:
+		if round == 0 || round != n.newClusterRound() { // a restored backup is not wrong just because others were restored from a different one
+			n.fail(v.divergence(round))
+		}
+	}
+}
+
+// divergence returns the error for a node that is outvoted at a round. The index is unknown while the log is being replayed.
+func (v *voter) divergence(round uint64) error {
+	err := fmt.Errorf("%w: at round %d", ErrDiverged, round)
+	if index := v.node.applied.Index.Load(); index > 0 {
+		err = fmt.Errorf("%w, at or before index %d", err, index)
+	}
+	return err
+}
+
+// certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
+const certifiedWithin = time.Second
+
+// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
+// needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
+// same round.
+func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
+	for end := time.Now().Add(certifiedWithin); ; {
+		if votes := v.node.ballots.Certificate(of.Round, of.Digest); votes != nil {
+			return checkpoint.EncodeVotes(votes)
+		}
+		if !v.node.member() || time.Now().After(end) || !pace.Sleep(ctx, tickEvery) {
+			return nil
+		}
+	}
+}
+
+// positions returns the latest positions on which this node voted, the oldest first.
+func (v *voter) positions() []*checkpoint.Position {
+	if list := v.voted.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// keepPosition records a position on which this node votes. Only the applier calls it.
+func (v *voter) keepPosition(p *checkpoint.Position) {
+	list := append(slices.Clone(v.positions()), p)
+	v.voted.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
+}
+
+// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
+// f+1 votes are enough, since one of them is from a correct member. The newcomer cannot vote yet, so faulty members could otherwise
+// keep it out by making events but not voting.
+func (v *voter) fallbackVotes() int {
+	if v.node.list.Number > 1 {
+		return v.node.ballots.Faults + 1
+	}
+	return v.node.ballots.Enough
+}
+
+// restore restores the votes of the certificate that was stored with the last checkpoint.
+func (v *voter) restore(proof []byte) {
+	n := v.node
+	m, err := event.DecodeMessage(proof, n.domain)
+	if err != nil {
+		return // there is none, or another program wrote it
+	}
+	for _, vote := range m.Votes {
+		if vote.Creator < len(n.cfg.Keys) && vote.Creator != n.cfg.Self && vote.Verify(n.cfg.Keys[vote.Creator], n.domain) {
+			n.ballots.Add(vote)
+		}
+	}
+}
