@@ -13,20 +13,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool is something bounded that the clients of one node fill. Users share it by the rule of package share.
+// Pool is a limited resource of one node, which its users share by the rule of package share.
 type Pool uint8
 
 // The pools (docs/limits.md, "Shares of one node").
 const (
 	PoolConnections Pool = iota
 	PoolSubscriptionBytes
-	PoolQueuedBytes // counted by queueTotal, which needs no lock
+	PoolQueuedBytes // counted by the broker's apply goroutine, without a lock; see Account.Queued
 	PoolReaders
 	PoolHistoryBytes
 	PoolReceipts
 	PoolIncomingBytes
 
-	Pools // how many there are
+	Pools // the number of pools
 )
 
 var poolNames = [Pools]string{
@@ -34,15 +34,15 @@ var poolNames = [Pools]string{
 	"node_incoming_bytes",
 }
 
-// String returns the name that operators know.
+// String returns the pool's name in metrics and in the API.
 func (p Pool) String() string { return poolNames[p] }
 
 const (
-	// readerSlots lets one user have 1,024 clients that read the history; the rest is the reserve.
+	// maxHistoryReaders lets one user have 1,024 clients that read the history; the rest is reserved for other users.
 	readerSlots = 1170
-	// receiptSlots is how many receipts are issued at a time.
+	// maxReceipts is how many receipts are issued at a time.
 	receiptSlots = 32
-	// lookForRoom is how often the first of a user's clients that wait for room looks for it.
+	// retryInterval is how often a client that waits for room in a pool tries again.
 	lookForRoom = 2 * time.Millisecond
 )
 
@@ -54,25 +54,25 @@ func (b *Broker) PoolSize(p Pool) int64 {
 	}[p])
 }
 
-// account has what one user holds of the pools. All anonymous clients have one account, and so have all embedding programs.
+// account records how much of each pool one user holds. All anonymous clients share one account, and so do all embedding programs.
 type account struct {
 	holder replica.Holder
-	held   [Pools]atomic.Int64 // changed under Broker.shares.mu; zero for PoolQueuedBytes, see queued
+	held   [Pools]atomic.Int64 // changed under Ledger.mu; zero for PoolQueuedBytes, see Queued
 
-	dequeued atomic.Int64 // bytes that have ever left its clients' queues
+	dequeued atomic.Int64 // total bytes that have left the queues of the user's clients
 
-	// A user's clients wait for each other here, so that other users wait for one of them and not for all.
-	scanning sync.Mutex           // held by the one that scans the history, or is next to
-	waiting  [Pools]chan struct{} // capacity 1; filled by the one that is next in client.await; made under Broker.shares.mu
+	// A user's clients queue up here first, so that other users compete with one of them and not with all.
+	scanning sync.Mutex           // held by the client that scans the history, or is the next to do so
+	waiting  [Pools]chan struct{} // capacity 1; held by the client that is first in Ledger.Await; created under Ledger.mu
 
-	_        [64]byte // keeps the writers' counter out of the cache line of the next one
-	enqueued int64    // bytes that have ever entered its clients' queues; the apply goroutine's
+	_        [64]byte // keeps Dequeued and Enqueued in different cache lines
+	enqueued int64    // total bytes that have entered the queues of the user's clients; owned by the apply goroutine
 }
 
 // queued returns the length in bytes of the user's queues together. Only the apply goroutine calls it.
 func (a *account) queued() int64 { return a.enqueued - a.dequeued.Load() }
 
-// admits reports whether the user, who holds so much of the pool, may take so much more.
+// admits reports whether the user, who holds held units of the pool, may take wants more.
 func (a *account) admits(p share.Pool, held, wants int64) bool {
 	if a.holder.Kind == replica.OperatorHolder {
 		return p.AdmitsOperator(held, wants)
@@ -85,7 +85,7 @@ type shares struct {
 	mu   sync.Mutex
 	used [Pools]int64 // guarded by mu
 
-	strangers account // of the connections that have not logged in
+	strangers account // for connections that have not logged in
 }
 
 // account returns the account that the client is charged to.
@@ -105,9 +105,10 @@ func (b *Broker) pool(p Pool) share.Pool {
 	return state
 }
 
-// reservedConnections is small, because operators size a node by its limit and expect one user to reach it.
+// reservedConnections returns how many connections are kept free for other users. They are few, because operators size a node by
+// its limit and expect one user to reach it.
 func (b *Broker) reservedConnections(limit int64) int64 {
-	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // the latter: there is no second user
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // in the second case all clients are one user
 		return 0
 	}
 	return (limit + 63) / 64
@@ -178,14 +179,14 @@ func (c *client) refusedShare(p Pool) {
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
 }
 
-// Holding says what a user holds on this node.
+// Holding says how much of each pool a user holds on this node.
 type Holding struct {
 	replica.Holder
 	Held    [Pools]int64
-	fullest float64 // the largest part of a pool that it holds
+	fullest float64 // the largest fraction that it holds of any pool
 }
 
-// Holdings returns what the users hold that have clients here, first those with the largest part of a pool.
+// Holdings returns the holdings of the users that have clients on this node. Those with the largest fraction of a pool come first.
 func (b *Broker) Holdings() ([]Holding, error) {
 	accounts := b.userQuotas.all()
 	list := make([]Holding, len(accounts))

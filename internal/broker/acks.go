@@ -31,8 +31,8 @@ func (o *outbox) acknowledgeWith(token replica.Token, code mqtt.ReasonCode, prop
 	o.change.Broadcast()
 }
 
-// progress passes an acknowledgement to the session. One for an unknown packet identifier is counted and returned as
-// session.ErrUnknownID; one of the wrong type ends the connection.
+// progress passes a client's acknowledgement to the session. An unknown packet identifier is counted and returned as
+// session.ErrUnknownID. An acknowledgement of the wrong type ends the connection.
 func (o *outbox) progress(take func(*session.Session[outgoing]) error) error {
 	c := o.client
 	o.mu.Lock()
@@ -51,8 +51,8 @@ func (o *outbox) progress(take func(*session.Session[outgoing]) error) error {
 	return err
 }
 
-// wakeAcked wakes the writer after acknowledgements have made room in the window, and reports them to the stream.
-// That is done once for all that were read together.
+// wakeAcked wakes the writer after acknowledgements have made room in the send window, and reports them to the stream. It does so
+// once for all acknowledgements that were read together.
 func (c *client) wakeAcked() {
 	if !c.input.acked {
 		return
@@ -64,7 +64,7 @@ func (c *client) wakeAcked() {
 	})
 }
 
-// ignoreUnknown is for acknowledgements without an answer.
+// ignoreUnknown drops session.ErrUnknownID. PUBACK and PUBCOMP have no answer that could report it.
 func ignoreUnknown(err error) error {
 	if errors.Is(err, session.ErrUnknownID) {
 		return nil
@@ -79,7 +79,7 @@ func (c *client) onPuback(p *mqtt.Puback) error {
 			return s.PubAck(p.PacketID)
 		}
 		err := s.Refuse(p.PacketID)
-		if err == nil && !c.works.Load() { // a job goes back to its queue
+		if err == nil && !c.works.Load() { // a refused job is not lost: it goes back to its work queue
 			c.lose(loss.ClientRefused, 1)
 		}
 		return err
@@ -148,7 +148,7 @@ func (c *client) released(id uint16, outcome replica.Outcome) {
 
 // release frees the packet identifier of a PUBLISH at QoS 2.
 func (o *outbox) release(id uint16) {
-	o.whileConnected(func() { _ = o.session.Release(id) }) // unknown here if an earlier connection brought the PUBLISH
+	o.whileConnected(func() { _ = o.session.Release(id) }) // fails if the PUBLISH came on an earlier connection
 }
 
 // isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It blocks while too
@@ -174,8 +174,8 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 	return arrival == session.Fresh, nil
 }
 
-// unannouncedMaximum reports whether an MQTT 3 client, which is not told the Receive Maximum, has reached it. The
-// caller holds mu.
+// unannouncedMaximum reports whether an MQTT 3 client has reached the Receive Maximum, which MQTT 3 cannot announce. The caller
+// holds mu.
 func (o *outbox) unannouncedMaximum() bool {
 	c := o.client
 	return c.version != mqtt.V5 && o.session.Unanswered() >= c.terms.MaxInflight

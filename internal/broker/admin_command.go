@@ -34,7 +34,7 @@ func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, e
 	return *d.ban, nil
 }
 
-// Unban lifts a ban. It returns as Ban does.
+// Unban lifts a ban. It returns when that is ordered and in force on this node; after an error of ctx it may still happen.
 func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 	d, err := b.command(ctx, &replica.Unban{Target: target})
 	if err == nil && d.outcome != replica.Applied {
@@ -46,11 +46,11 @@ func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 // Bans returns the bans in force on this node, by kind and value.
 func (b *Broker) Bans() []replica.BanEntry { return b.bans.list() }
 
-// adminCommand is an operator's command in the stream.
+// adminCommand receives the result of a command that an operator has submitted.
 type adminCommand struct {
-	ordered chan struct{} // closed when it is; then the rest is set, and constant
+	ordered chan struct{} // closed when the command is applied; the other fields are constant from then on
 	outcome replica.Outcome
-	ban     *replica.BanEntry // that it made or lifted; nil if it was refused
+	ban     *replica.BanEntry // the ban that the command made or lifted; nil if it was refused
 }
 
 // command submits a command and waits until it is applied, or ctx ends.
@@ -69,7 +69,7 @@ func (b *Broker) command(ctx context.Context, cmd replica.Command) (*adminComman
 	}
 }
 
-// Restored takes the bans and entries of the restored state. The node calls it before Applied.
+// Restored loads the bans and entries of the restored state. The node calls it before Applied.
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.put)
 	m.Entries(func(e *replica.Entry) { d.broker.config.Entries(e) })

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// announce submits the CONNECT and waits until it is applied: only then is the client connected on all nodes.
+// announce submits the CONNECT and waits until it is applied. Only then do all nodes count the client as connected.
 func (h *handshake) announce(p *mqtt.Connect) error {
 	c := h.client
 	h.awaitGoodbye()
@@ -44,7 +44,7 @@ func (h *handshake) submitConnect(cmd *replica.Connect) {
 	}
 }
 
-// will converts the will in CONNECT.
+// will converts the will in CONNECT to a message.
 func will(w *mqtt.Will) *replica.Message {
 	return &replica.Message{
 		Topic:      w.Topic,

@@ -2,24 +2,24 @@ package broker
 
 import "github.com/foxmq/foxmq/internal/mqtt"
 
-// leastAliased is the length in bytes from which a topic gets an alias: the property itself takes three.
+// leastAliased is the length in bytes from which a topic gets an alias: the alias property itself takes three.
 const leastAliased = 4
 
-// aliases are the topic aliases sent to a client. Only its writer uses them. A new topic gets the next free alias.
-// When none is free, each further new topic looks at one alias, going round: if that was not used since the last
-// look, the topic takes it over; otherwise the topic is sent in full. So topics in use keep their aliases, however
-// many others there are, and finding an alias takes constant time. The zero value is for a client that accepts none.
+// aliases assigns the topic aliases that are sent to one client. It is not safe for concurrent use. The zero value assigns none.
+//
+// A new topic gets the next free alias. When none is free, the clock algorithm picks one to reuse: each new topic examines one
+// alias, round robin, and takes it over if it was not used since it was last examined. Otherwise the topic is sent in full. So
+// busy topics keep their aliases, and finding an alias takes constant time.
 type aliases struct {
-	most  int // the client's Topic Alias Maximum or our own bound, whichever is lower
+	most  int // the lower of the client's Topic Alias Maximum and the broker's limit
 	known map[string]uint16
 	slots []aliasSlot // by alias - 1
-	hand  int         // the slot that is looked at next
+	hand  int         // the cell that is examined next
 }
 
-// aliasSlot is one alias.
 type aliasSlot struct {
 	topic string
-	used  bool // since the hand came by
+	used  bool // since the cell was last examined
 }
 
 // apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an
@@ -45,7 +45,7 @@ func (a *aliases) apply(p *mqtt.Publish, fits func(size int) bool) {
 	a.assign(slot, p.Topic)
 }
 
-// free returns a slot for a new topic; it may be the one behind the last.
+// free returns a cell for a new topic. The index may be len(a.cells), which means a new cell.
 func (a *aliases) free() (slot int, ok bool) {
 	if len(a.slots) < a.most {
 		return len(a.slots), true

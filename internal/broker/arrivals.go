@@ -12,23 +12,21 @@ import (
 )
 
 // MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old
-// packets first, and a client that has just subscribed expects what another one publishes next. Each connection has its own
-// reader, though, and of two readers whose sockets became readable at about the same time either may run first. So before a
-// reader handles the first packet after a wait, it lets readers with older unread input go first, if they are few. Among many
-// connections nobody could observe an order.
+// packets first, and a client that has just subscribed expects what another one publishes next. But each connection has its own
+// reader, and if two sockets become readable at about the same time, either reader may run first. So after a wait, a reader lets
+// other readers with unread input go first, if they are few. Among many connections nobody could observe an order.
 
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
 	fewArrivals = 2
-	// streaming is from how many unapplied publishes on a client waits for nobody: it does not send in step with others.
+	// streaming is the number of unapplied publishes from which a client waits for no other reader. Such a client sends a stream,
+	// and does not coordinate with others.
 	streaming = 32
-	// arrivalGrace is how long it waits.
+	// arrivalGrace is how long a reader waits for the others at most.
 	arrivalGrace = 2 * time.Millisecond
 )
 
-// arrivals knows which clients have unread input.
-//
-// Concurrency: safe for use by many goroutines.
+// arrivals tracks which connections have unread input. It is safe for concurrent use.
 type arrivals struct {
 	poll poll
 
@@ -36,7 +34,7 @@ type arrivals struct {
 	clients []*client // by file descriptor; guarded by mu
 }
 
-// watch starts to watch a client's socket, if it has one.
+// watch starts to watch the socket of a source, if it has one.
 func (a *arrivals) watch(c *client) {
 	a.each(c, func(fd int) {
 		a.mu.Lock()
@@ -49,7 +47,7 @@ func (a *arrivals) watch(c *client) {
 	})
 }
 
-// leave stops that. Call it before the socket is closed and its descriptor reused.
+// leave stops watching the socket. Call it before the socket is closed and its descriptor reused.
 func (a *arrivals) leave(c *client) {
 	a.each(c, func(fd int) {
 		a.mu.Lock()
@@ -65,13 +63,13 @@ func (a *arrivals) each(c *client, f func(fd int)) {
 	}
 }
 
-// arrival is a client with unread input.
+// arrival is a source with unread input.
 type arrival struct {
 	client  *client
-	handled uint32 // its packets before that
+	handled uint32 // its count of handled packets when the input was noticed
 }
 
-// unseen returns the other clients that have input while their readers still wait; none if there are many.
+// unseen returns the other sources that have input while their readers are still parked. It returns none if there are many.
 func (a *arrivals) unseen(c *client) (others []arrival) {
 	var ready [fewArrivals + 2]int
 	n := a.poll.ready(ready[:])
@@ -88,8 +86,7 @@ func (a *arrivals) unseen(c *client) (others []arrival) {
 	return others
 }
 
-// letOthersGo waits until the older input of other clients has been handled. It is called with the first packet after
-// a wait.
+// letOthersGo waits until other readers have handled their older input. It is called for the first packet after a wait.
 func (c *client) letOthersGo() {
 	if c.publisher.unapplied.Load() >= streaming {
 		return
@@ -111,7 +108,7 @@ func (c *client) letOthersGo() {
 	}
 }
 
-// harmless reports whether the input has been handled since, or is nothing but PUBACKs, which may be overtaken.
+// harmless reports whether the input may be overtaken: it has been handled meanwhile, or consists only of PUBACKs.
 func (a arrival) harmless() bool {
 	const pubackSize = 4 // without a reason code
 	var buf [128 * pubackSize]byte

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// poll tells which sockets have something to be read.
-type poll struct{ fd int } // -1: the system gives none
+// poll tells which sockets are readable.
+type poll struct{ fd int } // -1 if epoll is not available
 
 func newPoll() poll {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
@@ -25,14 +25,14 @@ func (p poll) close() {
 	}
 }
 
-// add and remove may fail; then the order of arrival is not known, and nothing else is lost.
+// Errors of add and remove are ignored: the only effect is that the order of arrival is not known.
 func (p poll) add(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
 }
 
 func (p poll) remove(fd int) { _ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, fd, nil) }
 
-// ready returns as many of the sockets as fit into fds.
+// ready fills fds with readable sockets, and returns their number.
 func (p poll) ready(fds []int) (n int) {
 	if !p.works() {
 		return 0

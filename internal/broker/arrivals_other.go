@@ -2,7 +2,7 @@
 
 package broker
 
-// poll would tell which sockets have something to be read.
+// poll is a stub: only Linux reports the order of arrival.
 type poll struct{}
 
 func newPoll() poll          { return poll{} }

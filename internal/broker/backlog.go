@@ -7,18 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// backlog holds what a client submits while the stream is full, except for publishes of clients that are not read
-// meanwhile. The Receive Maximum limits the number of publishes, and await everything else. Reports always go through
-// it. A submitter goroutine runs while the backlog is not empty.
+// backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the
+// backlog is not empty. The Receive Maximum limits the number of publishes, and await limits everything else. Publishes of MQTT 3
+// clients and at QoS 0 do not wait here: their reader blocks instead. Reports of acknowledgements always go through the backlog.
 //
 // Concurrency: safe for use by many goroutines.
 type backlog struct {
-	client *client // submits what waits, one after the other
+	client *client
 
 	mu      sync.Mutex
-	change  sync.Cond   // on mu: there is less
+	change  sync.Cond   // on mu: a command has left
 	waiting []postponed // guarded by mu
-	bytes   int         // of these; guarded by mu
+	bytes   int         // size of waiting; guarded by mu
 }
 
 // postponed is a command in a backlog.
@@ -26,7 +26,7 @@ type postponed struct {
 	cmd      replica.Command
 	token    replica.Token
 	size     int
-	deadline time.Time // of a publish; zero for everything else
+	deadline time.Time // when a publish is given up; zero for other commands
 }
 
 func (b *backlog) init(c *client) {
@@ -34,7 +34,6 @@ func (b *backlog) init(c *client) {
 	b.change.L = &b.mu
 }
 
-// add puts a command into the backlog.
 func (b *backlog) add(p postponed) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,7 +44,7 @@ func (b *backlog) add(p postponed) {
 	}
 }
 
-// run is the submitter goroutine.
+// run submits the waiting commands until none is left.
 func (b *backlog) run() {
 	for head := b.head(); ; {
 		b.client.submitOne(head)
@@ -77,7 +76,7 @@ func (b *backlog) next() (postponed, bool) {
 	return b.waiting[0], true
 }
 
-// exceeds reports whether more than so many bytes wait, or, if that is 0, anything at all.
+// exceeds reports whether more than the given bytes wait. For 0 it reports whether any command waits.
 func (b *backlog) exceeds(bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,7 +85,7 @@ func (b *backlog) exceeds(bytes int) bool {
 
 func (b *backlog) over(bytes int) bool { return b.bytes > bytes || bytes == 0 && len(b.waiting) > 0 }
 
-// await blocks until the backlog does not exceed so many bytes.
+// await blocks while exceeds(bytes) is true.
 func (b *backlog) await(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

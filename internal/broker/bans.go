@@ -9,11 +9,11 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// bans are the bans in force. The apply goroutine updates them, and readers check them.
+// bans holds the bans in force. It is safe for concurrent use.
 type bans struct {
 	mu        sync.RWMutex
 	entries   map[replica.BanTarget]*replica.BanEntry // guarded by mu
-	addresses map[netip.Prefix]struct{}               // of those; guarded by mu
+	addresses map[netip.Prefix]struct{}               // the banned address ranges; guarded by mu
 }
 
 func newBans() *bans {
@@ -38,7 +38,7 @@ func (t *bans) remove(target replica.BanTarget) {
 	}
 }
 
-// keepOut reports whether a connection is banned. Unknown arguments are empty.
+// keepOut reports whether the client id, the user or the address is banned. Arguments that are not known yet are left empty.
 func (t *bans) keepOut(client, user string, from netip.Addr) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -5,8 +5,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT, or, with
-// try_private false, by the topic of their will, unless notifications are off too.
+// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With try_private false they
+// are recognized by the topic of their will, unless notifications are off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	c := h.client
 	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(c.id)

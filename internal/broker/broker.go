@@ -24,10 +24,10 @@ import (
 type Broker struct {
 	config     Config
 	limits     atomic.Pointer[Config] // config with the changes of SetLimits
-	refusals   *zap.Logger            // what clients were refused
+	refusals   *zap.Logger            // logs refusals, with a rate limit
 	counters   counters
 	bans       *bans
-	epoch      time.Time // zero of the broker's clock, elapsed
+	epoch      time.Time // the zero of the broker's clock; see elapsed
 	numbers    atomic.Uint64
 	quit       context.Context // ends when the broker stops
 	giveUp     context.CancelFunc
@@ -35,21 +35,21 @@ type Broker struct {
 	shares     shares
 	queued     queueTotal
 	readers    readers     // of the history
-	turns      *fair.Turns // the readers' turns
+	turns      *fair.Turns // limits how many readers handle packets at a time
 	arrivals   arrivals
 	calls      *calls
 
-	usersChanged chan struct{} // holds a token while followUsers has something to do
+	usersChanged chan struct{} // raised when followUsers has work
 
-	observers atomic.Int64 // that run, and whose hooks return
+	observers atomic.Int64 // the number of running observers that are not stuck in a hook
 	dispatcher
 
-	clients sync.WaitGroup // the readers
+	clients sync.WaitGroup // the reader goroutines
 
 	mu        sync.Mutex
 	open      map[*client]struct{} // guarded by mu
-	newest    map[string]*client   // by client id; guarded by mu
-	strangers map[*client]int64    // those of open that may be closed for a new one, and from when; guarded by mu
+	newest    map[string]*client   // the latest connection of each client id; guarded by mu
+	strangers map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
 	stopping  bool                 // guarded by mu
 }
 
@@ -73,8 +73,8 @@ func New(config Config) (*Broker, error) {
 	return b, nil
 }
 
-// SetLimits changes the fields Max… of the Config, but for MaxQueuedBytesTotal. Connected clients keep the limits that CONNACK has
-// told them, and those of their queues.
+// SetLimits changes the Max… fields of the Config, except MaxQueuedBytesTotal. Connected clients keep the limits that CONNACK has
+// told them, and the limits of their queues.
 func (b *Broker) SetLimits(change func(*Config)) {
 	limits := b.config
 	change(&limits)
@@ -95,7 +95,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	group.Go(func() error {
 		<-ctx.Done()
 		for _, l := range listeners {
-			_ = l.Close() // what accept makes of it counts
+			_ = l.Close() // accept reports the error that matters
 		}
 		b.closeAll()
 		return nil

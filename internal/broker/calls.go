@@ -14,19 +14,15 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Hooks run on the reader goroutine of their client, in its turn, because most return at once and should cost next to nothing.
-// The reader registers each call in a slot. A watcher looks at the slots, and ends the turn of a reader that it finds in a call
-// twice, a millisecond apart. A reader whose hook does not return in time is abandoned: another goroutine ends the connection, and
-// the reader ends itself should the hook ever return.
-
 const (
-	// watchInterval is the time between two looks at the slots, when there is a call or one was slow lately.
+	// watchInterval is the time between two checks of the cells, while there is a call or one was slow recently.
 	watchInterval = time.Millisecond
-	// calmInterval is that time otherwise. Waking the watcher costs as much as the calls of a hook that returns at once.
+	// calmInterval is the time between two checks otherwise. It is longer because waking the watcher costs as much as the fast
+	// hook calls themselves.
 	calmInterval = 5 * time.Millisecond
-	// watchClosely is for how many looks a slow call counts as recent.
+	// watchClosely is the number of checks for which a slow call counts as recent.
 	watchClosely = 1000
-	// watchIdle is after how many looks without a call the watcher sleeps until the next one.
+	// watchIdle is the number of checks without a call after which the watcher sleeps until the next call.
 	watchIdle = 20
 	// hookGrace is how long a hook may take to return after its context has ended.
 	hookGrace = time.Second
@@ -37,16 +33,16 @@ const (
 // errHook ends the connection of a client whose hook failed.
 var errHook = fmt.Errorf("hook failed: %w", &mqtt.Error{Code: mqtt.ImplementationSpecificError})
 
-// calls are the hook calls in progress.
+// calls tracks the hook calls in progress. It is safe for concurrent use.
 type calls struct {
 	slots  []callSlot
 	asleep atomic.Bool   // the watcher sleeps
-	wake   chan struct{} // capacity 1
+	wake   chan struct{} // wakes the sleeping watcher
 
 	mu sync.Mutex // guards the fields of calls without a turn
 }
 
-// callSlot holds a call in which the reader has its turn. It fills a cache line to avoid false sharing.
+// callSlot holds a call whose reader has its turn. It fills a cache line to avoid false sharing.
 type callSlot struct {
 	call atomic.Pointer[call]
 	_    [56]byte
@@ -58,13 +54,13 @@ func newCalls(readers int) *calls {
 
 // call is a reader's call of a hook.
 type call struct {
-	lazyContext // that the function gets
+	lazyContext // the context that the hook gets
 	client      *client
-	slot        *callSlot // nil: the reader has no turn
-	finished    bool      // the function has returned
+	slot        *callSlot // nil if the call began without a turn
+	finished    bool      // the hook has returned normally
 
-	long bool        // in progress without a turn; guarded by calls.mu
-	stop func() bool // ends the wait for the context's end; guarded by calls.mu
+	long bool        // the call is in progress without a turn; guarded by Watcher.mu
+	stop func() bool // cancels the timer that abandons the reader; guarded by Watcher.mu
 }
 
 // call calls a hook in the reader's turn. It returns the hook's error, or errHook after a panic. If the reader was
@@ -81,7 +77,7 @@ func (c *client) call(f func(context.Context) error) error {
 	return k.run(f)
 }
 
-// callBlocking is like call, for a function that is expected to block. It ends the turn first.
+// callBlocking calls a hook that is expected to block. It ends the reader's turn first.
 func (c *client) callBlocking(timeout time.Duration, f func(context.Context) error) error {
 	k := c.newCall(timeout)
 	c.broker.calls.registerBlocking(k)
@@ -138,7 +134,7 @@ func (c *client) endWithoutReader() {
 	c.conclude(errRefused)
 }
 
-// register puts a call into a slot, or reports false if there is none free.
+// register puts a call into a free cell, or returns false if there is none.
 func (t *calls) register(k *call) bool {
 	first := int(k.client.number % uint64(len(t.slots)))
 	for i := range t.slots {
@@ -172,11 +168,11 @@ func (b *Broker) watchCalls() (end func()) {
 	return func() { cancel(); watcher.Wait() }
 }
 
-// watch looks at the slots until ctx ends.
+// watch checks the cells until ctx ends.
 func (t *calls) watch(ctx context.Context) {
 	seen := make([]*call, len(t.slots))
 	for idle, closely := 0, 0; ctx.Err() == nil; idle, closely = idle+1, max(0, closely-1) {
-		t.asleep.Store(idle >= watchIdle) // before the look: a call that it misses finds this set
+		t.asleep.Store(idle >= watchIdle) // set before the check, so a call that the check misses wakes the watcher
 		some, slow := t.look(seen)
 		if slow {
 			closely = watchClosely
@@ -199,8 +195,8 @@ func (t *calls) watch(ctx context.Context) {
 	}
 }
 
-// look ends the turn of each reader that was in a call at the last look too. It reports whether there is any call, and any such
-// slow one. It may have been another call of the same reader; that is rare and harmless.
+// look ends the turn of each reader that was also in a call at the previous check. It reports whether there is any call, and
+// whether any is slow. Two fast calls of one reader may be taken for a slow one; that is rare and harmless.
 func (t *calls) look(seen []*call) (some, slow bool) {
 	for i := range t.slots {
 		k := t.slots[i].call.Load()
@@ -243,8 +239,8 @@ func (t *calls) end(k *call) {
 	k.stop()
 }
 
-// isFirst reports whether the call was still in progress, and ends it: either the hook returns first or its reader is
-// abandoned.
+// isFirst marks a call without a turn as over, and reports whether it was still in progress. That decides the race between the
+// hook's return and its time-out.
 func (t *calls) isFirst(k *call) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -261,7 +257,7 @@ func (t *calls) giveUp(k *call) {
 	}
 }
 
-// hookErred logs that a hook returned something invalid. The error ends the connection.
+// hookErred logs that a hook returned something invalid, and returns the error that ends the connection.
 func (c *client) hookErred(hook, what string) error {
 	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected", zap.String("hook", hook),
 		zap.String("invalid", what))

@@ -17,67 +17,67 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// phase is how far a client's life has come.
+// phase is the state of a connection.
 type phase uint8
 
 const (
 	connecting phase = iota // no CONNACK yet
-	connected               // CONNACK with success is out or in control
-	closing                 // what is in control still goes out, nothing else
+	connected               // a successful CONNACK is sent or queued
+	closing                 // only the control packets that are already queued are still sent
 )
 
 // client is one connection.
 type client struct {
 	broker  *Broker
 	conn    net.Conn
-	address netip.Addr      // that it comes from, zero if from none
-	number  uint64          // names the connection in commands
+	address netip.Addr      // remote IP address; zero if there is none
+	number  uint64          // identifies the connection in commands
 	ctx     context.Context // ends when closing begins
 	cancel  context.CancelFunc
 	since   int64   // when it was accepted, on the broker's clock
-	terms   *Config // the limits of that moment, for those that the client is told
+	terms   *Config // the limits at that time; CONNACK announces some of them
 
-	served  bool // the client was let in; the reader's
-	lasting bool // the session is a lasting one; constant once admitted
+	served  bool // the client was admitted; owned by the reader
+	lasting bool // the session is persistent; constant once admitted
 
-	// What CONNECT said: set by the reader before the client is known to any other goroutine, then constant.
+	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
 	version    mqtt.Version
-	bridge     bool   // it is another broker and speaks MQTT 3
+	bridge     bool   // the client is another broker that uses MQTT 3
 	terse      bool   // it wants no reason strings and user properties in acknowledgements
-	ownPlaces  bool   // it wants the places of its messages in acknowledgements
+	ownPlaces  bool   // it wants the stream positions of its messages in acknowledgements
 	keepAlive  uint16 // seconds, as granted
 	id         string
-	from       fair.Key // stream key of its commands
-	program    *program // that embeds the broker and owns the client; nil for others
+	from       fair.Key // the key under which the stream schedules its commands
+	program    *program // the embedding program that owns the client; nil for network clients
 	user       string
-	userQuota  *userQuota  // its user's; nil until it has logged in
-	login      Login       // nil: the connection has proven the user, or a hook has decided for good
-	expires    *time.Timer // ends a login that expires; nil: it does not
+	userQuota  *userQuota  // nil until the client has logged in
+	login      Login       // nil if the login cannot be revoked: it is by certificate, or by a hook without an Account
+	expires    *time.Timer // ends the connection when the login expires; nil if it never does
 	may        Authorizer
-	maxPacket  int      // the longest packet that the client takes; 0 is no limit
-	expiry     uint32   // for how many seconds the session may outlive the connection, as granted
-	prolongs   bool     // it asked for more than none, so DISCONNECT may, too
+	maxPacket  int      // the client's Maximum Packet Size; 0 means no limit
+	expiry     uint32   // the granted session expiry interval, in seconds
+	prolongs   bool     // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
 	endMatters bool     // it has a will, or a session that may outlive the connection
-	goodbye    *goodbye // if endMatters
+	goodbye    *goodbye // set if endMatters
 	limits     session.Limits
 
 	info     *ClientInfo // for hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
 	announced atomic.Bool // the CONNECT has been submitted, or will be
-	over      atomic.Bool // the stream has ended the connection
+	over      atomic.Bool // the state machine has ended the connection
 	gapless   atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
-	works     atomic.Bool // it has got jobs from a work queue
-	screened  atomic.Bool // its subscriptions may be wider than what it may read
+	works     atomic.Bool // it has received jobs from a work queue
+	screened  atomic.Bool // its subscriptions may be wider than its permissions, so each delivery is checked
 
-	handled atomic.Uint32   // packets
-	socket  syscall.RawConn // under conn; nil: there is none that can be looked at
+	handled atomic.Uint32   // the number of packets that were handled
+	socket  syscall.RawConn // the socket under conn; nil if it cannot be polled
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages for which its queue had no room
 
-	helpers sync.WaitGroup // the goroutines beside the reader
-	ended   chan struct{}  // closed when the end of the connection has been submitted, if it had to be
+	helpers sync.WaitGroup // the client's goroutines other than the reader
+	ended   chan struct{}  // closed when the End command has been submitted, or is not needed
 
 	outbox    outbox
 	handshake handshake
@@ -87,8 +87,8 @@ type client struct {
 	backlog   backlog
 	deadlines deadlines
 	source    source
-	input     input  // the reader's
-	routes    routes // the apply goroutine's
+	input     input  // owned by the reader
+	routes    routes // owned by the apply goroutine
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
@@ -114,7 +114,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	return c
 }
 
-// serve reads what the client sends, until the connection ends for the error.
+// serve runs the handshake and handles the client's packets. It returns the error that ends the connection.
 func (c *client) serve() error {
 	c.broker.arrivals.watch(c)
 	if err := c.handshake.run(); err != nil {
@@ -127,7 +127,7 @@ func (c *client) serve() error {
 	return c.receive()
 }
 
-// conclude ends the connection. The reader calls it, unless it is lost in a hook.
+// conclude ends the connection and releases what it holds. The reader calls it, unless the reader is stuck in a hook.
 func (c *client) conclude(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
@@ -156,5 +156,5 @@ func (c *client) log(message string, more ...zap.Field) {
 	c.logTo(c.broker.config.Log, zap.DebugLevel, message, more...)
 }
 
-// connectToken marks the client's CONNECT in the stream.
+// connectToken returns the token that identifies the client's CONNECT in the stream.
 func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: &h.client.handshake} }

@@ -17,14 +17,13 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// Config says how a Broker works and what it refuses. For every field that is left zero and has a default, New takes
-// the default.
+// Config configures a Broker. New replaces zero fields by their defaults.
 type Config struct {
 	Stream Stream        // required
 	State  State         // required
 	Users  Authenticator // required
-	// Accounts decides about logins as Hooks.Authenticate does, which is asked before. It has as much time as Users, see
-	// ConnectTimeout. Nil leaves all to Users.
+	// Accounts decides about the logins that Hooks.Authenticate has passed on, and works the same way. It has as much time as
+	// Users; see ConnectTimeout. Nil leaves all logins to Users.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
@@ -32,29 +31,30 @@ type Config struct {
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
-	// Admit is asked about each publish after the hooks. If it is not to be ordered, the code is the answer. Nil orders all.
+	// Admit is called for each publish after the hooks. If order is false, the publish is not submitted, and is answered with the
+	// code. Nil submits all.
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
-	// Admits is asked about each new client, with whether it belongs to an embedding program. It must not block. Nil admits all.
+	// Admits reports whether the node accepts a new client; embedded is true for a client of an embedding program. It must not
+	// block. Nil accepts all.
 	Admits func(embedded bool) bool
-	// Redirect is asked about each client that has logged in; nil sends none elsewhere.
+	// Redirect is called for each client that has logged in; nil redirects none.
 	Redirect Redirect
 	// History is the stream that subscribers may read back; nil: there is none.
 	History *history.Store
-	// Tracer follows messages while a trace is on; nil: none ever is.
+	// Tracer follows messages while a trace is on; nil disables tracing.
 	Tracer *trace.Tracer
-	Alone  func() bool // there is no other node to which clients could be connected; nil: there may be
+	Alone  func() bool // reports whether this is the only node; nil means no
 	Log    *zap.Logger // nil logs nothing
-	// Entries takes the entries of the state at the start, and each change at its index, on the apply goroutine. It must
-	// not block. UsersChanged means that connected clients may have other rights, see Broker.UsersChanged. Nil means that
-	// nobody wants them.
+	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It
+	// must not block. If it returns true, the broker calls Broker.UsersChanged after the batch. It may be nil.
 	Entries func(*replica.Entry) (usersChanged bool)
 	// NamesUsers reports whether the machine level allows user names in the stream; nil means no.
 	NamesUsers func() bool
 	// Receipts answers requests for receipts; nil refuses them.
 	Receipts *receipt.Issuer
-	// Level returns the machine level; nil means the first.
+	// Level returns the level of the state machine; nil means level 1.
 	Level func() uint64
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
@@ -70,8 +70,8 @@ type Config struct {
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
 
-	// ConnectTimeout limits the time until CONNECT arrives, the ordering of CONNECT (then 0x88), and the time that a publish
-	// may wait for room in the stream (then 0x97). A login may take loginTimeouts times as long (then 0x97). Default 10 s.
+	// ConnectTimeout limits the time until CONNECT arrives, the ordering of CONNECT (then 0x88), and the time that a publish may
+	// wait for room in the stream (then 0x97). A login may take loginTimeouts times as long (then 0x97). Default 10 s.
 	ConnectTimeout time.Duration
 	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and the default for those that ask for
 	// none. 0 means no limit: the caller sets the default, 3,600 on the command line.
@@ -99,15 +99,16 @@ type Config struct {
 	MaxConnections int
 	// UserLimits returns a user's current limits on this node; nil means none.
 	UserLimits func(user string) UserLimits
-	// MaxConnectionsPerUser bounds the clients of a user whose UserLimits do not (else 0x97). 0 is no bound, the default.
+	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit (else 0x97). 0 means no limit, the
+	// default.
 	MaxConnectionsPerUser int
 	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The
 	// broker delays reading from a faster client, and disconnects it after a minute (0x96). 0 means no limit, the
 	// default.
 	MaxPublishRate  int
 	MaxPublishBytes int
-	// MaxPacketSize in bytes is the longest packet taken from a client, header included (else 0x95). Default 8 MiB
-	// and 128 KiB: a payload of 8 MiB goes with every topic.
+	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (else 0x95). Default 8 MiB plus 128
+	// KiB, so that a payload of 8 MiB fits with any topic.
 	MaxPacketSize int
 	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2 (else 0x93). Reading from MQTT 3
 	// clients, which are not told the limit, pauses instead. Default 1,024, at most 65,535.
@@ -115,15 +116,15 @@ type Config struct {
 	// SendMaximum bounds the publishes at QoS 1 and 2 that wait for the client's acknowledgement, if the client's
 	// own Receive Maximum does not. Default 1,024, at most 65,535.
 	SendMaximum int
-	// MaxTopicAliases bounds the topic aliases a client may define (else 0x94), and those it is sent if it takes as
-	// many. Default 32, at most 65,535.
+	// MaxTopicAliases limits the topic aliases that a client may define (else 0x94), and those that it is sent. Default 32, at
+	// most 65,535.
 	MaxTopicAliases int
-	// MaxTopicLength in bytes and MaxTopicLevels bound topic names, those of wills included (else 0x90), and filters
-	// (else 0x8F), which have at most topic.MaxLevels anyway. Default 65,535 and 65,536, which bound nothing.
+	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills (else 0x90), and filters (else
+	// 0x8F). Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
 	MaxTopicLength int
 	MaxTopicLevels int
-	// MaxSubscriptions bounds the subscriptions of one local session (else 0x97); those of lasting ones, and shared
-	// ones, are the state machine's to bound. Default 10,000.
+	// MaxSubscriptions limits the subscriptions of one local session (else 0x97). The state machine limits those of persistent
+	// sessions, and shared ones. Default 10,000.
 	MaxSubscriptions int
 	// MaxSubscriptionBytes bounds the memory of the subscriptions of all local sessions (else 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int
@@ -133,12 +134,12 @@ type Config struct {
 	// QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97). Default 65,536 and 32 MiB.
 	MaxQueuedMessages int
 	MaxQueuedBytes    int
-	// MaxQueuedBytesTotal bounds what waits to be sent to all clients together, messages for several counting once. See
-	// queueTotal for who is refused first. Default 1 GiB.
+	// MaxQueuedBytesTotal limits what is queued for all clients together. A message for several clients counts once. See
+	// queueTotal for which clients are refused first. Default 1 GiB.
 	MaxQueuedBytesTotal int
 }
 
-// withDefaults returns a copy in which defaults stand for zero fields.
+// withDefaults returns a copy in which zero fields have their defaults.
 func (c Config) withDefaults() Config {
 	if c.SystemTime == nil {
 		c.SystemTime = func(at int64) time.Time { return time.Unix(0, at).UTC() }

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// quorumPoll is how often a CONNECT that waits to be ordered looks whether the quorum is still there.
+// quorumPoll is how often a reader that waits for the stream checks whether the node still has a quorum.
 const quorumPoll = 250 * time.Millisecond
 
 // errRefused means that CONNECT was refused and answered.
@@ -25,18 +25,18 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	entrance    fair.Key         // stream key of CONNECT: that of an older connection with the same id, to be ordered behind its commands
-	clean       bool             // the client starts clean
+	entrance    fair.Key         // the stream key for CONNECT. If an older connection has the same id, it is that one's key, so CONNECT is ordered after its commands
+	clean       bool             // CONNECT has Clean Start
 	nameIsToken bool             // see Grant
 	userSecrecy secrecy          // constant after check
-	idSecrecy   secrecy          // likewise
-	granted     UserLimits       // by a hook
+	idSecrecy   secrecy          // constant after check
+	granted     UserLimits       // the limits that a login hook has set
 	will        *replica.Message // nil after announce
-	connack     *mqtt.Connack    // on success; nil once admitted
-	reference   string           // the server that a refused client is to use
+	connack     *mqtt.Connack    // the answer on success; nil once admitted
+	reference   string           // the Server Reference for a redirected client
 }
 
-// run connects the client or refuses it, and then returns an error.
+// run admits the client, or refuses it and returns an error.
 func (h *handshake) run() error {
 	c := h.client
 	p, err := h.readConnect()
@@ -47,7 +47,7 @@ func (h *handshake) run() error {
 	if err != nil {
 		offence := c.isOffence(err)
 		if p != nil && c.user == "" {
-			c.user = p.Username // whom it claims to be, for the log
+			c.user = p.Username // the claimed name, for the log
 			h.noteSecrets(p, false)
 		}
 		c.refuse(err)
@@ -55,7 +55,7 @@ func (h *handshake) run() error {
 		return errRefused
 	}
 	c.source.pause()
-	c.source.releaseEmptyBuffer() // many may wait to be admitted
+	c.source.releaseEmptyBuffer() // many clients may wait to be admitted at once
 	h.prepare(p)
 	if !c.outbox.fits(len(h.connack.Append(nil, c.version))) {
 		c.refuse(&mqtt.Error{Code: mqtt.PacketTooLarge})
@@ -78,7 +78,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	packet, err := c.source.next()
 	var bad *mqtt.Error
 	if errors.As(err, &bad) {
-		c.version = bad.Version // of an answer, if one would be understood
+		c.version = bad.Version // the version for the answer; 0 if the client would understand none
 	}
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	c.bridge = h.isBridge(p)
-	h.noteSecrets(p, false) // a login that goes wrong is logged
+	h.noteSecrets(p, false) // a failed login is logged, so secrets must be known first
 	if err := h.logIn(p); err != nil {
 		return err
 	}
@@ -173,8 +173,8 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 	return nil
 }
 
-// refuse answers CONNECT with the error's reason code, unless such errors are not to be answered, the protocol is
-// unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
+// refuse answers CONNECT with the error's reason code and starts to close the connection. It sends no answer if Config.Silent is
+// on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.refusedConnects.Add(1)
 	c.broker.markStranger(c, 0)
@@ -195,15 +195,15 @@ func (c *client) refuse(err error) {
 	})
 }
 
-// prepare sets what admit needs.
+// prepare sets the client's keep alive, limits and session expiry, and builds the CONNACK.
 func (h *handshake) prepare(p *mqtt.Connect) {
 	c := h.client
 	c.from = streamKey(c)
 	h.entrance = c.from
 	config := c.terms
 	keepAlive := p.KeepAlive
-	// MQTT 3 clients cannot be told of another one. One that asks for none may be silent for ever; that it has gone shows
-	// below MQTT, by TCP's own keep-alive probes. The end of a connection in memory is never missed.
+	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's
+	// keep-alive probes detect when it has gone. An in-process connection needs none, since its end is never missed.
 	if limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second); c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
@@ -227,7 +227,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	h.connack = h.acceptance(p, keepAlive)
 }
 
-// grantedExpiry returns the session expiry interval. MQTT 3 knows only 0 and the longest one.
+// grantedExpiry returns the session expiry interval. An MQTT 3 client gets 0 with a clean session, and otherwise the maximum.
 func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 	c := h.client
 	if c.version == mqtt.V5 {
@@ -239,7 +239,7 @@ func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 	return c.broker.longest(replica.Never)
 }
 
-// longest limits a session expiry interval to the longest one.
+// longest limits a session expiry interval to Config.MaxSessionExpiry.
 func (b *Broker) longest(expiry uint32) uint32 {
 	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// deadlines sets the deadlines of a connection until finish has set the last ones.
+// deadlines sets the deadlines of a connection. After Finish, they no longer change.
 type deadlines struct {
 	conn net.Conn
 
@@ -21,11 +21,11 @@ func (d *deadlines) set(at time.Time, how func(time.Time) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.last {
-		_ = how(at) // fails if the connection is closed, which whoever uses it will notice
+		_ = how(at) // fails only if the connection is closed, which the next read or write reports
 	}
 }
 
-// finish makes all reads fail, and writes after the given time.
+// finish makes all reads fail at once, and all writes after the given time.
 func (d *deadlines) finish(writing time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// hasQueues reports whether $to/ and $queue/ have their meaning yet (docs/queues.md).
+// hasQueues reports whether the state machine's level supports $to/ and $queue/ (docs/queues.md).
 func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
@@ -26,8 +26,8 @@ func (c *client) warnReserved(s string) {
 		zap.String("topic", s))
 }
 
-// takesName reports whether a message may have the topic, whoever publishes it. One that clears a retained message may have any,
-// since that can be older than the topic's meaning.
+// takesName reports whether messages may be published to the topic, regardless of permissions. A message that clears a retained
+// one may use a reserved topic, since the retained one may date from before the topic was reserved.
 func (c *client) takesName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):
@@ -44,7 +44,8 @@ func (c *client) takesName(name string, clears bool) bool {
 	return c.broker.takesTopic(name)
 }
 
-// ownEffect returns the index of the first effect that a publish has itself. Earlier ones are those of timers, such as wills.
+// ownEffect returns the index of the first effect that the publish itself has caused. Earlier effects come from timers, such as
+// those of wills.
 func ownEffect(r *replica.Result) int {
 	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied; i-- {
 		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Errors of Disconnect and EndSession. Put returns the second, too.
+// Errors of Disconnect and EndSession. Put returns ErrLevel, too.
 var (
 	ErrNotConnected = errors.New("the client is not connected")
 	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
@@ -28,9 +28,9 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 	return err
 }
 
-// EndSession is Disconnect that also ends the client's session, whether it is connected or not.
+// EndSession disconnects a client if it is connected, and deletes its session.
 func (b *Broker) EndSession(ctx context.Context, clientID string) error {
-	absent := b.Disconnect(ctx, clientID) // once that is ordered, this node has all that came before the call
+	absent := b.Disconnect(ctx, clientID) // once that is applied, this node's state includes everything before this call
 	if absent != nil && !errors.Is(absent, ErrNotConnected) {
 		return absent
 	}
@@ -38,7 +38,8 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	if err := b.config.State.Do(func(m *replica.Machine) { stored = m.Stored(clientID) }); err != nil || !stored {
 		return cmp.Or(err, absent)
 	}
-	// A session ends as its client would end it: by a clean start. The End must follow, even if the caller has given up.
+	// End the session as its client would: connect with a clean start, then disconnect. The End command must follow even if the
+	// caller has given up.
 	number := b.numbers.Add(1)
 	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true, Operator: b.hasShares()}
 	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})

@@ -16,49 +16,49 @@ type dispatcher struct {
 	trie   topic.Trie[*client, subscription]
 	byID   map[string]*client // the connected clients
 
-	leaving map[string]chan struct{} // closed and removed when the connection of a client to another node ends, for who waits for that
+	leaving map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	clock   streamClock
 
-	now      int64                       // when the batch came
-	serial   uint64                      // of the message being delivered
-	hits     []*client                   // who gets it
-	from     string                      // the client id of its publisher
-	newBans  bool                        // a ban was made by the batch
-	newUsers bool                        // it changed what Broker.UsersChanged is to be called after
-	replay   bool                        // what is sent next is retained, and asked for by the transaction
-	lazy     *replay                     // where that comes at QoS 0, instead of being sent now; nil: it is sent
-	skipped  bool                        // something was not sent
+	now      int64                       // when the batch arrived, on the broker's clock
+	serial   uint64                      // counts the messages that were matched; identifies the current one
+	hits     []*client                   // the clients that get the current message
+	from     string                      // the client id of the current message's publisher
+	newBans  bool                        // the batch has added a ban
+	newUsers bool                        // the batch has changed users, so Broker.UsersChanged must be called
+	replay   bool                        // the Send effects being handled are old messages that the client has asked for
+	lazy     *replay                     // if set, retained messages at QoS 0 are not sent now: this replay fetches them later
+	skipped  bool                        // a message was left to that replay
 	work     int                         // messages queued and subscriptions found since the writers were woken
-	onMatch  func(*client, subscription) // match
-	woken    []*client                   // whose writers have something to do
+	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
+	woken    []*client                   // the clients whose writers wakeAll will wake
 
-	published int64  // messages that were ordered
-	handed    uint64 // messages handed over before they were ordered
-	localOnly bool   // the message being delivered is not ordered
-	repeats   uint64 // which of those handed over it is; 0 is none
+	published int64  // the number of messages that were ordered
+	handed    uint64 // the number of messages that were delivered early, before they were ordered
+	localOnly bool   // the current message is being delivered early
+	repeats   uint64 // the current message's number among the early ones; 0 if it was not delivered early
 
-	followed *followed         // the publish whose effects are being handled, if it is followed
+	followed *followed         // the publish whose effects are being handled, if it is tracked
 	traced   trace.Publication // the message being delivered, while a trace is on
 }
 
-// routes is the apply goroutine's data of a client.
+// routes is the part of a client that the apply goroutine owns.
 type routes struct {
-	name          replica.Conn            // zero until the CONNECT is applied
-	stored        *replica.Session        // what a lasting session brings with it; until admitted
+	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
+	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
-	reading       replica.Reading         // those of a local session that read the history, which are not among them
-	historian     bool                    // one runs
+	reading       replica.Reading         // a local session's subscriptions that still read the history; they are not in subscriptions
+	historian     bool                    // a historyReader is running
 	hit           hit
-	woken         bool // it is in dispatcher.woken
+	woken         bool // the client is in dispatcher.woken
 }
 
 // hit collects a client's subscriptions that match the current message.
 type hit struct {
 	serial uint64
 	qos    byte
-	retain bool // one of them wants RETAIN as published
-	order  bool // one of them wants the message's place
-	handed bool // by one of them the client got the message before it was ordered
+	retain bool // some subscription has Retain As Published
+	order  bool // some subscription wants the message's stream position
+	handed bool // some subscription got the message early, before it was ordered
 	ids    []uint32
 }
 
@@ -71,8 +71,8 @@ func (d *dispatcher) initDispatcher(b *Broker) {
 	d.onMatch = d.match
 }
 
-// Applied takes results of the stream. The node calls it on its apply goroutine. It never waits for a client, and
-// keeps no reference to results except to messages.
+// Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
+// reference to the results, except to their messages.
 func (d *dispatcher) Applied(results []replica.Result) {
 	d.now = d.broker.elapsed()
 	for i := range results {
@@ -91,8 +91,8 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
-			// The writers get a processor before their queues get more. This is courtesy, not waiting: a client
-			// whose socket takes nothing has no writer that could run.
+			// Let the writers run before their queues grow further. This never waits for a slow client, whose writer is blocked
+			// and cannot be scheduled.
 			runtime.Gosched()
 		}
 	}
@@ -107,7 +107,6 @@ func (d *dispatcher) Applied(results []replica.Result) {
 	d.wakeAll()
 }
 
-// effects handles effects of a result.
 func (d *dispatcher) effects(r *replica.Result, some []replica.Effect) {
 	for i := range some {
 		d.effect(r, &some[i])
@@ -119,7 +118,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	case replica.Deliver:
 		d.published++
 		if d.broker.config.Tracer.On() {
-			e.Message = e.Message.Keep() // deliveries are traced by its address
+			e.Message = e.Message.Keep() // the tracer recognizes deliveries by the message's address
 			d.traceOrdered(r, e)
 		}
 		d.deliver(e.Message, e.ClientID, placeOf(r, e), d.now)
@@ -158,7 +157,7 @@ func (d *dispatcher) holder(e *replica.Effect) *client {
 	return nil
 }
 
-// lost disconnects the client whose connection has ended in the stream, if it is on this node.
+// lost disconnects the client whose connection the state machine has ended, if it is on this node.
 func (d *dispatcher) lost(e *replica.Effect, reason mqtt.ReasonCode) {
 	d.left(e.ClientID)
 	c := d.holder(e)
@@ -171,7 +170,7 @@ func (d *dispatcher) lost(e *replica.Effect, reason mqtt.ReasonCode) {
 	}
 }
 
-// admit connects a client, unless it has been banned or has lost its user since its CONNECT arrived.
+// admit connects a client, unless it has been banned or its login revoked since its CONNECT arrived.
 func (d *dispatcher) admit(c *client) {
 	stored := c.routes.stored
 	c.routes.stored = nil
@@ -237,7 +236,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
-	var placed []byte // the message's properties with its place
+	var placed []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
 		if h.handed {

@@ -6,12 +6,13 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// elsewhereGrace is how long a CONNECT waits for the client's connection to another node to end.
+// elsewhereGrace is how long a CONNECT waits for the same client's connection to another node to end.
 const elsewhereGrace = 500 * time.Millisecond
 
-// awaitElsewhere is awaitGoodbye for a connection to another node: a client that says goodbye there and connects here is faster than
-// the order. What it published last at QoS 0 would be lost if it published here before. The end of the connection is ordered behind
-// that; it does not come if the connection lives, or its node does not.
+// awaitElsewhere waits briefly for this client's connection to another node to end. A client that disconnects there and connects
+// here may be faster than ordering. If its CONNECT were ordered first, its last publishes at QoS 0 on the old connection would be
+// lost. The End of the old connection is ordered after those. It does not come if that connection is alive or its node is down, so
+// the wait is limited.
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended <-chan struct{}
@@ -27,7 +28,8 @@ func (h *handshake) awaitElsewhere() {
 	}
 }
 
-// endElsewhere returns what is closed at the end of the connection that the client has to another node, nil if it has none.
+// endElsewhere returns a channel that is closed when the client's connection to another node ends, or nil if there is no such
+// connection.
 func (d *dispatcher) endElsewhere(m *replica.Machine, client string) <-chan struct{} {
 	if d.byID[client] != nil || !m.Connected(client) {
 		return nil
@@ -40,7 +42,7 @@ func (d *dispatcher) endElsewhere(m *replica.Machine, client string) <-chan stru
 	return ended
 }
 
-// left tells who waits for the end of a client's connection.
+// left wakes the handshakes that wait for the end of a client's connection.
 func (d *dispatcher) left(client string) {
 	if ended := d.leaving[client]; ended != nil {
 		close(ended)

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// goodbyeTimeout is how long the last packets may take to leave.
+	// goodbyeTimeout is how long writing the last packets may take.
 	goodbyeTimeout = 2 * time.Second
-	// linger is how long we read on after our last packet. A socket that is closed with unread bytes in it resets
-	// the connection, and the client may never see why.
+	// linger is how long the broker keeps reading after its last packet. Closing a socket with unread input resets the connection,
+	// and the client might never see that packet.
 	linger = time.Second
-	// lingerBytes bounds what is read meanwhile.
+	// lingerBytes limits how much is read during that time.
 	lingerBytes = 1 << 20
 )
 
@@ -68,9 +68,9 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	return true
 }
 
-// end closes the connection and returns when no other goroutine uses the client. The End is submitted first, before
-// anything that may take time, so that a client which reconnects at once is not taken over and its will not sent
-// [MQTT-3.14.4-3]. The stream may be full: the socket does not wait for it, except in awaitOrder.
+// end closes the connection and returns when no other goroutine uses the client. It submits the End command before anything that
+// may take time, so that a client which reconnects at once is not taken over and its will is not sent [MQTT-3.14.4-3]. The socket
+// is closed on another goroutine, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
 	c.close(c.reason(err))
 	saidSo := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
@@ -118,8 +118,8 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 	}
 }
 
-// announceEnd submits the End of the connection, behind everything that the client has submitted, and reports whether
-// it had to. If the CONNECT has not reached other nodes yet and nothing followed it, it is withdrawn instead.
+// announceEnd submits the connection's End command after all its other commands, and reports whether it did. If the CONNECT has
+// not reached other nodes yet and nothing followed it, the CONNECT is withdrawn instead.
 func (c *client) announceEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
 	if !c.announced.Load() || c.over.Load() {
@@ -133,11 +133,12 @@ func (c *client) announceEnd(publishWill bool) bool {
 	if c.endMatters {
 		token = replica.Token{Owner: c.goodbye}
 	}
-	// The only errors of Submit are that the node or the broker stops: then the node's next boot tells the cluster.
+	// Submit fails only if the node or the broker stops. Then the node's next start tells the cluster that its connections have
+	// ended.
 	return stream.TrySubmit(c.from, cmd, token) == nil || stream.Submit(c.broker.quit, c.from, cmd, token) == nil
 }
 
-// farewell returns the End of the connection.
+// farewell builds the End command of the connection.
 func (c *client) farewell(publishWill bool) *replica.End {
 	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.failedItself()}
 	if expiry := c.input.lastExpiry; expiry != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Put changes an entry in the cluster's state. It returns the outcome when the change is ordered and Config.Entries has it;
-// after an error of ctx the change may still come.
+// Put changes a key-value entry in the cluster's state. It returns the outcome when the change is ordered and was passed to
+// Config.Entries. After an error of ctx the change may still happen.
 func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
 	if err := b.requires((*replica.Machine).KeepsEntries); err != nil {
 		return 0, err

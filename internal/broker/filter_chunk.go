@@ -1,10 +1,10 @@
 package broker
 
-// A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5]: each chunk is one call on the
-// apply goroutine, or one transaction. So other clients wait for a chunk at most.
+// A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5]. Each chunk is one call on the
+// apply goroutine, or one transaction, so other clients wait for one chunk at most.
 const (
 	chunkFilters = 256
-	chunkBytes   = 64 << 10 // of the filters; the last one may exceed it
+	chunkBytes   = 64 << 10 // total length of the filters; the last filter may exceed it
 )
 
 // filterChunk counts the filters in a chunk.

@@ -7,23 +7,21 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// goodbyeGrace is how long a CONNECT waits for an older connection of the same client to end by itself: on a busy
-// machine its reader may take that long to handle the DISCONNECT. A client that takes over a live connection waits in
-// vain.
+// goodbyeGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host that
+// connection's reader may take so long to handle its DISCONNECT.
 const goodbyeGrace = 250 * time.Millisecond
 
 // orderTimeout is how long the end of a connection may take to be ordered before the socket is closed anyway.
 const orderTimeout = 5 * time.Second
 
-// goodbye is told when the End of a connection has been ordered.
+// goodbye learns when the End command of a connection has been ordered.
 type goodbye struct{ ordered chan struct{} }
 
-// awaitGoodbye waits for an older connection with this client id to end. A client that disconnects and reconnects at
-// once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first,
-// messages that the client published at QoS 0 would be lost, its will would be sent although it must not be
-// [MQTT-3.14.4-3], and the session expiry in DISCONNECT and the last acknowledgements would be ignored. An older
-// connection without any unread input is taken to be alive, and is taken over. For connections on other nodes see
-// awaitOrder.
+// awaitGoodbye waits for an older connection with this client id on this node to end. A client that disconnects and reconnects at
+// once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first, messages that the
+// client published at QoS 0 would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and the session expiry
+// in DISCONNECT and the last acknowledgements would be ignored. An older connection without unread input is assumed to be alive,
+// and is taken over at once.
 func (h *handshake) awaitGoodbye() {
 	c := h.client
 	old := c.broker.succeed(c)
@@ -59,7 +57,7 @@ func streamKey(c *client) fair.Key {
 
 var idSeed = maphash.MakeSeed()
 
-// succeed makes the client the newest one with its id, and returns the previous one, if any.
+// succeed records c as the newest connection with its client id, and returns the previous one, if any.
 func (b *Broker) succeed(c *client) (old *client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

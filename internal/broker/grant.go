@@ -12,22 +12,22 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to those after them.
+// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next source of logins.
 var ErrPass = errors.New("the login is for others to decide")
 
-// Attempt is a login.
+// Attempt describes an attempt to log in.
 type Attempt struct {
 	ClientInfo        // User is as named by the client or its certificate
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
 }
 
-// Grant is what a client may do after its login. It holds until the connection ends, except for what Account says.
+// Grant is what a client may do after its login. It holds until the connection ends, unless Account changes it.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
 	// NameIsToken says that the user name was checked as a token, so that it must not be shown.
 	NameIsToken bool
-	// Rules are the client's permissions, and Open allows what none of them matches, see users.NewRules. Without either,
+	// Rules are the client's permissions. Open allows whatever no rule matches; see users.NewRules. If neither is set,
 	// Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
@@ -39,7 +39,7 @@ type Grant struct {
 	Expires time.Time
 }
 
-// Account is a login whose standing and permissions may change. After a change, Broker.UsersChanged is called.
+// Account is a login that may be revoked, and whose permissions may change. Call Broker.UsersChanged after a change.
 type Account interface {
 	Login
 	Authorizer
@@ -59,7 +59,7 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	}
 }
 
-// askLogin calls a hook for a login. The error is ErrPass if there is none, or if it leaves the decision to others.
+// askLogin calls a login hook. It returns ErrPass if the hook is nil or leaves the decision to others.
 func (h *handshake) askLogin(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) error {
 	c := h.client
 	if hook == nil {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// watchAfter is how long a login takes before its connection is watched. Most are done long before, and need no goroutine.
+// watchAfter is how long a login runs before its connection is watched. Most logins finish much sooner, and so need no extra
+// goroutine.
 const watchAfter = time.Second
 
 // firstRead is the result of reading into readBuffer.first.
@@ -14,16 +15,16 @@ type firstRead struct {
 	err error
 }
 
-// watchHangUp calls gone if the client closes its connection before stop is called. A client that has given up on its login
-// must leave the queue, and must not take the client id from its own next connection when its turn comes.
+// watchHangUp calls gone if the client closes its connection before stop is called. A client that has given up on its login must
+// leave the queue of password checks. Otherwise its late login would take the client id from its own next connection.
 //
-// It reads one byte ahead, which awaitByte takes. So a client that sends more behind its CONNECT counts as present.
+// It reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
 func (s *source) watchHangUp(gone func()) (stop func()) {
 	b := &s.buffer
 	if b.in != nil && b.in.Buffered() > 0 {
 		return func() {}
 	}
-	s.deadlines.read(time.Time{}) // the one for CONNECT
+	s.deadlines.read(time.Time{}) // clears the deadline for CONNECT
 	var stopped atomic.Bool
 	ahead := make(chan firstRead, 1)
 	timer := time.AfterFunc(watchAfter, func() {

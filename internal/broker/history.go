@@ -16,11 +16,11 @@ import (
 
 // User properties for reading the history (docs/history.md).
 const (
-	fromProperty  = "foxmq-from"  // of SUBSCRIBE: where to begin. SUBACK repeats it
-	firstProperty = "foxmq-first" // of a refusal: the first index after the one that is missing
+	fromProperty  = "foxmq-from"  // in SUBSCRIBE: where to begin. SUBACK repeats it
+	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history
 )
 
-// lookWithin is how long SUBACK waits to learn whether other members have the first index.
+// lookWithin is how long SUBACK waits to learn whether other members have the first index that the client wants.
 const lookWithin = 2 * time.Second
 
 // Why a client cannot read the history.
@@ -94,7 +94,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	}
 }
 
-// findKnown marks the subscriptions that the session has. They go on where they are, wherever they are asked to begin.
+// findKnown marks the subscriptions that the session already has. They continue from their current position, whatever foxmq-from
+// says.
 func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
 	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
@@ -114,8 +115,8 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	return failure
 }
 
-// lookFor returns why the client cannot begin to read at a place, if that is known soon. Seen is the timeProperty that came with the
-// place, or "".
+// lookFor returns an error if the client cannot begin to read at from, as far as that is known within startCheckTimeout. Seen is
+// the timeProperty that came with the position, or "".
 func (c *client) lookFor(from *replica.Start, seen string) error {
 	store := c.broker.config.History
 	switch {
@@ -140,8 +141,8 @@ func (c *client) lookFor(from *replica.Start, seen string) error {
 	return nil
 }
 
-// followRestore turns a place into a time if the cluster has given its index anew since the client learned it, as after a restore.
-// Otherwise the client would miss the new messages below that index.
+// followRestore replaces a start position by a start time if the cluster has reused that index since the client learned it, as
+// happens after a restore. Otherwise the client would miss the new messages below that index.
 func followRestore(store *history.Store, from *replica.Start, seen string) error {
 	at, err := time.Parse(time.RFC3339Nano, seen)
 	if err != nil || from.Index < 2 {
@@ -157,7 +158,7 @@ func followRestore(store *history.Store, from *replica.Start, seen string) error
 	return nil
 }
 
-// explanation is what SUBACK or DISCONNECT tell beside a reason code.
+// explanation is the reason string and the user properties for a SUBACK or DISCONNECT.
 type explanation struct {
 	reason     string
 	properties mqtt.UserProperties
@@ -171,7 +172,7 @@ func explain(err error) explanation {
 	return e
 }
 
-// suback returns the answer to a SUBSCRIBE, with the explanation if the client takes it [MQTT-3.1.2-29] [MQTT-3.9.2-1].
+// suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it [MQTT-3.1.2-29] [MQTT-3.9.2-1].
 func (q *request) suback() *mqtt.Suback {
 	p := &mqtt.Suback{PacketID: q.packetID, Codes: q.codes, ReasonString: q.told.reason, UserProperties: q.told.properties}
 	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
@@ -180,7 +181,8 @@ func (q *request) suback() *mqtt.Suback {
 	return p
 }
 
-// subscribeBehind makes or replaces a local subscription that reads the history, and reports whether the subscription is one.
+// subscribeBehind makes or replaces a local subscription that reads the history. It returns false, and does nothing, for a
+// subscription to live messages.
 func (d *dispatcher) subscribeBehind(q *request, p *mqtt.Subscribe, place int) bool {
 	c, s := q.client, &p.Subscriptions[place]
 	r, b := &c.routes, replica.Behind{Subscription: wanted(s, q.order), ID: p.SubscriptionID}

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// nearIndexes is the distance from the end of the stream at which a lasting session begins to join it.
+// nearIndexes is how close to the end of the stream a persistent session must be to start switching to live messages.
 const nearIndexes = 4096
 
 // queue delivers the next messages to a local session.
@@ -29,7 +29,8 @@ func (h *historian) queue() {
 	})
 }
 
-// dropPassedTimes removes the times at which subscriptions start once all is delivered up to there. Their indexes then say it all.
+// dropPassedTimes clears the start times of subscriptions once everything up to that time is delivered. From then on the index
+// alone is their position.
 func (h *historian) dropPassedTimes() {
 	for i := range h.reading {
 		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
@@ -38,7 +39,7 @@ func (h *historian) dropPassedTimes() {
 	}
 }
 
-// entries makes the queue entries of messages, as far as that can be done outside the apply goroutine.
+// entries builds the queue entries for messages. Their expiry is set later, on the apply goroutine.
 func (h *historian) entries(messages []replica.Past) []session.Entry[outgoing] {
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
@@ -69,8 +70,8 @@ func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoi
 	c.outbox.wake()
 }
 
-// join makes the subscriptions of a local session live if little is left to read. It runs on the apply goroutine, so no message comes
-// between the last one from the history and the first live one.
+// join switches a local session's subscriptions to live messages if little history is left to read. It runs on the apply
+// goroutine, so no message is missed between the last old one and the first live one.
 func (h *historian) join() {
 	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
 		return
@@ -84,7 +85,7 @@ func (h *historian) join() {
 	c := h.client
 	h.push(h.batch, h.entries(h.batch))
 	for _, b := range h.reading {
-		if !c.outbox.isConnected() { // the dispatcher may have forgotten the client
+		if !c.outbox.isConnected() { // the dispatcher may already have removed the client
 			break
 		}
 		live := subscription{id: b.ID, qos: b.QoS, noLocal: b.NoLocal, retainAsPublished: b.RetainAsPublished, order: b.Order}
@@ -95,8 +96,8 @@ func (h *historian) join() {
 	h.reading, c.routes.reading = nil, nil
 }
 
-// recall submits the next messages of a lasting session, and waits until they are queued. Without any, it only moves the bookmark now
-// and then.
+// recall submits the next messages of a persistent session in a Recall command, and waits until they are queued. If there are
+// none, it only advances the session's stored position now and then.
 func (h *historian) recall() error {
 	c := h.client
 	messages, to := h.take()
@@ -123,8 +124,8 @@ func (h *historian) recall() error {
 	return nil
 }
 
-// notSubmitted has the messages of a Recall read again, and fewer of them taken. Unless the connection or the node ends, they were
-// more than may wait to be ordered.
+// notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is ending, it was too large for the
+// pool of pending transactions, so its messages are read again and submitted in smaller batches.
 func (h *historian) notSubmitted(messages int) error {
 	h.forget()
 	h.most /= 2
@@ -134,12 +135,12 @@ func (h *historian) notSubmitted(messages int) error {
 	return errors.New("cannot order the next message of the history; it may exceed --max-pending-bytes")
 }
 
-// idleRecall is how often a bookmark moves while nothing matches.
+// idleRecall is how often a session's stored position advances while no message matches.
 const idleRecall = 10 * time.Second
 
 func (h *historian) applied(d *dispatcher, r *replica.Result) {
 	effects := withoutJobs(r.Effects)
-	own := len(effects) // where those of the Recall begin
+	own := len(effects) // will be the index of the Recall's first effect
 	for own > 0 && effects[own-1].Kind == replica.Send && effects[own-1].ClientID == h.client.id {
 		own--
 	}

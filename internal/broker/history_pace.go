@@ -9,39 +9,40 @@ import (
 )
 
 const (
-	// While messages are published, all of them together use one part in usualShare of the processors' time. Readers that would
-	// never catch up with that use one part in laggingShare.
+	// While messages are being published, all history readers together get 1/usualShare of the processor time. Readers that would
+	// never catch up at that rate get 1/laggingShare.
 	usualShare   = 50
 	laggingShare = 2
-	// Between two messages, while the node is idle, they use one part in spareShare beside that.
+	// While the node is idle between two messages, they get 1/spareShare in addition.
 	spareShare = 8
-	// lookSpare is how often a reader that rests looks for such a moment.
+	// lookSpare is how often a waiting reader checks whether the node is idle.
 	lookSpare = 2 * time.Millisecond
-	// Sending happens on other goroutines, so its time is estimated. For a lasting session it includes ordering.
+	// Sending happens on other goroutines, so its cost is estimated. A persistent session costs more, since its messages must be
+	// ordered.
 	sendMessage   = 1500 * time.Nanosecond
 	sendByte      = time.Nanosecond
 	lastingFactor = 4
 	// scanBytes is how much is scanned at once, and joinBytes how much at most when a reader becomes live.
 	scanBytes = 24 << 10
 	joinBytes = 128 << 10
-	// longestScan bounds the time that a scan counts, since the process may have been suspended.
+	// longestScan limits the time that is charged for a scan, since the process may have been suspended during it.
 	longestScan = 500 * time.Microsecond
-	// shortestRest is the resolution of timers. Shorter rests add up.
+	// shortestRest is the resolution of timers. Shorter waits are skipped, and add up.
 	shortestRest = time.Millisecond
-	// idleAfter is how long nothing must be published until readers do not rest.
+	// idleAfter is how long after the last publish the readers stop being slowed down.
 	idleAfter = 100 * time.Millisecond
 )
 
-// readers limits what the readers of the history use together.
+// readers limits the processor time of all history readers of a node. The zero value is ready to use.
 type readers struct {
-	published atomic.Int64 // dispatcher.published as of the last batch
+	published atomic.Int64 // the number of messages that were ordered so far; the broker sets it after each batch
 	progress  progress
 
-	mu    sync.Mutex // held during a scan and the rest before it; guards the following
+	mu    sync.Mutex // held during a scan and the wait before it; guards the following fields
 	usual budget
 	spare budget
-	seen  int64     // published at the last scan
-	moved time.Time // when that last changed
+	seen  int64     // Published at the last scan
+	moved time.Time // when seen last changed
 }
 
 // budget spaces scans.
@@ -60,7 +61,7 @@ func (b *budget) spend(began time.Time, d time.Duration) {
 	b.free = began.Add(max(0, b.free.Sub(began)) + d)
 }
 
-// choose returns the budget that allows a scan now, or nil and when to ask again. The caller holds mu.
+// choose returns the budget that allows a scan now, or else nil and how long to wait. The caller holds mu.
 func (r *readers) choose(now time.Time, idle bool) (*budget, time.Duration) {
 	switch usual, spare := r.usual.rest(now), r.spare.rest(now); {
 	case usual == 0:
@@ -73,7 +74,7 @@ func (r *readers) choose(now time.Time, idle bool) (*budget, time.Duration) {
 	return &r.spare, 0
 }
 
-// pacedScan scans when the readers have rested enough.
+// pacedScan scans the history as soon as the throttle allows it.
 func (h *historian) pacedScan() {
 	c := h.client
 	r := &c.broker.readers
@@ -97,7 +98,7 @@ func (h *historian) pacedScan() {
 	r.charge(from, began, (min(time.Since(began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), &h.lag)
 }
 
-// charge sets the rest after a scan, whose work would keep all processors busy for a time. The caller holds mu.
+// charge adds the cost of a scan to a budget. Work is how long the scan would have kept all processors busy. The caller holds mu.
 func (r *readers) charge(from *budget, began time.Time, work time.Duration, l *lag) {
 	if published := r.published.Load(); published != r.seen {
 		r.seen, r.moved = published, began
@@ -113,14 +114,14 @@ func (r *readers) charge(from *budget, began time.Time, work time.Duration, l *l
 	}
 }
 
-// lag tells whether a reader scans at least twice as many messages as are published.
+// lag tracks whether a reader falls behind. To catch up, it should scan at least twice as many messages as are published.
 type lag struct {
-	published int64 // at the last update
-	scanned   int64 // since then
-	owed      int64 // how many more it should have scanned
+	published int64 // Throttle.Published at the last update
+	scanned   int64 // messages scanned since the last update
+	owed      int64 // how many more messages it should have scanned
 }
 
-// maxOwed keeps a client that has paused from getting laggingShare for long.
+// maxOwed keeps a client that has paused for a long time from getting laggingShare for as long.
 const maxOwed = 20_000
 
 // update reports whether the reader lags.
@@ -139,8 +140,8 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// awaitEmpty waits until the writer has taken all of the queue, for a time at most, and reports whether it has. With
-// written, it must also have written it.
+// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that happened within the given time.
+// If written is set, the writer must also have finished writing.
 func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -13,22 +13,23 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A reader of a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages, whose payload
-// is the value of fromProperty with which it can resume (docs/history.md).
+// A subscriber to a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages. Their
+// payload is a value for fromProperty with which it can resume (docs/history.md).
 const (
 	progressTopic = "$SYS/progress"
-	// progressEvery is how often they are sent while the stream grows, unless the history is replaced faster.
+	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about
+	// to drop the last position.
 	progressEvery = time.Second
-	// lookGrowth is how often that is checked meanwhile.
+	// lookGrowth is how often the history is checked for that.
 	lookGrowth = 10 * time.Millisecond
 )
 
-// progressWanted is the user property that asks for them, in wire form like orderWanted.
+// progressWanted is the user property that asks for progress messages, in wire form.
 var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
 
 func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
 
-// progress has the clients that get progress messages, each with the last place that it was told. Only the apply goroutine uses it.
+// progress maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine uses it.
 // While it is not empty, Broker.sendProgress runs.
 type progress map[*client]history.Place
 
@@ -61,7 +62,7 @@ func (b *Broker) sendProgress(last uint64) {
 	}
 }
 
-// awaitProgress waits for progressEvery, or until so much has followed an index that the history may soon drop it.
+// awaitProgress waits for progressEvery, or until the stream has grown so much that the history may soon drop the index.
 func (b *Broker) awaitProgress(index uint64) {
 	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
 	defer cancel()
@@ -77,8 +78,8 @@ func (p progress) prune() bool {
 	return len(p) > 0
 }
 
-// tell sends a client its place, if it wants that and the place is new. A client that has messages queued is told later, so that
-// progress messages never pile up.
+// tell sends a client its position, if it has asked for that and the position is new. A client that has messages queued is
+// skipped, so that progress messages never pile up.
 func (p progress) tell(c *client, m *replica.Machine) {
 	told, wanted := p[c]
 	if !wanted {
@@ -101,8 +102,8 @@ func (p progress) tell(c *client, m *replica.Machine) {
 	}
 }
 
-// nextPlace returns the place before which the client's subscriptions have queued all their messages. There is none until each has
-// reached its start: a client that resumed earlier would get messages that it has not asked for.
+// nextPlace returns the position before which the client's subscriptions have queued all their messages. It is unknown until each
+// subscription has reached its start: a client that resumed from an earlier position would get messages that it has not asked for.
 func (c *client) nextPlace(m *replica.Machine) (at history.Place, known bool) {
 	reading := c.routes.reading
 	if c.lasting {

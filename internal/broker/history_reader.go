@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// lookAgain is how often a historian that waits looks whether the subscriptions have changed.
+	// lookAgain is how often a waiting historyReader checks whether the subscriptions have changed.
 	lookAgain = 250 * time.Millisecond
-	// grace is how long a lasting session has to unsubscribe from history that is gone, before it is disconnected again.
+	// grace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is disconnected
+	// again.
 	grace = 2 * time.Second
 	// batchBytes is how much of the history is queued at once.
 	batchBytes = 512 << 10
@@ -30,31 +31,31 @@ type historian struct {
 	client  *client
 	store   *history.Store
 	reading replica.Reading // the subscriptions for which batch was read
-	version uint64          // of a lasting session's
-	begun   bool            // none of them starts in the future
-	now     int64           // on the clock of the messages
+	version uint64          // of a persistent session's subscriptions, as the state machine counts it
+	begun   bool            // no subscription starts in the future
+	now     int64           // the current consensus time, for the expiry of messages
 
-	reader *history.Reader // nil: it begins anew
-	passed int64           // consensus time of the last index that it has scanned
+	reader *history.Reader // nil: the next step opens a new one
+	passed int64           // consensus time of the last index that was scanned
 	oldest uint64          // the index at which subscriptions to the oldest message begin
-	batch  []replica.Past  // read and not delivered
-	bytes  int             // of batch
-	most   int             // bytes that are delivered at once
-	failed error           // why nothing follows batch
+	batch  []replica.Past  // messages that were read and not delivered yet
+	bytes  int             // size of batch
+	most   int             // the most bytes that are delivered at once
+	failed error           // the error that reading ran into after batch
 	lag    lag
-	held   int // of PoolHistoryBytes
-	wants  int // bytes of a batch for which there was no room; it is read again when there is
+	held   int // bytes taken from PoolHistoryBytes
+	wants  int // size of a batch that was dropped for lack of room in that pool; it is read again when there is room
 
 	recalled time.Time     // when the last Recall was submitted
-	ordered  chan int      // capacity 1: it was applied, and has sent so many messages
-	rest     time.Duration // after one that did not send all
+	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
+	rest     time.Duration // the pause after a Recall that did not send all its messages
 }
 
 // startHistorian starts the client's historian unless it runs. It is called on the apply goroutine.
 func (c *client) startHistorian() {
 	if !c.routes.historian {
 		c.routes.historian = true
-		c.gapless.Store(true) // a lasting session may go on without a SUBSCRIBE
+		c.gapless.Store(true) // a resumed persistent session may read the history without a new SUBSCRIBE
 		h := &historian{client: c, store: c.broker.config.History, most: batchBytes, ordered: make(chan int, 1)}
 		h.lag.published = c.broker.published
 		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
@@ -88,8 +89,9 @@ func (h *historian) run() {
 	}
 }
 
-// hold sets how many bytes the historian counts, and reports whether its user's share allows that. A small batch is not counted,
-// so that it never waits: the number of readers bounds those. One that exceeds any share counts as the largest share.
+// hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch
+// is not counted, so it never waits; the limit on readers bounds those. A batch that is larger than any share counts as the
+// largest share.
 func (h *historian) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
@@ -106,8 +108,8 @@ func (h *historian) hold(bytes int) bool {
 	return true
 }
 
-// awaitRoom waits until the client's queue is empty, and there is room for what it wants. A batch that is counted must also have left
-// the writer. It returns false if the connection has ended.
+// awaitRoom waits until the client's queue is empty and the pool has room for h.wants. A batch that counts in the pool must also
+// have been written. It returns false if the connection has ended.
 func (h *historian) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
@@ -126,7 +128,7 @@ func (h *historian) awaitRoom() bool {
 // forget drops what was read ahead.
 func (h *historian) forget() { h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil }
 
-// look takes the present subscriptions, and reports whether some are still behind.
+// look loads the client's current subscriptions, and reports whether any of them still reads the history.
 func (h *historian) look() bool {
 	c := h.client
 	err := c.broker.config.State.Do(func(m *replica.Machine) {
@@ -173,7 +175,7 @@ func (h *historian) step() error {
 	switch {
 	case len(h.batch) == 0 && h.failed != nil:
 		return h.failed
-	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last(): // it is being fetched
+	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last(): // the entry is being fetched from a peer
 		return nil
 	}
 	if !h.hold(h.bytes) {
@@ -198,7 +200,7 @@ func (h *historian) read() {
 		gap, missing := errors.AsType[*history.GapError](err)
 		switch {
 		case missing:
-			if h.oldest = gap.Next; h.first() > gap.From { // no subscription insists on it
+			if h.oldest = gap.Next; h.first() > gap.From { // no subscription asks for the missing part
 				h.reader = h.store.Read(h.first())
 				continue
 			}
@@ -212,7 +214,7 @@ func (h *historian) read() {
 	}
 }
 
-// anchored reports whether all subscriptions have an index to go on from.
+// anchored reports whether every subscription has a start index; 0 means "the oldest message", which is not known yet.
 func (h *historian) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
@@ -244,7 +246,7 @@ func (h *historian) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // it was left out by earlier settings
+			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // earlier settings left it out of the history
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}
@@ -256,7 +258,7 @@ func (h *historian) scan() {
 
 func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.ClientID) + entryOverhead }
 
-// take removes the first messages from the batch, and returns them with the place that follows them.
+// take removes the first messages from the batch, and returns them with the position that follows them.
 func (h *historian) take() (messages []replica.Past, to replica.Start) {
 	n, bytes := 0, 0
 	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= h.most) {

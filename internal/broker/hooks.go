@@ -24,13 +24,12 @@ type Hooks struct {
 	// means the permissions and limits in Config. ErrPass leaves the decision to Config; any other error refuses the
 	// client, with the reason code if it is an *mqtt.Error.
 	Authenticate func(ctx context.Context, a *Attempt) (*Grant, error)
-	// Publish is called before a message is submitted, and for a client's will at CONNECT. It may change the message,
-	// except for its QoS, or refuse it with an error, with the reason code if that is an *mqtt.Error. It must replace
-	// byte slices rather than write into them. Permissions are checked before the call, not after it.
+	// Publish is called before a message is submitted, and for a client's will at CONNECT. It may change the message, except for
+	// its QoS, or refuse it with an error; an *mqtt.Error sets the reason code. It must replace byte slices rather than write into
+	// them. Permissions are checked before the call, not after it.
 	Publish func(ctx context.Context, from *ClientInfo, m *replica.Message) error
-	// Subscribe is called before a subscription begins. It may change the subscription, or refuse it as Publish does.
-	// It is also called at UNSUBSCRIBE to translate the filter, so for one client it must always turn a filter into
-	// the same other one.
+	// Subscribe is called before a subscription begins. It may change the subscription, or refuse it with an error. It is also
+	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
 	// These only observe. They are called one after the other for each client, some time after the event. Why is nil
@@ -47,7 +46,7 @@ type Hooks struct {
 type ClientInfo struct {
 	ID      string
 	User    string     // "" is anonymous
-	Address netip.Addr // that it comes from, zero if from none
+	Address netip.Addr // remote IP address; zero if there is none
 	Version byte       // an mqtt.Version
 }
 
@@ -67,7 +66,7 @@ func (d Delivered) Size() int { return len(d.message.Payload) }
 // Payload returns a copy of the payload.
 func (d Delivered) Payload() []byte { return bytes.Clone(d.message.Payload) }
 
-// Properties returns a copy of the properties that the publisher has sent, as replica.Message has them.
+// Properties returns a copy of the properties that the publisher has sent, in wire form.
 func (d Delivered) Properties() []byte { return bytes.Clone(d.message.Properties) }
 
 func (h *Hooks) any() bool {
@@ -78,7 +77,7 @@ func (h *Hooks) observe() bool {
 	return h.Connected != nil || h.Disconnected != nil || h.Delivered != nil
 }
 
-// introduce sets what hooks are told about the client, if there are any.
+// introduce sets up the ClientInfo and the observer that hooks need, if there are any hooks.
 func (c *client) introduce() {
 	if c.program == nil && c.broker.config.Hooks.any() {
 		c.info = &ClientInfo{ID: c.id, User: c.user, Address: c.address, Version: byte(c.version)}
@@ -114,7 +113,7 @@ func (c *client) askPublish(m *replica.Message) error {
 	return nil
 }
 
-// askWill calls the same hook for the client's will.
+// askWill calls the publish hook for the client's will.
 func (h *handshake) askWill(m *replica.Message) error {
 	c := h.client
 	if err := c.askPublish(m); err != nil {
@@ -128,7 +127,7 @@ func (h *handshake) askWill(m *replica.Message) error {
 	return nil
 }
 
-// refusedByHook refuses a publish as a missing permission does.
+// refusedByHook answers a publish that the hook has refused, in the same way as one that is not permitted.
 func (u *publisher) refusedByHook(token replica.Token, err error) error {
 	c := u.client
 	code, err := refusalOf(err, publishRefusals)
@@ -149,7 +148,7 @@ func (c *client) narrow(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	return refusalOf(err, subscribeRefusals)
 }
 
-// meant returns the filter of the subscription that the client made with this one.
+// meant returns the filter into which the subscribe hook rewrites the given one.
 func (c *client) meant(filter string) (string, error) {
 	s := mqtt.Subscription{Filter: filter}
 	if err := c.askSubscribe(&s); errors.Is(err, errHook) {
@@ -180,8 +179,8 @@ func (c *client) askSubscribe(s *mqtt.Subscription) error {
 	return nil
 }
 
-// refusalOf returns the reason code for a hook's error: its own if the answer may carry it, else 0x83. An error that
-// must end the connection is returned.
+// refusalOf returns the reason code for a hook's error: the error's own code if it is in answers, else 0x83. It returns errHook as
+// an error, since that must end the connection.
 func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err

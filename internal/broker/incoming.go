@@ -7,20 +7,22 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// PoolIncomingBytes has the long packets that are being received or handled, and the backlogs.
+// PoolIncomingBytes counts the long packets that are being received or handled, and the commands in backlogs.
 const (
 	// freeIncoming is how many bytes of a packet, and of a backlog, are not counted. So small packets never wait.
 	freeIncoming = 64 << 10
-	// incomingWait is how long a packet waits for room. A reader that waits would not notice that its client has gone.
+	// incomingWait is how long a packet waits for room. It is limited because a waiting reader does not notice that its client has
+	// gone.
 	incomingWait = 30 * time.Second
 )
 
 var errNoRoomToReceive = lawful{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of the memory for long packets"}}
 
-// countPacket is called when the packet that is being received has grown to so many bytes.
+// countPacket charges the user for a packet that is being received and has grown to the given size.
 //
-// In the first quarter of the pool a packet takes what it needs so far, or a few bytes would reserve much. Beyond that it waits for
-// as much as any packet needs, or all might wait for each other with a part.
+// While less than a quarter of the pool is used, a packet takes only its size so far; otherwise a client could reserve much memory
+// by sending a few bytes. Beyond that, it waits for room for a packet of the maximum size; otherwise partly received packets could
+// all wait for each other.
 func (c *client) countPacket(bytes int) error {
 	b, held := c.broker, int(c.input.packet)
 	if bytes = min(bytes, c.terms.MaxPacketSize); bytes <= max(held, freeIncoming) {
@@ -52,7 +54,7 @@ func (c *client) awaitIncoming(bytes int) error {
 	return errNoRoomToReceive
 }
 
-// releasePacket returns what countPacket has taken beyond so many bytes.
+// releasePacket returns to the pool what CountPacket has taken, except for keep bytes.
 func (c *client) releasePacket(keep int32) {
 	if c.input.packet > keep {
 		c.charge(PoolIncomingBytes, int(keep-c.input.packet))
@@ -60,8 +62,8 @@ func (c *client) releasePacket(keep int32) {
 	}
 }
 
-// resize changes the size of the backlog, which counts in steps of freeIncoming. The first one is free, since backlogLimit always
-// allows it. The caller holds mu.
+// resize changes the size of the backlog, and charges the user in steps of intake.FreeBytes. The first step is free, since
+// backlogLimit always allows it. The caller holds mu.
 func (b *backlog) resize(more int) {
 	if steps := max(1, (b.bytes+more)/freeIncoming) - max(1, b.bytes/freeIncoming); steps != 0 {
 		b.client.charge(PoolIncomingBytes, steps*freeIncoming)

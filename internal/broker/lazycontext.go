@@ -22,7 +22,7 @@ type cancelable struct {
 	cancel context.CancelFunc
 }
 
-// known returns the underlying context.
+// known returns the underlying context, and creates it at the first call.
 func (l *lazyContext) known() *cancelable {
 	if c := l.inner.Load(); c != nil {
 		return c
@@ -38,7 +38,7 @@ func (l *lazyContext) known() *cancelable {
 	return c
 }
 
-// forget ends the context, and reports whether it was used: then it must not serve another call.
+// forget cancels the context, and reports whether it was used. A used context must not serve another call.
 func (l *lazyContext) forget() (used bool) {
 	c := l.inner.Load()
 	if c != nil {

@@ -22,7 +22,7 @@ var ErrBusy = errors.New("too many clients log in at once")
 
 // Login is a successful login. Its methods may be called from any goroutine and must not block.
 type Login interface {
-	// Stands reports whether the client could still log in.
+	// Stands reports whether the login is still valid.
 	Stands() bool
 	// Leave is called when the connection has ended.
 	Leave()
@@ -34,8 +34,8 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
-// loginTimeouts is for how many connect time-outs a login may wait for its password check: two minutes by default. A client that is
-// refused only comes back, and costs another connection and handshake.
+// loginTimeouts is how many connect time-outs a login may wait for its password check: two minutes by default. Refusing sooner
+// would not help, since the client would come back and cost another handshake.
 const loginTimeouts = 12
 
 // logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is

@@ -11,11 +11,11 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// Losses returns the node's ledger of acknowledged messages that were dropped.
+// Losses returns the node's record of acknowledged messages that were dropped.
 func (b *Broker) Losses() *loss.Ledger { return &b.counters.losses }
 
-// recordDrops records what the machine has dropped, with the time of the transaction: a node that catches up must not take old
-// losses for new ones. What a node replays from its own log does not come here at all.
+// recordDrops records what the state machine has dropped. It uses the time of the transaction, so that a node that catches up does
+// not report old losses as new. It is not called for what a node replays from its own log.
 func (b *Broker) recordDrops(r *replica.Result) {
 	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
 	for _, d := range r.Drops {
@@ -23,7 +23,7 @@ func (b *Broker) recordDrops(r *replica.Result) {
 	}
 }
 
-// lose records that acknowledged messages for the client, or from it, were dropped.
+// lose records that acknowledged messages to or from the client were dropped.
 func (c *client) lose(reason loss.Reason, count uint64) {
 	owner := loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
 	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
@@ -63,7 +63,7 @@ func (c *client) closeSlow(reason mqtt.ReasonCode) {
 	}
 }
 
-// loseHistory records the gap, if that is why the client cannot go on reading the history.
+// loseHistory records a loss if err says that the history has a gap.
 func (c *client) loseHistory(err error) {
 	if gap, ok := errors.AsType[*history.GapError](err); ok {
 		c.lose(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)

@@ -31,7 +31,7 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	}
 }
 
-// resume returns the initial queue of a lasting session; nil is a local one.
+// resume returns the initial queue of a persistent session, or nil for a local session.
 func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[outgoing] {
 	if stored == nil {
 		return nil
@@ -74,8 +74,8 @@ func (d *dispatcher) addressed(delivery *replica.Delivery, now int64) session.En
 	return e
 }
 
-// admits reports whether the entry is to be queued. A numbered one always is: if the client must not get it, it is
-// withheld in its turn, and the stream learns that it is done.
+// admits reports whether the entry is to be queued. A numbered entry always is: if the client must not get it, it is marked as
+// withheld, and reported as done when it reaches the head of the queue.
 func (c *client) admits(e *session.Entry[outgoing], index uint64) bool {
 	if e.Received || c.outbox.takes(e, index) {
 		return true

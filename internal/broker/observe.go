@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// maxPendingEvents is how far the hook Delivered may fall behind before nothing more is sent to its client.
+// maxPendingEvents is how far the Delivered hook may fall behind before sending to its client pauses.
 const maxPendingEvents = 1024
 
 // event calls a hook that only observes.
@@ -25,11 +25,11 @@ type observer struct {
 	client  *ClientInfo
 	running *atomic.Int64   // counts running observers that are not stuck
 	failed  func(cause any) // disconnects the client
-	room    chan struct{}   // capacity 1: fewer events may be pending
+	room    chan struct{}   // raised when pending events were taken
 
 	mu      sync.Mutex
 	waiting []event // guarded by mu
-	runs    bool    // guarded by mu
+	runs    bool    // the goroutine is running; guarded by mu
 	stuck   bool    // a hook did not return; guarded by mu
 }
 
@@ -39,7 +39,7 @@ func (c *client) newObserver() *observer {
 	}
 }
 
-// hookFailed disconnects a client after a hook that observes it has panicked, or did not return: then cause is nil.
+// hookFailed disconnects a client after an observing hook has panicked. Cause is nil if the hook did not return in time.
 func (c *client) hookFailed(cause any) {
 	if cause == nil {
 		c.hookStuck()
@@ -107,7 +107,7 @@ func (o *observer) add(events ...event) (full bool) {
 	return len(o.waiting) > maxPendingEvents
 }
 
-// run is the observer goroutine.
+// run calls the hooks for pending events until none is left.
 func (o *observer) run() {
 	timeout := o.hooks.Timeout + hookGrace
 	late := time.AfterFunc(timeout, o.giveUp)

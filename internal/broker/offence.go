@@ -17,14 +17,13 @@ type Watch interface {
 	Banned(from netip.Addr) bool
 }
 
-// nobodyWatches is a Watch that blocks no address.
 type nobodyWatches struct{}
 
 func (nobodyWatches) Offend(netip.Addr) bool { return false }
 func (nobodyWatches) Banned(netip.Addr) bool { return false }
 
-// reportOffence records the offence with which a connection has ended, if any. If its address is blocked for that,
-// the address's other connections that have not logged in are closed.
+// reportOffence reports an offence to Config.Watch. If the address is blocked as a result, its other connections that have not
+// logged in are closed.
 func (c *client) reportOffence(offence bool) {
 	if !offence || !c.broker.config.Watch.Offend(c.address) {
 		return
@@ -54,7 +53,7 @@ func (c *client) isOffence(err error) bool {
 	return errors.Is(err, errNoConnect) || errors.As(err, &plain)
 }
 
-// lawful is an error that a correct client may cause although its code is in offences.
+// lawful wraps an error that a correct client may cause, so that it does not count as an offence although its code is in offences.
 type lawful struct{ refusal *mqtt.Error }
 
 func (e lawful) Error() string { return e.refusal.Error() }

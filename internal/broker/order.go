@@ -33,7 +33,7 @@ func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.C
 
 // series collects the outcomes of the commands of one Order.
 type series struct {
-	outcomes []replica.Outcome // its capacity is their number
+	outcomes []replica.Outcome // its capacity is the number of commands
 	ordered  chan struct{}     // closed after the last one
 }
 

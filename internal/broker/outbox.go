@@ -18,18 +18,18 @@ type outbox struct {
 	mu         sync.Mutex
 	change     sync.Cond                  // on mu: something that the reader may wait for has changed
 	phase      phase                      // guarded by mu
-	closedFor  mqtt.ReasonCode            // the reason code of the end, if the broker has one; guarded by mu, set when closing
+	closedFor  mqtt.ReasonCode            // the reason code with which the broker closed the connection, if any; guarded by mu
 	slow       bool                       // it is closed because the client does not read; guarded by mu
 	writing    bool                       // a writer goroutine runs; guarded by mu
-	delayed    bool                       // a report will be made in time; guarded by mu
+	delayed    bool                       // a delayed report is scheduled; guarded by mu
 	session    *session.Session[outgoing] // guarded by mu; set before connected
-	unsent     uint64                     // no delivery from this number on has left, for the End of a lasting session; guarded by mu, set when closing
+	unsent     uint64                     // the first delivery number that was never sent, for the End command; guarded by mu, set when closing
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
-	lastReport int64                      // when the last one was made; guarded by mu
-	traced     map[uint16]*trace.Delivery // those in flight, by packet identifier; guarded by mu
+	lastReport int64                      // when the last report was made; guarded by mu
+	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
-	sent aliases // the writer's
+	sent aliases // owned by the writer
 }
 
 func (o *outbox) init(c *client) {

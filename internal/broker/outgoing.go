@@ -8,23 +8,23 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// outgoing is a message in a client's queue. The message itself is shared by all of them.
+// outgoing is a message in a client's queue. All queues share the message itself.
 type outgoing struct {
 	message *replica.Message
 	body    *body // nil: the message's bytes count for this client alone
-	rare    *rare // nil for most
-	applied int64 // when, by the broker's clock; 0: before the client connected or subscribed
+	rare    *rare // nil for most entries
+	applied int64 // when the message was applied, on the broker's clock; 0 if that was before the client connected or subscribed
 }
 
-// rare holds what few entries have, to keep the others small.
+// rare holds fields that few queue entries need, which keeps the other entries small.
 type rare struct {
 	ids        []uint32 // subscription identifiers
-	properties []byte   // in place of those of the message; nil: these
-	replay     *replay  // set in a mark, and nothing else then
+	properties []byte   // if not nil, sent instead of the message's properties
+	replay     *replay  // set only in an entry that marks a replay
 	trace      *trace.Delivery
 }
 
-// extras returns what an entry with these subscription identifiers and properties needs, or nil.
+// extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.
 func extras(ids []uint32, properties []byte) *rare {
 	if len(ids) == 0 && properties == nil {
 		return nil
@@ -32,7 +32,7 @@ func extras(ids []uint32, properties []byte) *rare {
 	return &rare{ids: ids, properties: properties}
 }
 
-// extras is the same for a single subscription.
+// extras returns the entryExtras of a message for this subscription, or nil.
 func (s *subscription) extras(m *replica.Message, at place) *rare {
 	var properties []byte
 	if s.order {
@@ -80,7 +80,7 @@ func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
 }
 
-// size returns what the message counts in a queue: in full for every client.
+// size returns how much the message counts in one client's queue. It counts in full even if it is shared.
 func (o *outgoing) size() int {
 	size := messageSize(o.message) + entryOverhead
 	if o.rare != nil {
@@ -92,18 +92,19 @@ func (o *outgoing) size() int {
 // messageSize returns the size of a message in bytes.
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// takes reports whether the client may get the message and accepts packets of its size. A message that is too large
-// is skipped as if it had been sent [MQTT-3.1.2-25]. Its index, if it has one, names it in traces.
+// takes reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message that
+// is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
 func (o *outbox) takes(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
-	// A subscription may be wider than the permissions. What they filter out is lost only if the machine had queued it.
+	// A subscription may be wider than the permissions. A message that they filter out counts as lost only if the state machine
+	// had queued it.
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.loseEntry(why, e)
 	}
 	return !withheld
 }
 
-// withholds returns why the client is not sent the message, and does not count that as a loss. Queue is the work queue that
+// withholds reports whether the message must not be sent to the client, and why. It records no loss. Queue is the work queue that
 // the message comes from, or "".
 func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue string) (why loss.Reason, withheld bool) {
 	c := o.client
@@ -145,7 +146,7 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 			p.Forward = r.properties
 		}
 	}
-	if s.Expires != 0 { // what is left of it [MQTT-3.3.2-6]
+	if s.Expires != 0 { // the remaining lifetime [MQTT-3.3.2-6]
 		p.HasExpiry, p.Expiry = true, uint32(max(0, s.Expires-now+second-1)/second)
 	}
 }

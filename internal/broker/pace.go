@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// paceBurst is for how long a client may exceed its rate after a pause: what the rate allows in that time may be
-	// sent at once.
+	// paceBurst sets the burst size: after a pause, a client may send at once what its rate allows in this time.
 	paceBurst = 5 * time.Second
 	// haste is how long a client may exceed its rate without a pause before it is disconnected.
 	haste = time.Minute

@@ -19,13 +19,13 @@ func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { retur
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
 
-// decide answers a question about the client, with the function that `foxmq user may` uses.
+// decide checks a permission of the client, with the same function that `foxmq user may` uses.
 func (c *client) decide(q users.Question) users.Verdict {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
 	return q.Decide(c.may)
 }
 
-// mayPublish reports whether the client may publish a message, which is empty if it has no payload.
+// mayPublish reports whether the client may publish a message. Empty says that the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
@@ -36,7 +36,7 @@ func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 	return c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
 }
 
-// mayGet reports whether the client may be sent a message, which comes from the queue unless that is "".
+// mayGet reports whether the client may be sent a message. Queue is the work queue that the message comes from, or "".
 func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
 		return m.Direct || c.mayReceive(m.Topic, m.Properties)

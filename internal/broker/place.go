@@ -28,7 +28,7 @@ var orderWanted = mqtt.UserProperties(nil).Add("foxmq-order", "1")
 
 func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, orderWanted) }
 
-// place is a position in the stream. It is zero for a message that was not ordered.
+// place locates a message in the stream. It is zero for a message that was not ordered.
 type place struct {
 	index  uint64
 	time   int64 // consensus time
@@ -43,7 +43,8 @@ func placeOfDelivery(d *replica.Delivery) place {
 	return place{d.Place.Index, d.Time + d.Place.Gaps, d.Place.Number}
 }
 
-// placeOfPublish returns the place of a Publish that was applied. Wills that were due precede it.
+// placeOfPublish returns the position of a Publish that was applied. It skips the effects of wills that were due at the same
+// index.
 func placeOfPublish(r *replica.Result) place {
 	if i := ownEffect(r); i < len(r.Effects) {
 		return placeOf(r, &r.Effects[i])
@@ -63,15 +64,15 @@ func (p place) properties(m *replica.Message) []byte {
 	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty, orderTime(p.time).Format(placeTime))
 }
 
-// withoutPlace returns a copy of a message's properties without those names.
+// withoutPlace returns a copy of a message's properties without foxmq-index, foxmq-time and foxmq-number.
 func withoutPlace(properties []byte) []byte {
-	const more = 3 * (5 + len(placeTime)) // is added to it
+	const more = 3 * (5 + len(placeTime)) // room for the position that the caller adds
 	if !bytes.Contains(properties, []byte("foxmq-")) {
 		return append(make([]byte, 0, len(properties)+more), properties...)
 	}
 	f, err := mqtt.ParseForward(properties)
 	if err != nil {
-		return slices.Clone(properties) // cannot be: the decoder has taken them
+		return slices.Clone(properties) // unreachable: the packet decoder has checked them
 	}
 	var kept mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
@@ -83,7 +84,8 @@ func withoutPlace(properties []byte) []byte {
 	return f.Append(make([]byte, 0, len(properties)+more))
 }
 
-// refuseUnplaced refuses the replicated subscriptions while the machine level is too low for places.
+// refuseUnplaced refuses the replicated subscriptions of a request with foxmq-order, if the state machine's level does not support
+// positions yet.
 func (c *client) refuseUnplaced(q *request, p *mqtt.Subscribe) error {
 	c.source.pause()
 	var places bool

@@ -15,26 +15,27 @@ import (
 // programIDs is the prefix of client ids that are reserved for programs that embed a node.
 const programIDs = topic.ProgramPrefix
 
-// program is the program that embeds the broker, as the owner of a client. The client's connection then has a method
+// program represents the program that embeds the broker, as the owner of a client. A client belongs to it if its connection has a
+// method
 //
 //	Program() string
 //
-// that returns a name. Such a client needs no login and no permissions; limits on connections, rates and keep alives do not
-// apply to it.
+// that returns a name. Such a client needs no login and no permissions; limits on connections, rates and keep alives do not apply
+// to it.
 //
-// If the connection also has a method
+// The connection may also have a method
 //
 //	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 //
-// it is called on the apply goroutine once for each PUBLISH of the connection, in their order, when the message is ordered or
-// refused. It must not block. For an ordered message the code is that of its PUBACK, and index and consensus time are the same on
-// all nodes. A refused message, which was not and will not be ordered, has a code of 0x80 or above, and index and time are zero;
-// so they are, with Success, for a repeated PUBLISH at QoS 2. If the node stops first, Ordered is not called.
+// which is called on the apply goroutine once for each PUBLISH, in the order of the publishes, and must not block. For an ordered
+// message, code is that of its PUBACK, and index and time are the same on all nodes. For a refused message, which will never be
+// ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS 2 gets Success, also with zero index and
+// time. If the node stops first, Ordered is not called.
 type program struct {
 	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil: the program does not want results
 
 	mu       sync.Mutex
-	underway []*followed // publishes whose results were not told, in their order; guarded by mu
+	underway []*followed // publishes whose results were not reported yet, oldest first; guarded by mu
 }
 
 // programOf returns the program that a connection belongs to, or nil.
@@ -56,10 +57,9 @@ func programOf(conn net.Conn) *program {
 // not.
 func (p *program) takesID(id string) bool { return strings.HasPrefix(id, programIDs) == (p != nil) }
 
-// placed is the result of a publish.
 type placed struct {
 	code   mqtt.ReasonCode
-	index  uint64 // only of one that is ordered, as at
+	index  uint64 // index, number and at are set only if the publish was ordered
 	number uint32
 	at     time.Time
 }
@@ -73,7 +73,8 @@ func (p *program) follow(c *client) *followed {
 	return f
 }
 
-// settle records the result of a publish, unless it is known, and reports whether it can be told now.
+// settle records the result of a publish, unless it already has one. It reports whether this is the oldest publish, so that the
+// result can be reported now.
 func (p *program) settle(f *followed, to placed) (now bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +103,7 @@ func (p *program) next() (f *followed) {
 	return f
 }
 
-// follows returns the publish and the program that wants to know its result, or nil.
+// follows returns the publish of a token and the program that wants its result, or nil if no program does.
 func follows(token replica.Token) (*followed, *program) {
 	if f, ok := token.Owner.(*followed); ok && f.client.program != nil && f.client.program.ordered != nil {
 		return f, f.client.program
@@ -110,7 +111,7 @@ func follows(token replica.Token) (*followed, *program) {
 	return nil, nil
 }
 
-// settled reports what the stream made of a publish.
+// settled passes the result of an ordered publish to the program that wants it, if any.
 func settled(f *followed, r *replica.Result) {
 	_, p := follows(r.Token)
 	if p == nil {
@@ -141,7 +142,7 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 // orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
-// notOrdered reports that the reader's publish was refused, or repeated an earlier one.
+// notOrdered tells traces and the program that a publish was refused, or repeats an earlier one. Only the reader calls it.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	c := u.client
 	traceRefused(token, code)
@@ -151,7 +152,8 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	}
 }
 
-// settle is like notOrdered, for any goroutine except the apply goroutine, for which it waits.
+// settle tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not call
+// it.
 func (u *publisher) settle(token replica.Token, code mqtt.ReasonCode) {
 	c := u.client
 	if f, p := follows(token); p != nil && p.settle(f, placed{code: code}) {

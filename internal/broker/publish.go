@@ -13,13 +13,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// publisher submits a client's publishes and answers them. Its fields belong to the reader, except for the first
-// ones.
+// publisher submits a client's publishes and answers them. The reader owns its fields, except for unapplied and caughtUp.
 type publisher struct {
 	client    *client
 	unapplied atomic.Int64  // publishes submitted or postponed, without a result
 	caughtUp  chan struct{} // capacity 1: unapplied has fallen to 0
-	held      *held         // of a lasting session that has any; set before the client is admitted
+	held      *held         // nil unless a resumed session has any; set before the client is admitted
 
 	aliases []string        // by topic alias - 1; "" is undefined
 	publish replica.Publish // reused for every PUBLISH
@@ -43,7 +42,7 @@ func (u *publisher) receive(p *mqtt.Publish) error {
 	return err
 }
 
-// follow returns the owner for a publish that a program or a trace follows, and nil for any other.
+// follow returns a trackedPublish if a program or a trace wants the result of the publish, and otherwise nil.
 func (u *publisher) follow(p *mqtt.Publish) (f *followed) {
 	c := u.client
 	if c.program != nil && c.program.ordered != nil {
@@ -101,9 +100,9 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	return u.submit(p, direct, token)
 }
 
-// holds reports whether the stream already has the message, from an earlier connection. The answer is then PUBREC,
-// even if permissions or limits have changed since [MQTT-4.3.3-10]: a refusal would free a packet identifier that the
-// stream still holds, and the next message with it would be taken for this one.
+// holds reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC, even
+// if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the
+// stream still holds, and its next message would be dropped as a duplicate.
 func (u *publisher) holds(p *mqtt.Publish) bool {
 	return p.QoS == 2 && u.held.has(p.PacketID)
 }
@@ -156,13 +155,13 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 // takesTopic reports whether a topic name or filter is within the limits.
 func (b *Broker) takesTopic(s string) bool {
 	limits := b.limits.Load()
-	return len(s) <= limits.MaxTopicLength && // and a level takes a byte, but for the first one
+	return len(s) <= limits.MaxTopicLength && // each level but the first takes a byte, so a short topic needs no count
 		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
 }
 
-// deny refuses a publish that is not permitted. MQTT 3.1.1 leaves two ways: to close the connection, or to
-// acknowledge the message and drop it [MQTT-3.3.5-2]. A bridge gets the latter: it would send the message again on
-// every connection, and all others would wait behind it.
+// deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and
+// drop it [MQTT-3.3.5-2]. A bridge gets the second, since it would resend the message on every connection and block all messages
+// behind it.
 func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
 	if c.version != mqtt.V5 && !c.bridge {
@@ -240,8 +239,8 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	return nil
 }
 
-// order submits another command of the reader, behind everything that it has submitted. It blocks only while too much
-// is postponed; size is what the command then counts, in bytes.
+// order submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog
+// is too large. Size is the number of bytes that the command counts in the backlog.
 func (c *client) order(cmd replica.Command, token replica.Token, size int) error {
 	in := &c.input
 	in.submitted = true
@@ -304,7 +303,7 @@ func (u *publisher) postpone(token replica.Token) {
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// detach copies a message that may lie in the reader's buffer, in whole or, after a hook, in part.
+// detach copies a message that may point into the read buffer. After a hook, even a long message may do so in part.
 func (u *publisher) detach(m *replica.Message) {
 	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= readBufferSize {
 		m.Detach()

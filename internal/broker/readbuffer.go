@@ -13,34 +13,35 @@ import (
 // readBufferSize is how much is read from a socket at once.
 const readBufferSize = 8 << 10
 
-// readBuffers are the unused ones.
+// readBuffers holds the unused read buffers.
 var readBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBufferSize) }}
 
-// recycle takes an unused buffer. Tests overwrite it here, to expose a message that still refers to it.
+// recycle returns an unused buffer to the pool. Tests replace it to overwrite the buffer, which exposes messages that still point
+// into it.
 var recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
 
 // readBuffer is the buffer through which a client is read. Most clients are silent most of the time, so a client has
 // one only while there is input to handle.
 type readBuffer struct {
-	in *bufio.Reader // nil: none
+	in *bufio.Reader // nil while there is no input
 
-	// Of a plain socket, which can be waited for without a buffer.
-	raw  syscall.RawConn // nil: it is not one
+	// For a plain socket, which can be waited for without a buffer.
+	raw  syscall.RawConn // nil for other connections
 	fill func(fd uintptr) (done bool)
-	fd   uintptr // in a call of fill: it is to be read without waiting
-	err  error   // that fill or more has come upon
+	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
+	err  error   // the error of the last call of fill or more
 
-	// Of a plain socket in the midst of a packet.
+	// For a plain socket in the middle of a packet.
 	more func(fd uintptr) (done bool)
 	into []byte
-	n    int // how much of it has been read
+	n    int // bytes read into that slice
 
-	now bool // fd is valid; it stands here to share a word with the next fields
+	now bool // fd is valid; the field is here to share a word with the next ones
 
-	// Of any other connection, where the first byte that comes is read alone.
+	// For other connections, where the first byte of a packet is read on its own.
 	first    [1]byte
-	hasFirst bool           // and is still to be taken
-	ahead    chan firstRead // of any connection, if watchHangUp is reading that byte; else nil
+	hasFirst bool           // Read has not returned first yet
+	ahead    chan firstRead // set while watchHangUp reads the first byte, on any kind of connection
 }
 
 // errNothingYet is returned by a read without waiting when there is no input.
@@ -91,8 +92,8 @@ func (s *source) awaitInput() error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// fillBuffer reads the available input, in the reader's turn. If there is none it returns false, and is called again
-// when there is some; so waiting needs no more system calls than net.Conn.Read.
+// fillBuffer reads the available input, in the reader's turn. If there is none it returns false, and the runtime calls it again
+// when there is some. So waiting needs no more system calls than net.Conn.Read.
 func (s *source) fillBuffer(fd uintptr) (done bool) {
 	b := &s.buffer
 	s.takeTurn()
@@ -116,7 +117,7 @@ func (s *source) park() {
 	s.parked.Store(true)
 }
 
-// readOn waits for more of a packet. It reads at most one turn's worth of a long one.
+// readOn waits for more bytes of a packet. It reads at most TurnWork bytes at a time.
 func (s *source) readOn(p []byte) (n int, err error) {
 	b := &s.buffer
 	s.makeWay()
@@ -137,7 +138,7 @@ func (s *source) readOn(p []byte) (n int, err error) {
 	return n, err
 }
 
-// readMore is like fillBuffer, but reads into b.into.
+// readMore reads the available input into b.into, in the reader's turn. It returns false if there is none.
 func (s *source) readMore(fd uintptr) (done bool) {
 	b := &s.buffer
 	s.takeTurn()
@@ -149,8 +150,8 @@ func (s *source) readMore(fd uintptr) (done bool) {
 	return true
 }
 
-// awaitByte is awaitInput for connections that are not plain sockets. It reads one byte first, which costs no system
-// call on most of them, since they are buffered.
+// awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra
+// system call on most of them, since they are buffered.
 func (s *source) awaitByte() error {
 	b := &s.buffer
 	s.releaseBuffer()

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// canReadNow says whether readNow works. Here every connection is read as if it were no plain socket.
+// canReadNow says whether readNow works. On these systems all connections are read through net.Conn.
 const canReadNow = false
 
 func peek(syscall.RawConn, []byte) ([]byte, bool) { return nil, false }

@@ -14,7 +14,8 @@ import (
 // canReadNow says whether readNow works.
 const canReadNow = true
 
-// peek returns the unread input of a socket. It returns false if that fills buf, or the connection has ended.
+// peek returns the unread input of a socket without consuming it. All is false if the input fills buf, or the connection has
+// ended.
 func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
 		n, _, err := syscall.Recvfrom(int(fd), buf, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
@@ -23,7 +24,7 @@ func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	return input, all
 }
 
-// readNow reads what has come on a socket that does not block: at least a byte, or errNothingYet, or another error.
+// readNow reads from a non-blocking socket. It returns at least one byte, or errNothingYet, or another error.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
 		n, err := socket.Read(fd, p)
@@ -40,7 +41,8 @@ func readNow(fd uintptr, p []byte) (int, error) {
 	}
 }
 
-// writeNow writes as much as a socket takes at once. Errors are left to the write of the rest.
+// writeNow writes as much as a socket accepts without blocking. It ignores errors: the caller meets them again when it writes the
+// rest.
 func writeNow(fd uintptr, p []byte) int {
 	n, _ := socket.Write(fd, p)
 	return max(n, 0)

@@ -22,8 +22,8 @@ func wantsReceipt(p *mqtt.Subscribe) bool {
 	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
 }
 
-// sendReceipt answers such a request with SUBACK and one message, and makes no subscription. The reader waits meanwhile, so a
-// client has one request at a time.
+// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. The reader waits meanwhile,
+// so a client has one request at a time.
 func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 		return all
 	})
 	if qos < 0 || !c.may.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
-		topic.IsDirect(m.Topic) { // no subscription matches these
+		topic.IsDirect(m.Topic) { // no subscription matches a direct message
 		return errReceiptDenied
 	}
 	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
@@ -103,13 +103,14 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 	return err
 }
 
-// published reports whether the client counts as a message's publisher. Anybody can take a client ID, so the user must be the
-// same. Devices that share a user may be told apart by their permissions, so another client ID must be allowed the topic.
+// published reports whether the client counts as the publisher of a message. Anybody can choose a client id, so the user must be
+// the same. Devices that share a user may have different permissions, so a client with another id must also be allowed to publish
+// to the topic.
 func (c *client) published(m *leaf.Item) bool {
 	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}
-	if m.User == "" { // the message may also be a bridge's, a program's, or that of a user who connected below ledger.Level
+	if m.User == "" { // it may also come from a bridge, a program, or a user who connected before the stream recorded user names
 		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 	}
 	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// receiptWait is how long a request for a receipt waits while its user has its whole share of them.
+// receiptWait is how long a request for a receipt waits while its user has used up its share of PoolReceipts.
 const receiptWait = 20 * time.Second
 
 // issueInTurn issues a receipt as soon as the user's share allows it.
@@ -23,7 +23,7 @@ func (c *client) issueInTurn(issuer *receipt.Issuer, q receipt.Request) ([]byte,
 	return issuer.Issue(c.ctx, q, c.permitReceipt)
 }
 
-// pushFromReader queues an entry by way of the apply goroutine, which alone may count it.
+// pushFromReader queues an entry on the apply goroutine, because only that goroutine may add to the queueTotal.
 func (c *client) pushFromReader(e session.Entry[outgoing]) error {
 	return c.broker.config.State.Do(func(*replica.Machine) {
 		c.outbox.push(&e)

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// controlLimit, in bytes, is how many control packets may be queued before reading from the client pauses.
+// controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
 // Errors that end a connection without a reason code.
@@ -52,7 +52,7 @@ func (c *client) handle(packet mqtt.Packet) error {
 	case *mqtt.Pubcomp:
 		return c.onPubcomp(p)
 	}
-	c.wakeAcked() // the others may wait for something
+	c.wakeAcked() // handling the other packets may block
 	switch p := packet.(type) {
 	case *mqtt.Publish:
 		return c.publisher.receive(p)
@@ -69,7 +69,7 @@ func (c *client) handle(packet mqtt.Packet) error {
 	case *mqtt.Disconnect:
 		return c.onDisconnect(p)
 	default:
-		// A second CONNECT [MQTT-3.1.0-2], AUTH that nobody asked for, or what only servers send.
+		// A second CONNECT [MQTT-3.1.0-2], an unexpected AUTH, or a packet that only servers send.
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// UsersChanged applies the current users and permissions to connected clients. It is called after any change of them, also of
-// Config.AllowAnonymous, IgnoreNames and UserLimits. Clients that could not log in again are disconnected (0x87). Every publish and
-// every new subscription is checked anyway; deliveries of older subscriptions are checked from now on. It does not block: called on
-// the apply goroutine, it takes effect at the same place in the stream on all nodes.
+// UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to what
+// Config.AllowAnonymous, IgnoreNames and UserLimits return. Clients that could not log in again are disconnected (0x87). Publishes
+// and new subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If
+// it is called on the apply goroutine, it takes effect at the same stream position on all nodes.
 func (b *Broker) UsersChanged() {
 	b.userQuotas.refresh()
 	for _, c := range b.everyone() {
-		if c.outbox.isConnected() { // else its reader sees to it
+		if c.outbox.isConnected() { // otherwise the handshake checks the login
 			c.screened.Store(true)
 			c.recheckLogin()
 		}
@@ -28,7 +28,7 @@ func (b *Broker) UsersChanged() {
 	}
 }
 
-// followUsers makes clients leave the groups that they may no longer be in, after each UsersChanged until ctx ends.
+// followUsers removes clients from the shared subscriptions that they may no longer have, after each UsersChanged, until ctx ends.
 func (b *Broker) followUsers(ctx context.Context) {
 	for {
 		select {
@@ -82,7 +82,7 @@ func (q *request) recheck() {
 	c.unsubscribe(denied)
 }
 
-// mayShare reports whether the client may be in a group or queue at some QoS, whatever that of the one that it has is.
+// mayShare reports whether the client may join a shared subscription or a work queue at any QoS.
 func (c *client) mayShare(filter string) bool {
 	if topic.IsQueue(filter) {
 		return c.mayJoin(filter, 0, true) || c.mayJoin(filter, 1, true) || c.mayJoin(filter, 2, true)
@@ -110,13 +110,13 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal returns false for a message that a bridge has set aside, if the client may not read the topic that it had,
-// and for one that is on its way back to its bridge.
+// mayReceiveOriginal checks the topics that bridges use for undeliverable messages. A message that a bridge has set aside is only
+// for clients that may read its original topic. A message that is being sent back to its bridge is for no client.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
-	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's come before all other properties
+	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's user properties come before all other properties
 		if key == replica.RefusedFrom {
 			return c.may.MayReceive(c.user, c.id, original)
 		}

@@ -2,8 +2,8 @@ package broker
 
 import "github.com/foxmq/foxmq/internal/mqtt"
 
-// Redirect decides whether a client is to use another server for a time (0x9C), and names one or "". V5 says whether the client can
-// be told so. It must not block.
+// Redirect decides whether a client should use another server for now (0x9C). It returns that server's name, or "". V5 says
+// whether the client uses MQTT 5 and so can be given the name. It must not block.
 type Redirect func(v5 bool) (reference string, leave bool)
 
 // redirect returns the error that sends a new client elsewhere, or nil.
@@ -23,8 +23,8 @@ func (h *handshake) redirect() error {
 	return &mqtt.Error{Code: mqtt.UseAnotherServer}
 }
 
-// Shed sends at most so many connected clients elsewhere, of those that redirect picks, and returns how many stay. The clients of
-// the program that embeds the broker do not count.
+// Shed disconnects the clients that redirect picks, up to the given number, and returns how many clients stay. It ignores the
+// clients of an embedding program.
 func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	for _, c := range b.everyone() {
 		if c.program != nil || !c.outbox.isConnected() {

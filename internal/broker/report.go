@@ -14,14 +14,15 @@ const reportDelay = 100 * time.Millisecond
 
 var mostUnreported = replica.DefaultLimits.Queue / 4
 
-// reported is an Ack in the stream.
+// reported receives the result of an Ack command.
 type reported struct {
 	client *client
 	report session.Report
 }
 
-// reportDue submits a report at once if something waits for it, or if so many messages are done that the machine's
-// queue might overflow; otherwise reportDelay after the last one. The caller holds mu.
+// reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay after the last report. It submits
+// at once if something waits for the report, or if so many messages are done that the session's queue in the state machine might
+// overflow. The caller holds mu.
 func (o *outbox) reportDue() {
 	c := o.client
 	done, urgent := o.session.Unreported()
@@ -45,7 +46,7 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	select {
 	case <-delay.C:
 	case <-c.ctx.Done():
-		return // finish has reported
+		return // outbox.finish has made the last report
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -55,8 +56,8 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	}
 }
 
-// report submits what became of numbered deliveries, if there is any news. The caller holds mu, so the report goes
-// through the backlog; the End of the connection is submitted behind it.
+// report submits the progress of numbered deliveries, if there is any. The caller holds mu and must not block, so the report goes
+// through the backlog. The connection's End command follows it.
 func (o *outbox) report() {
 	c := o.client
 	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.over.Load() {

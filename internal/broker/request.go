@@ -13,27 +13,27 @@ type request struct {
 	codes     []mqtt.ReasonCode // one for each filter
 	own       []int             // indexes of the filters with local subscriptions
 	ordered   []int             // indexes of those with replicated subscriptions
-	undecided []int             // those of them without a result; for the apply goroutine
-	unapplied int               // their chunks that were not applied yet; for the apply goroutine
+	undecided []int             // the part of ordered that has no result yet; owned by the apply goroutine
+	unapplied int               // chunks of ordered that were not applied yet; owned by the apply goroutine
 	unmakes   bool              // it is an UNSUBSCRIBE
 	order     bool              // foxmq-order: messages come with their place
-	shared    []string          // its shared filters, of a SUBSCRIBE
-	from      *replica.Start    // foxmq-from; nil: there is none
-	progress  bool              // foxmq-progress, beside foxmq-from
+	shared    []string          // the shared subscriptions and work queues in a SUBSCRIBE
+	from      *replica.Start    // foxmq-from; nil if it is absent
+	progress  bool              // foxmq-progress; only valid with foxmq-from
 	told      explanation
 	system    []systemRequest
-	replays   []*replay // of the chunks so far
-	asks      []asked   // the replicated subscriptions; for the apply goroutine once the first chunk is submitted
+	replays   []*replay // the retained messages to send for the current chunk
+	asks      []asked   // the replicated subscriptions; owned by the apply goroutine once the first chunk is submitted
 
 	queues   bool                // the machine level has work queues
-	caughtUp bool                // it has waited for the stream to look one up
+	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found
 	terms    *replica.QueueTerms // see readTerms
 	badTerms error
 }
 
-// systemRequest is a replicated subscription to $SYS topics, which are to be sent their current values.
+// systemRequest is a replicated subscription to $SYS topics, which gets their current values after SUBACK.
 type systemRequest struct {
-	place  int // in the packet
+	place  int // of the filter in the packet
 	filter string
 	id     uint32
 }
@@ -64,8 +64,8 @@ func (q *request) answer() {
 	}
 }
 
-// sort records a filter that was not refused, and reports whether its subscription is replicated: those of lasting
-// sessions and shared ones are (docs/semantics.md, "Sessions").
+// sort classifies a filter that was not refused, and reports whether its subscription is replicated. Subscriptions of persistent
+// sessions and shared subscriptions are (docs/semantics.md, "Sessions").
 func (q *request) sort(place int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.unmakes {
@@ -84,11 +84,11 @@ func isShared(filter string) bool {
 	return valid && group != ""
 }
 
-// work does what a request asks for.
+// work has the steps in which SUBSCRIBE and UNSUBSCRIBE differ. The functions take indexes of filters in the packet.
 type work struct {
 	filter func(place int) string
 	own    func(places []int, m *replica.Machine)   // changes local subscriptions, on the apply goroutine
-	rest   func(places []int) (cmd replica.Command) // the command for replicated ones
+	rest   func(places []int) (cmd replica.Command) // builds the command for replicated subscriptions
 }
 
 // perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated
@@ -129,8 +129,8 @@ func (c *client) orderRest(q *request, w work) error {
 	return nil
 }
 
-// ownDone answers the request after the last chunk, unless some subscriptions are replicated, and queues the retained
-// messages of the chunk, at its index, before anything newer.
+// ownDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are
+// replicated. It queues the chunk's retained messages now, so that they come before newer messages.
 func (d *dispatcher) ownDone(q *request, last bool) {
 	if last && len(q.ordered) == 0 {
 		q.answer()

@@ -54,7 +54,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 func (f *followed) applied(d *dispatcher, r *replica.Result) {
 	f.ordered = true
 	own := ownEffect(r)
-	d.effects(r, r.Effects[:own]) // such as wills that are due; these were not delivered before
+	d.effects(r, r.Effects[:own]) // effects of timers, such as wills; these were not delivered early
 	d.repeats, d.followed = f.serial, f
 	d.effects(r, r.Effects[own:])
 	d.repeats, d.followed = 0, nil
@@ -63,7 +63,7 @@ func (f *followed) applied(d *dispatcher, r *replica.Result) {
 	f.client.publisher.done(d, r)
 }
 
-// releaser submits a client's PUBRELs.
+// releaser receives the results of a client's Release commands (PUBREL).
 type releaser struct{ client *client }
 
 func (s *releaser) applied(d *dispatcher, r *replica.Result) {
@@ -73,8 +73,8 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	}
 }
 
-// applied takes the result of one chunk, and answers after the last one. Deliveries behind the decision are the
-// retained messages for its subscriptions.
+// applied handles the result of one chunk, and answers after the last one. The effects that follow Subscribed are the retained
+// messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
 	if decided < 0 {

@@ -14,16 +14,16 @@ const (
 	replaySteps = 1024
 )
 
-// replay stands in a client's queue for the retained messages of new subscriptions, as of the index at which these
-// began. The writer fetches a few at a time, so that a subscription to everything copies nothing. If one of them has
-// been replaced since, the new message is already in the queue behind the mark, and neither is sent here.
+// replay is a placeholder in a client's queue for the retained messages of new subscriptions, as of the index at which these
+// began. The writer fetches a few messages at a time, so that a subscription to everything copies nothing. If a retained message
+// has been replaced since that index, the replay skips it: the new one is already in the queue.
 type replay struct {
 	index uint64
 	rest  []replayed // the subscriptions that are not done yet
 	after string     // the last topic looked at for rest[0]
 
-	lasting bool // the session is: the stream sends those above QoS 0
-	paused  bool // the machine has the cursor, and sends all of them (retained_paused.go)
+	lasting bool // the session is persistent, so the state machine sends the messages above QoS 0
+	paused  bool // the state machine sends all the messages, in batches; see pausedMark
 }
 
 type replayed struct {
@@ -42,8 +42,8 @@ func (r *replay) mark() session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: outgoing{rare: &rare{replay: r}}, Size: size, Mark: true}
 }
 
-// continueReplay puts the next retained messages at the front of the queue, and the mark behind them if there may be
-// more. It runs on the writer goroutine.
+// continueReplay puts the next retained messages at the front of the queue, followed by the replay's mark if there may be more. It
+// runs on the writer goroutine.
 func (o *outbox) continueReplay(r *replay) error {
 	if r.paused {
 		o.requestReplay(r.index)
@@ -59,7 +59,8 @@ func (o *outbox) continueReplay(r *replay) error {
 	})
 }
 
-// prependRetained puts the batch at the front of the queue, up to an entry for which there is no room. It returns that one, or nil.
+// prependRetained puts the batch at the front of the queue. It stops at the first entry for which there is no room, and returns
+// that entry, or nil.
 func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
 	c := o.client
 	o.whileConnected(func() {
@@ -84,7 +85,7 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		if !r.lasting {
 			_, known = c.routes.subscriptions[s.filter]
 		}
-		if known { // else it was unsubscribed meanwhile
+		if known { // otherwise the client has unsubscribed meanwhile
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
 				if e := d.retained(s.subscription, kept, now); r.wants(s.subscription, &kept) && !own && c.outbox.takes(&e, kept.Index) {

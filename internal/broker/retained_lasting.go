@@ -5,15 +5,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// asked is a requested subscription of a lasting session without a result.
+// asked is a replicated subscription that was requested and has no result yet.
 type asked struct {
 	filter string
 	subscription
-	always bool // it brings retained messages whether it is new or not
+	always bool // it gets retained messages even if it already exists
 }
-
-// The machine decides which retained messages a lasting session gets. Those at QoS 0 need not wait in its queue: they are
-// fetched as the client reads them, as for a local session.
 
 // ask notes the next requested subscription. It must be called before the first chunk is submitted, because the apply
 // goroutine then reads the list.
@@ -21,8 +18,9 @@ func (q *request) ask(s *mqtt.Subscription, id uint32) {
 	q.asks = append(q.asks, asked{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
 }
 
-// lazily returns the replay of retained messages at QoS 0 for a chunk that was applied at that index; nil if it is
-// not known which of its subscriptions get any.
+// lazily returns a replay for the retained messages at QoS 0 of a chunk that was applied at the index. The state machine decides
+// which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as the
+// client reads. It returns nil if it is not known which subscriptions get retained messages.
 func (q *request) lazily(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.asks) < len(codes) {
 		return nil // it is an UNSUBSCRIBE

@@ -5,17 +5,16 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// If a lasting session subscribes to many retained messages, the machine sends a batch and pauses. A mark in the client's
-// queue stands for the rest. When the writer reaches it, it asks for the next batch, so the client sets the pace.
-
-// pausedMark returns the mark for the SUBSCRIBE that was applied at the index.
+// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was applied at the index. If a
+// persistent session subscribes to many retained messages, the state machine sends one batch and pauses. When the writer reaches
+// the placeholder, it asks for the next batch, so the client sets the pace.
 func pausedMark(index uint64) session.Entry[outgoing] {
 	e := (&replay{index: index, paused: true}).mark()
 	e.Free = true
 	return e
 }
 
-// replayRequest is a Replay in the stream.
+// replayRequest receives the result of a Replay command.
 type replayRequest struct {
 	client *client
 	index  uint64

@@ -10,27 +10,27 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// secrecy says who gets an alias in place of a name. Some clients send their token or password as the user name or in the client id.
-// Permissions and hooks always get the names as they came, and the API needs the client id as the key of the session.
+// secrecy says where a name must be replaced by an alias, because some clients send their token or password as the user name or in
+// the client id. Permissions and hooks always get the real names, and the API needs the real client id as the key of the session.
 type secrecy uint8
 
 const (
 	public     secrecy = iota
 	suspect            // the name may be a credential: the log gets an alias
-	credential         // it is one: operators, receipts and bridges get an alias, too
+	credential         // the name is a credential: operators, receipts and bridges get an alias, too
 )
 
-// noteSecrets finds out whether the names in CONNECT are credentials. The client is admitted if its login has succeeded.
+// noteSecrets finds out whether the user name and the client id contain credentials. Admitted says that the login has succeeded.
 func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	c, user, certified := h.client, p.Username, provenName(h.client.conn) != ""
 	if admitted {
 		user = c.user
 	}
-	// If a password or a certificate has proven the name, it is only a name. Otherwise it may be all that the client logs in with.
+	// A name that came with a password or a certificate is not a secret. Otherwise it may be the client's only credential.
 	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
 	rate := func(name string) secrecy {
 		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }
-		// Short secrets have no alias of their own, so users would become one.
+		// Short secrets all get the same alias, so treating them as credentials would merge their users.
 		switch password := string(p.Password); {
 		case logging.HasWebToken(name), !certified && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
 			return credential
@@ -42,7 +42,7 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
 }
 
-// show returns the name, or an alias if it is at least so secret.
+// show returns the name, or an alias if s is least or higher.
 func (s secrecy) show(name string, least secrecy) string {
 	if s >= least {
 		return logging.Alias(name)
@@ -53,7 +53,8 @@ func (s secrecy) show(name string, least secrecy) string {
 // shownUser returns the user name, or an alias if that is a credential.
 func (c *client) shownUser() string { return c.handshake.userSecrecy.show(c.user, credential) }
 
-// logTo writes a log line about the client. All such lines go through here, since topics and errors may repeat its names.
+// logTo writes a log line about the client, with secret names replaced. All lines about clients must go through it, since topics
+// and errors may repeat those names.
 func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fields ...zap.Field) {
 	entry := log.Check(level, message)
 	if entry == nil {

@@ -13,8 +13,8 @@ import (
 // most reads.
 const deadlineSlack = 250 * time.Millisecond
 
-// source reads packets from the connection, in turns (turn.go), and enforces the keep alive. Only the reader uses it,
-// except for parked.
+// source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
+// unless a method says otherwise.
 type source struct {
 	conn      net.Conn
 	deadlines *deadlines
@@ -24,22 +24,22 @@ type source struct {
 	reader   *mqtt.Reader
 	turn     fair.Turn
 	patience time.Duration // how long the client may be silent; 0 means no limit
-	deadline time.Time     // of the socket; zero is none
+	deadline time.Time     // the socket's read deadline; zero means none
 	woken    bool          // no packet was handled since the last wait
-	waiting  bool          // deadline applies to the packet that is awaited
+	waiting  bool          // deadline has been set for the packet that is awaited
 	part     int32         // bytes of that packet that Read has waited for
-	late     time.Duration // by how much deadline is still to be extended
+	late     time.Duration // an extension of deadline that was not applied yet
 	buffer   readBuffer
 }
 
-// waiter is told what the reader has read, and that it is about to wait.
+// waiter is the client that a Source reads for.
 type waiter interface {
 	countRead(bytes int)
 	countPacket(bytes int) error
 	releasePacket(keep int32)
-	wakeAcked()     // before waiting for input
-	wakeReplied()   // before any wait
-	forgetMessage() // when the buffer is released
+	wakeAcked()     // called before waiting for input
+	wakeReplied()   // called before any wait
+	forgetMessage() // called when the read buffer is released
 }
 
 // Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. That time
@@ -54,7 +54,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 		b.hasFirst = false
 		n = copy(p, b.first[:])
 	default:
-		if size := int(s.part) + len(p); size > freeIncoming { // p is the rest of the memory that the packet has so far
+		if size := int(s.part) + len(p); size > freeIncoming { // p is the unfilled part of the memory allocated for the packet so far
 			if err = s.client.countPacket(size); err != nil {
 				return 0, err
 			}
@@ -67,7 +67,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// beginWait is called before each wait for input.
+// beginWait wakes the writer for pending answers and starts the keep alive. It is called before each wait for input.
 func (s *source) beginWait() {
 	s.client.wakeAcked()
 	s.client.wakeReplied()
@@ -77,7 +77,7 @@ func (s *source) beginWait() {
 	}
 }
 
-// setDeadline sets the read deadline to patience from now, unless the current one is late enough.
+// setDeadline sets the read deadline to the idle time-out from now, unless the current deadline is late enough.
 func (s *source) setDeadline(now time.Time) {
 	in := s
 	switch {

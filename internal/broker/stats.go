@@ -7,29 +7,29 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Stats is what the broker has counted since it was made. Each refusal of semantics.md, "Bad input" has a counter.
+// Stats has the broker's counters since its start. Each refusal in docs/semantics.md, "Bad input" has a counter.
 type Stats struct {
 	Clients     int64 // connected now
 	Connections int64 // open now, those without an accepted CONNECT included
 
-	QueuedBytes int64 // what waits for all clients to read it, as MaxQueuedBytesTotal counts it
+	QueuedBytes int64 // queued for all clients, as MaxQueuedBytesTotal counts it
 
 	Received  uint64 // PUBLISH packets from clients
 	Delivered uint64 // PUBLISH packets to clients
 
-	DeliveryLatency histogram.Histogram // from when a message was applied until it was written to a client that was connected then
+	DeliveryLatency histogram.Histogram // from applying a message to writing it to a client that was connected at the time
 
 	BytesReceived uint64
 	BytesSent     uint64
 
-	RefusedConnections uint64 // closed at once: MaxConnections
-	RefusedConnects    uint64 // CONNECT answered with an error, or with silence
-	BadLogins          uint64 // of those, for the user or the password
-	CrowdedUsers       uint64 // of those, because the user has as many connections as it may
-	ConnectTimeouts    uint64 // of those, for want of an order in time
-	BannedConnects     uint64 // of those, for a ban
-	BannedConnections  uint64 // closed for a ban: at once, or when it was made
-	Protocol           uint64 // connections closed for malformed packets and other breaches
+	RefusedConnections uint64 // connections closed at once because of MaxConnections
+	RefusedConnects    uint64 // CONNECTs that were refused, with or without an answer
+	BadLogins          uint64 // CONNECTs refused for a wrong user name or password
+	CrowdedUsers       uint64 // CONNECTs refused because the user has too many connections
+	ConnectTimeouts    uint64 // CONNECTs refused because they were not ordered in time
+	BannedConnects     uint64 // CONNECTs refused because of a ban
+	BannedConnections  uint64 // connections closed because of a ban, when they were accepted or when the ban was made
+	Protocol           uint64 // connections closed for malformed packets and other protocol errors
 	KeepAlive          uint64 // connections closed because the client was silent
 	Superseded         uint64 // connections closed because the client connected again
 	SlowReaders        uint64 // connections closed because the client did not read: full queue or write time-out
@@ -37,23 +37,23 @@ type Stats struct {
 	Expelled           uint64 // connections closed because their user is gone, or has a new password
 	Redirected         uint64 // clients that were told to use another server, at CONNECT or later
 
-	TurnsAwaited        uint64 // times that a client's packets had to wait for a turn, since those of others were handled
-	HeldUp              uint64 // times that a client was not read on because it published too fast
-	DeniedPublishes     uint64 // by permission
-	DeniedSubscriptions uint64 // by permission
-	DeniedDeliveries    uint64 // by a permission that is newer than the subscription
-	RefusedFilters      uint64 // for other reasons: invalid, too long, too many
-	RefusedPublishes    uint64 // answered 0x97: the stream or the retained messages were full
+	TurnsAwaited        uint64 // times that a reader had to wait for its turn
+	HeldUp              uint64 // times that reading from a client was delayed because it published too fast
+	DeniedPublishes     uint64 // publishes that permissions or a hook denied
+	DeniedSubscriptions uint64 // subscriptions that permissions or a hook denied
+	DeniedDeliveries    uint64 // messages not delivered because the subscriber may not read their topic
+	RefusedFilters      uint64 // filters refused for other reasons: invalid, too long, too many
+	RefusedPublishes    uint64 // publishes answered with 0x97: the stream or the store of retained messages was full
 	RefusedTopics       uint64 // publishes and wills whose topic is too long or has too many levels
 	InvalidPayloads     uint64 // publishes and wills whose payload is not the text that it claims to be
 	QueueDropped        uint64 // messages at QoS 0 for which a client's queue had no room
 	Oversized           uint64 // messages and answers larger than a client's Maximum Packet Size
-	QueueTotalFull      uint64 // messages that would have had room, if all queues together had not been full
+	QueueTotalFull      uint64 // messages refused because of the limit on all queues together
 	Expired             uint64 // messages that expired in a client's queue
 	UnknownAcks         uint64 // acknowledgements for packet identifiers that are not in use
 }
 
-// counters is Stats while it counts.
+// counters holds the live values of Stats.
 type counters struct {
 	clients, connections atomic.Int64
 	deliveryLatency      histogram.Meter

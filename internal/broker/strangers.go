@@ -2,16 +2,17 @@ package broker
 
 import "time"
 
-// A connection has no user until it has logged in, so no share bounds it. When the node is full, one that has been refused, is
-// closing, or is slow to send CONNECT makes way for a new one. Otherwise anybody could fill the room that is kept for other users.
+// A connection that has not logged in, or is closing, belongs to no user, so no user's share limits it. When the node is full,
+// such a connection is evicted to make room for a new one, if it was refused, is closing, or is slow to send CONNECT. Otherwise
+// anybody could fill the room that is reserved for other users.
 const (
-	// strangerPatience is how long a connection has for its CONNECT on a full node.
+	// strangerPatience is how long a connection has to send CONNECT before it may be evicted.
 	strangerPatience = 2 * time.Second
-	// strangersTried bounds the search for one that can go.
+	// strangersTried limits the search for a connection to evict.
 	strangersTried = 64
 )
 
-// markStranger lets the connection be closed for a new one, from a time on the broker's clock.
+// markStranger allows the connection to be evicted from the given time on the broker's clock.
 func (b *Broker) markStranger(c *client, from int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -20,14 +21,13 @@ func (b *Broker) markStranger(c *client, from int64) {
 	}
 }
 
-// unmarkStranger reverses markStranger.
 func (b *Broker) unmarkStranger(c *client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.strangers, c)
 }
 
-// dropStranger closes one such connection, and reports whether there was one. The caller holds mu.
+// dropStranger closes one evictable connection, and reports whether there was one. The caller holds mu.
 func (b *Broker) dropStranger() bool {
 	now, tried := b.elapsed(), 0
 	for c, from := range b.strangers {

@@ -7,9 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Stream is the way into the ordered stream; *pending.Pool is one. Results come back through Broker.Applied, in the order of
-// submission for each client. The key identifies the client for fair scheduling among clients. A command is encoded before the
-// call returns; the caller may reuse it.
+// Stream accepts commands for the ordered stream; *txpool.Pool implements it. Results come back through Broker.Applied, in the
+// order of submission for each client. The key identifies the client for fair scheduling. A command is encoded before the call
+// returns, so the caller may reuse it.
 type Stream interface {
 	// Submit adds a command. It blocks while too much waits to be ordered, until ctx ends.
 	Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error
@@ -27,6 +27,6 @@ type State interface {
 	// Stalled reports that nothing can be ordered because too few nodes are connected, and that this node has applied
 	// all that was ordered. A node that has just started and does not know that yet is not stalled.
 	Stalled() bool
-	// Idle reports whether this node has applied all transactions that it knows of, and has its machine to itself.
+	// Idle reports whether this node has applied all transactions that it knows of, and the host is not busy with other work.
 	Idle() bool
 }

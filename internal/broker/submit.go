@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// submitOne submits a postponed command. It gives up a CONNECT when its client has left, a publish after its
-// deadline, which is then answered 0x97 (docs/semantics.md, "Publishing"), and anything else when the broker stops.
+// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a publish after its deadline,
+// which is then answered with 0x97 (docs/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
 func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
 		return // its CONNECT has been given up, so nothing else would have an effect
@@ -41,8 +41,7 @@ func (c *client) giveUpOn(p postponed) {
 	}
 }
 
-// awaitBacklog blocks the reader until at most so many bytes of commands are postponed, or, if that is 0, none at
-// all.
+// awaitBacklog blocks the reader until the backlog holds at most the given bytes. For 0 it waits until the backlog is empty.
 func (c *client) awaitBacklog(bytes int) {
 	if c.backlog.exceeds(bytes) {
 		c.outbox.wake()

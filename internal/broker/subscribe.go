@@ -16,12 +16,11 @@ type subscription struct {
 	noLocal           bool
 	retainAsPublished bool
 	order             bool   // messages come with their place in the stream
-	handed            uint64 // how many messages had been handed over unordered before the subscription began
+	handed            uint64 // how many messages had been delivered early when the subscription began
 }
 
-// onSubscribe handles SUBSCRIBE. The reader checks the filters. Local subscriptions begin after the client's own
-// publishes have been applied, so it gets what it has just retained as a retained message. SUBACK is sent when all
-// subscriptions have begun.
+// onSubscribe handles SUBSCRIBE. Local subscriptions begin after the client's earlier publishes have been applied, so a message
+// that it has just retained comes as a retained message. SUBACK is sent when all subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.turn.Spend(filterWork * len(p.Subscriptions))
 	if wantsReceipt(p) {
@@ -91,7 +90,7 @@ func (q *request) wantSystem(place int, s *mqtt.Subscription, id uint32) {
 	}
 }
 
-// judge returns the QoS to grant, which is also the reason code of success, or the reason code of a refusal.
+// judge checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS.
 func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	counters := &c.broker.counters
 	group, filter, valid := topic.Parse(s.Filter)
@@ -224,7 +223,7 @@ func (b *Broker) forget(c *client) {
 	}
 }
 
-// forgetSome removes one chunk of its subscriptions, and reports whether there are more.
+// forgetSome removes the client and one chunk of its subscriptions, and reports whether more subscriptions remain.
 func (d *dispatcher) forgetSome(c *client) (more bool) {
 	if d.byID[c.id] == c {
 		delete(d.byID, c.id)

@@ -42,8 +42,8 @@ func (b *Broker) tellSystem(ctx context.Context) {
 	}
 }
 
-// publishSystem runs on the apply goroutine. Subscriptions of lasting sessions, which are in the machine, get the
-// values of the client's node.
+// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node that their client is connected
+// to. It runs on the apply goroutine.
 func (d *dispatcher) publishSystem(m *replica.Machine) {
 	now := d.broker.elapsed()
 	for _, v := range d.systemValues() {
@@ -76,7 +76,7 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	}
 }
 
-// tellAtOnce does the same for replicated subscriptions.
+// tellAtOnce sends the current $SYS values for the request's replicated subscriptions.
 func (d *dispatcher) tellAtOnce(q *request) {
 	for _, s := range q.system {
 		if q.codes[s.place] < 0x80 {

@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	// leastShare, in bytes, is the length up to which a queue is short. A short queue always takes a message that is not large.
+	// leastShare is the size up to which a queue counts as short. A short queue always accepts a message that is not large.
 	leastShare = 64 << 10
-	// largeMessage, in bytes, is the size above which a message is large.
+	// largeMessage is the size in bytes above which a message counts as large.
 	largeMessage = 64 << 10
 	// sharedFrom, in bytes, is the size from which a message counts once for all clients. Tracking smaller ones would
 	// cost more than it gains.
 	sharedFrom = 256
 )
 
-// queueTotal bounds what waits to be sent to all clients together, what writers hold in their hands included.
+// queueTotal limits the bytes that are queued for all clients together, including what writers are sending.
 //
-// Users share it by the rule of package share. The clients of one user are protected from each other as follows. Of one
-// half of the total a queue may hold as much as the user has left free: so n clients that never read leave one part in n+1
-// of it to others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998). The other
-// half is for queues that hold no more than an equal share of it: so who reads has room also when clients that never
-// read came one after the other, and the first took more than is fair by now.
+// Users share the total by the rule of package share. Two rules protect the clients of one user from each other, each for one half
+// of the total. In the first half, a queue may hold as much as the user has left free, so n clients that never read leave 1/(n+1)
+// of it to the others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998). The second
+// half is for queues that hold no more than an equal share of it. So a client that reads still has room if stalled clients came
+// one by one, and the first took more than is now fair.
 //
-// Short queues and those within an equal share go on when their user has its whole share. That is an overdraft, and other
-// users' shares are computed without it.
+// Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are an
+// overdraft, which is left out when other users' shares are computed.
 //
-// Concurrency: letGo and release may be called by any goroutine, all else only by the apply goroutine.
+// Concurrency: any goroutine may call unref and release; only the apply goroutine calls the rest.
 type queueTotal struct {
 	most      int64
 	taken     atomic.Int64
-	overdraft atomic.Int64 // the part of taken that is one
-	fresh     int64        // taken too, but not published
-	seen      int64        // taken when it was last published; it can only have fallen since
+	overdraft atomic.Int64 // the part of taken that is an overdraft
+	fresh     int64        // taken since the last publish, and not included in taken yet
+	seen      int64        // the value of taken at the last publish; it can only have fallen since
 
 	mu    sync.Mutex
 	large map[*replica.Message]*body // see shareLarge; guarded by mu
@@ -73,7 +73,7 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	t.fresh += ownCost(e)
 	c.userQuota.enqueued += int64(e.Size)
-	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only that of an overdraft had no holder
+	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only the body of an overdraft starts without a holder
 		t.fresh += b.size
 		t.overdraft.Add(b.size)
 	}
@@ -85,7 +85,7 @@ func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 	return &e
 }
 
-// enter is push with mu held.
+// enter queues an entry if the client's limits and the total allow it. The caller holds mu.
 func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	c := o.client
 	total := &c.broker.queued
@@ -141,12 +141,12 @@ func (t *queueTotal) publish() {
 type body struct {
 	size      int64
 	holders   atomic.Int64
-	message   *replica.Message // its key in queueTotal.large; nil: it is not there
+	message   *replica.Message // its key in queueTotal.large; nil if it is not in that map
 	overdraft bool
 }
 
-// share returns the body of a message for so many clients, or nil if it is not worth tracking. The caller must let it
-// go.
+// share returns the sharedBody of a message for the given number of clients, or nil if it is not worth tracking. The caller must
+// unref it.
 func (t *queueTotal) share(m *replica.Message, clients int) *body {
 	size := messageSize(m)
 	if clients < 2 || size < sharedFrom {
@@ -158,7 +158,8 @@ func (t *queueTotal) share(m *replica.Message, clients int) *body {
 	return b
 }
 
-// shareLarge is share for a message that is queued for one client at a time. It returns nil unless the message is large.
+// shareLarge returns the sharedBody of a large message that is queued for one client at a time, or nil if the message is not
+// large. The caller must unref it.
 func (t *queueTotal) shareLarge(m *replica.Message) *body {
 	size := messageSize(m)
 	if size <= largeMessage {
@@ -166,7 +167,7 @@ func (t *queueTotal) shareLarge(m *replica.Message) *body {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if b := t.large[m]; b != nil && b.holders.Add(1) > 1 { // else its last holder has just let it go
+	if b := t.large[m]; b != nil && b.holders.Add(1) > 1 { // otherwise its last holder has just released it
 		return b
 	}
 	b := &body{size: int64(size), message: m}
@@ -176,7 +177,7 @@ func (t *queueTotal) shareLarge(m *replica.Message) *body {
 	return b
 }
 
-// letGo releases one reference to a body; nil is none.
+// letGo releases one reference to a sharedBody, which may be nil.
 func (t *queueTotal) letGo(b *body) {
 	if b == nil || b.holders.Add(-1) > 0 {
 		return
@@ -201,15 +202,15 @@ func ownCost(e *session.Entry[outgoing]) int64 {
 	return int64(e.Size)
 }
 
-// cost is that of entries that have left a queue.
+// cost adds up what entries that have left a queue had counted.
 type cost struct {
-	bytes  int // that they counted in the queue
+	bytes  int // their size in the client's queue
 	own    int64
 	bodies []*body
 }
 
 func (c *cost) add(e *session.Entry[outgoing]) {
-	if e.Free && e.Message.body == nil { // see countRetained for those with one
+	if e.Free && e.Message.body == nil { // a free entry with a body was counted by countRetained
 		return
 	}
 	c.bytes += e.Size
@@ -235,8 +236,8 @@ func (t *queueTotal) release(user *userQuota, c *cost) {
 	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
 }
 
-// abandon records the loss of a queue that will not be sent, and releases its cost. The caller holds mu; a helper does the work,
-// since the queue may be long.
+// abandon records the loss of a queue that will not be sent, and releases its cost. The caller holds mu. Another goroutine does
+// the work, since the queue may be long.
 func (o *outbox) abandon(s *session.Session[outgoing]) {
 	c, slow := o.client, o.slow
 	if queued, inFlight := s.Load(); queued+inFlight == 0 {

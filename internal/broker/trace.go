@@ -12,15 +12,16 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// This file tells the Tracer what becomes of messages. A traced publish has its way in its token's owner, and a traced delivery in
-// its queue entry, so other messages pay for no search.
+// This file tells the Tracer what happens to messages. A traced publish carries its trace.Way in its trackedPublish, and a traced
+// delivery carries its trace.Delivery in its queue entry. So untraced messages need no lookup.
 
-// droppedAtEnd is the reason for deliveries that a connection leaves behind.
+// droppedAtEnd is the reason that traces show for messages that were still queued when the connection ended.
 const droppedAtEnd = "the connection has ended"
 
 func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: c.address} }
 
-// traceReceived gives the owner of a PUBLISH its way, if it is to be traced, and returns the owner. It makes one if f is nil.
+// traceReceived starts to trace a PUBLISH if a trace selects it. It returns f, or a new trackedPublish if f is nil and the PUBLISH
+// is traced.
 func (u *publisher) traceReceived(p *mqtt.Publish, f *followed) *followed {
 	c := u.client
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
@@ -34,10 +35,10 @@ func (u *publisher) traceReceived(p *mqtt.Publish, f *followed) *followed {
 	return f
 }
 
-// Pooled implements pending.Follower.
+// Pooled implements txpool.Follower.
 func (f *followed) Pooled() { f.way.Mark(trace.Pooled, "") }
 
-// Packed implements pending.Follower.
+// Packed implements txpool.Follower.
 func (f *followed) Packed(id hashgraph.ID) { f.way.Packed(id) }
 
 // traceRefused records that a publish has no effect. The code is Success if it repeats an earlier one.
@@ -65,7 +66,7 @@ func (f *followed) traceResult(r *replica.Result) {
 	}
 }
 
-// traceOrdered shows the Tracer the message of a Deliver effect.
+// traceOrdered tells the Tracer that the message of an effect was ordered.
 func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
 	p := trace.Publication{Message: e.Message, From: trace.Client{ID: e.ClientID}, Index: r.Index}
 	if d.traced.Index == r.Index {
@@ -81,7 +82,7 @@ func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
 	d.broker.config.Tracer.Ordered(&d.traced)
 }
 
-// traceDelivery gives an entry for a client its part of the message's way, if it is to be traced.
+// traceDelivery attaches a trace.Delivery to a queue entry if a trace selects it.
 func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
 	p := &d.traced
 	if p.Message != o.message { // it was retained, or has waited in a session

@@ -2,14 +2,14 @@ package broker
 
 import "sync/atomic"
 
-// rateWindow is the time over which a rate is measured, together with what has passed of the next window: 4.3 s.
+// rateWindow is the length of a measuring window, in ns: 4.3 s. A rate covers the previous window and the current one so far.
 const rateWindow = 1 << 32
 
 // traffic counts what a client sends, or is sent. One goroutine at a time adds to it, and any may read it.
 type traffic struct {
 	messages, bytes atomic.Uint64
 	window          atomic.Int64  // number of the window with the last message
-	before, earlier atomic.Uint64 // messages when that window began, and when the one before it did
+	before, earlier atomic.Uint64 // the message count at the start of that window, and of the window before it
 }
 
 // add counts messages at a time of the broker's clock.
@@ -22,7 +22,7 @@ func (t *traffic) add(n uint64, now int64) {
 	t.messages.Add(n)
 }
 
-// countRead counts bytes from the client. The messages in them count as of now, which saves a look at the clock for each.
+// countRead counts bytes from the client. It also advances the rate window, so that counting each message needs no clock reading.
 func (c *client) countRead(bytes int) {
 	c.broker.counters.bytesReceived.Add(uint64(bytes))
 	c.received.bytes.Add(uint64(bytes))
@@ -43,7 +43,7 @@ func (t *traffic) base(window int64) uint64 {
 // Traffic is what a client has sent, or was sent.
 type Traffic struct {
 	Messages, Bytes uint64
-	Rate            float64 // messages a second, lately
+	Rate            float64 // messages per second, over the last few seconds
 }
 
 func (t *traffic) read(since, now int64) Traffic {

@@ -2,11 +2,6 @@ package broker
 
 import "time"
 
-// A reader handles packets only in its turn. There are few turns at a time for all clients (Config.Readers). A turn ends when the
-// reader has to wait, or after a certain amount of work if other readers want a turn. So clients that always send more than can
-// be handled are read more slowly, through TCP flow control, and a client with few packets waits for one or two turns only. No
-// mutex is held while a reader waits for its turn.
-
 // Work is counted in bytes read, plus a surcharge for what costs more than its bytes.
 const (
 	// turnWork is the work after which a turn ends if others wait: tens to hundreds of microseconds.
@@ -20,7 +15,7 @@ const (
 	filterWork = 128
 )
 
-// makeWay ends the reader's turn if it has been long enough and others wait, and takes the next one.
+// makeWay ends the reader's turn if it has been long enough and others wait, and then waits for the next turn.
 func (s *source) makeWay() {
 	if s.turn.Due() {
 		s.pause()
@@ -28,7 +23,7 @@ func (s *source) makeWay() {
 	}
 }
 
-// takeTurn waits for the reader's turn, unless it has it. That time does not count for the keep alive.
+// takeTurn waits for the reader's turn, unless the reader already has it. The wait does not count for the keep alive.
 func (s *source) takeTurn() {
 	if s.turn.TryTake() {
 		return
@@ -38,13 +33,13 @@ func (s *source) takeTurn() {
 	s.putOff(time.Since(begun))
 }
 
-// pause ends the turn before the reader waits for something without holding a mutex.
+// pause ends the reader's turn. Call it, with no mutex held, before the reader blocks.
 func (s *source) pause() {
 	s.client.wakeReplied()
 	s.turn.End()
 }
 
-// rest is called by the reader with mu held. It ends the turn and waits for a change.
+// rest ends the reader's turn and waits until the outbox changes. Only the reader calls it, with mu held.
 func (o *outbox) rest() {
 	c := o.client
 	o.wakeWriter()

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// followed is the token's owner of a publish that is tracked individually: because a program or a trace wants to know
-// the result, or because the message was delivered to local sessions during a stall, before it was ordered
+// followed receives the result of a publish that is tracked individually: because a program or a trace wants the result, or
+// because the message is delivered early. Early delivery goes to local sessions during a stall, before the message is ordered
 // (docs/semantics.md, "Losing the quorum").
 type followed struct {
 	client *client
@@ -17,17 +17,18 @@ type followed struct {
 
 	// Guarded by program.mu.
 	settled bool
-	placed  placed // once settled
+	placed  placed // valid if hasResult
 
-	// The apply goroutine's.
-	serial  uint64 // of the message among those handed over; 0 is not handed over
-	ordered bool   // the stream has it: too late to hand it over
+	// Owned by the apply goroutine.
+	serial  uint64 // the message's number among those delivered early; 0 if it was not
+	ordered bool   // the message has been applied, so it is too late to deliver it early
 }
 
 // unorderedProperty marks a message that was delivered before it was ordered.
 var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
-// unordered returns the owner for a publish that is to be delivered before it is ordered, or nil if it is not.
+// unordered returns the trackedPublish for a publish that is to be delivered early, and makes it the token's owner. It returns nil
+// for other publishes.
 func (u *publisher) unordered(t *replica.Token) *followed {
 	c := u.client
 	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {
@@ -41,8 +42,8 @@ func (u *publisher) unordered(t *replica.Token) *followed {
 	return f
 }
 
-// handOver delivers the submitted publish to this node's local sessions. Publishes that found no room in the stream
-// are not delivered: they may yet be refused.
+// handOver delivers the submitted publish to this node's local sessions before it is ordered. It does nothing if f is nil.
+// Publishes that found no room in the stream are not delivered early, since they may still be refused.
 func (u *publisher) handOver(f *followed) error {
 	c := u.client
 	if f == nil {
@@ -56,7 +57,7 @@ func (u *publisher) handOver(f *followed) error {
 	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverUnordered(f, &m) })
 }
 
-// deliverUnordered is deliver for a message that is not ordered yet. Lasting sessions wait for the order.
+// deliverUnordered queues a message that is not ordered yet for local sessions. Persistent sessions get it when it is ordered.
 func (d *dispatcher) deliverUnordered(f *followed, m *replica.Message) {
 	if f.ordered {
 		return
@@ -70,8 +71,8 @@ func (d *dispatcher) deliverUnordered(f *followed, m *replica.Message) {
 	d.wakeAll()
 }
 
-// wasHanded reports whether the message being delivered was already delivered before it was ordered: it was if the
-// subscription is older. So no receivers need to be remembered.
+// wasHanded reports whether a subscription already got the current message early. That is so if the subscription existed at the
+// time, so the receivers need not be remembered.
 func (d *dispatcher) wasHanded(c *client, s subscription) bool {
 	return s.handed < d.repeats && !c.lasting
 }

@@ -14,19 +14,19 @@ import (
 
 // UserLimits limit all connections of a user on this node together. Zero means that the user has no limit of its own.
 type UserLimits struct {
-	Connections  int // open at a time; clients count, so that one may take over its own older connection
-	PublishRate  int // publishes a second
-	PublishBytes int // bytes a second of these: topic, properties and payload
+	Connections  int // distinct client ids at a time, so that a client can always take over its own older connection
+	PublishRate  int // publishes per second
+	PublishBytes int // published bytes per second: topic, properties and payload
 }
 
-// userQuota is what the connections of one user share.
+// userQuota is the state that the connections of one user share.
 type userQuota struct {
 	account
-	user    replica.Holder // its key; account.holder has the name that operators may see
+	user    replica.Holder // the key in Users; Account.Holder has the name that operators may see
 	open    int            // connections; guarded by userQuotas.mu
-	clients map[string]int // the same by client id, if the user has a name; guarded by userQuotas.mu
+	clients map[string]int // connections by client id, if the user has a name; guarded by Users.mu
 
-	granted UserLimits // by the last login; guarded by userQuotas.mu
+	granted UserLimits // the limits that the last login has set; guarded by Users.mu
 	limits  atomic.Pointer[UserLimits]
 	mu      sync.Mutex
 	pace    pace // guarded by mu
@@ -38,7 +38,7 @@ func (a *userQuota) limitsRate() bool {
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
-// take counts a publish as pace does.
+// take counts a publish against the user's rates, and returns how long its reader must wait.
 func (a *userQuota) take(size int, now int64) time.Duration {
 	if !a.limitsRate() {
 		return 0
@@ -49,7 +49,7 @@ func (a *userQuota) take(size int, now int64) time.Duration {
 	return a.pace.take(size, limits.PublishRate, limits.PublishBytes, now)
 }
 
-// userQuotas are those of the connected users.
+// userQuotas holds the users that have connections. It is safe for concurrent use.
 type userQuotas struct {
 	config func() *Config
 
@@ -94,7 +94,7 @@ func (t *userQuotas) enter(user replica.Holder, shown, client string, granted Us
 	return a, true
 }
 
-// leave reverses enter.
+// leave stops counting a connection that Enter has counted.
 func (t *userQuotas) leave(a *userQuota, client string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -123,14 +123,15 @@ func (t *userQuotas) all() []*userQuota {
 	return slices.Collect(maps.Values(t.byUser))
 }
 
-// openQuota counts the client among its user's connections, unless these reach the user's limit or its share of the node.
+// openQuota counts the client among its user's connections. It fails if these have reached the user's limit or the user's share of
+// the node.
 func (h *handshake) openQuota() error {
 	c, b := h.client, h.client.broker
 	user := replica.Holder{Kind: replica.UserHolder, Name: c.user}
 	if c.program != nil {
 		user.Kind = replica.OperatorHolder
 	}
-	c.releasePacket(0) // CONNECT was charged to the strangers
+	c.releasePacket(0) // CONNECT was charged to the account for connections without a user
 	var ok bool
 	if c.userQuota, ok = b.userQuotas.enter(user, c.shownUser(), c.id, h.granted); !ok {
 		b.counters.crowdedUsers.Add(1)
@@ -140,7 +141,8 @@ func (h *handshake) openQuota() error {
 		c.charge(PoolConnections, 1)
 		return nil
 	}
-	// A takeover counts twice until it is ordered, so many at once must not use up the reserve.
+	// A client that takes over its own connection counts twice until that is ordered. It may use half of the reserve, so that many
+	// such clients cannot use up all of it.
 	limit := b.PoolSize(PoolConnections)
 	if c.take(PoolConnections, 1) || b.replacesOwn(c) && c.takeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
@@ -160,7 +162,8 @@ func (b *Broker) replacesOwn(c *client) bool {
 	return old != nil && old.userQuota == c.userQuota
 }
 
-// leaveQuota is called when the connection begins to close. That may take seconds, in which no share bounds it.
+// leaveQuota releases the connection's share when it begins to close. Closing may take seconds, during which the connection may be
+// evicted.
 func (c *client) leaveQuota() {
 	c.releasePacket(0)
 	if c.userQuota != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// View shows operators a client of this node. Views are made and used on the apply goroutine, in functions given to State.Do; a
-// sequence may be continued in a later one.
+// View gives operators read access to a client of this node. Views are made and used on the apply goroutine, in functions given to
+// State.Do. An iteration may be continued in a later call of State.Do.
 type View struct{ c *client }
 
 // Views returns the connected clients, in no order.
@@ -25,7 +25,7 @@ func (b *Broker) Views() iter.Seq[View] {
 	}
 }
 
-// Subscribers returns the ids of the clients whose Subscriptions match a topic, once for each of these.
+// Subscribers returns the client id of each local subscription that matches a topic. An id may appear several times.
 func (b *Broker) Subscribers(topic string) (ids []string) {
 	b.trie.Match(topic, func(c *client, _ subscription) { ids = append(ids, c.id) })
 	return ids
@@ -43,10 +43,10 @@ func (v View) ID() string { return v.c.id }
 // User returns the user's name, "" for an anonymous client.
 func (v View) User() string { return v.c.shownUser() }
 
-// Address returns where the client comes from, zero if from no IP address.
+// Address returns the client's IP address, or zero if it has none.
 func (v View) Address() netip.Addr { return v.c.address }
 
-// Port returns the port that the client comes from, 0 if from none.
+// Port returns the client's port, or 0 if it has none.
 func (v View) Port() uint16 {
 	at, _ := netip.ParseAddrPort(v.c.conn.RemoteAddr().String())
 	return at.Port()
@@ -83,7 +83,7 @@ func (v View) Load() (queued, inFlight int) {
 	return queued, inFlight
 }
 
-// Messages returns the first messages of those that Load counts.
+// Messages returns the first queued messages and the first unacknowledged ones, up to the given number of each.
 func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.Flight) {
 	o := &v.c.outbox
 	o.whileConnected(func() {

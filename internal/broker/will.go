@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// lenient is a Login whose client is admitted without its will if it may not publish that. Others are refused, so that they do not
-// count on a will that is never sent.
+// lenient is implemented by a Login whose client is admitted without its will if the will is not permitted. Other clients are
+// refused in that case, so that they do not rely on a will that is never sent.
 type lenient interface{ DropsDeniedWill() bool }
 
 // dropsWill reports whether a will that is not permitted is dropped, and logs it if so.

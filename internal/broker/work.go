@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The machine keeps the work queues and assigns their jobs (replica/work.go). A node checks who may join, sends the jobs, and
-// reports which of them have failed.
+// The state machine keeps the work queues and assigns their jobs. The broker checks who may join, sends the jobs, and reports
+// which of them have failed.
 
 // settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
 const settingPrefix = "foxmq-queue-"
@@ -32,7 +32,8 @@ var (
 // joins reports whether one of the request's filters names a queue.
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
-// judge is client.judge, but also for queues. It adds the filter to a subscription that has only the name.
+// judge checks a subscription, which may be to a work queue, and returns the reason code for SUBACK. If the subscription has only
+// a queue's name, it adds the queue's filter.
 func (q *request) judge(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	c := q.client
 	if !q.queues && isReserved(s.Filter) {
@@ -102,7 +103,7 @@ func (c *client) fitQueue(s *mqtt.Subscription, name, filter string) (exists boo
 	return exists, err
 }
 
-// readTerms returns the terms on which the request joins queues, and sets badTerms if a property is not valid.
+// readTerms returns the settings with which the request joins or creates queues, and sets badTerms if a property is not valid.
 func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	if q.terms != nil {
 		return q.terms
@@ -118,7 +119,8 @@ func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	return q.terms
 }
 
-// setQueue takes one setting from a user property. A client's queue may last as long as its session, or else the default.
+// setQueue parses one queue setting from a user property. The expiry is limited to the maximum session expiry, or to the default
+// expiry of queues if that is longer.
 func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	limits := replica.MaxQueueSettings
 	var field *uint32
@@ -155,7 +157,8 @@ func withoutJobs(effects []replica.Effect) []replica.Effect {
 	return effects
 }
 
-// sendJobs queues the jobs for this node's clients. It follows all else that a result causes, such as CONNACK and SUBACK.
+// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so that jobs follow CONNACK and
+// SUBACK.
 func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 	for i := range assigns {
 		c, job := d.holder(&assigns[i]), assigns[i].Delivery
@@ -168,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		e := d.addressed(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			continue // it stays assigned until the connection ends: a refusal would bring it back at once, for ever
+			continue // a dead letter stays assigned until the connection ends: if refused, it would come back at once, for ever
 		}
 		c.outbox.push(&e)
 		d.work++
@@ -176,7 +179,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 	}
 }
 
-// failedItself reports whether the connection of a queue's member has ended because of the client, not of its node or an operator.
+// failedItself reports whether a worker's connection has ended because of the client, and not because of its node or an operator.
 func (c *client) failedItself() bool {
 	if !c.works.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
 		return false

@@ -29,7 +29,7 @@ type output struct {
 	replay *replay
 	packet mqtt.Publish
 	now    int64 // when batch was taken
-	cost   cost  // of what was taken with it
+	cost   cost  // what batch had counted in the queue
 }
 
 var outputs = sync.Pool{New: func() any { return &output{} }}
@@ -112,7 +112,7 @@ func (o *outbox) gather(out *output) bool {
 		}
 	}
 	if o.phase == connected {
-		o.reportDue() // of what has expired
+		o.reportDue() // reports messages that have expired
 	}
 	o.leaving = out.cost.bytes
 	o.writing = len(out.buf) > 0 || len(out.batch) > 0 || out.replay != nil
@@ -141,9 +141,10 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.sent.apply(&out.packet, o.fits)
-		// Large properties and payloads are written from the message, or each slow client would keep a copy of what counts once.
+		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a
+		// message that is counted only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
-		if properties := out.packet.Forward; len(properties) > writeBuffer { // they end the head
+		if properties := out.packet.Forward; len(properties) > writeBuffer { // they are the last part of the head
 			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])
 			if err := o.flush(out, properties); err != nil {
 				return err
@@ -172,7 +173,7 @@ func (o *outbox) send(out *output) error {
 	return o.continueReplay(out.replay)
 }
 
-// written records that a batch has left, and how long its messages have waited.
+// written records that a batch was written, and how long its messages have waited.
 func (o *outbox) written(batch []session.Sending[outgoing]) {
 	if len(batch) == 0 {
 		return
@@ -214,7 +215,7 @@ func (o *outbox) writeAll(rest []byte) error {
 	return nil
 }
 
-// writePiece writes to the connection. Mostly a plain socket takes all at once, and needs no timer.
+// writePiece writes to the connection. A plain socket usually accepts everything at once, and then needs no deadline.
 func (o *outbox) writePiece(piece []byte) (int, error) {
 	c, n := o.client, 0
 	if raw := c.source.buffer.raw; raw != nil && raw.Control(func(fd uintptr) { n = writeNow(fd, piece) }) == nil && n == len(piece) {

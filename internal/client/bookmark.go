@@ -9,28 +9,29 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// progressTopic is where the server tells a reader of the history how far it has read. Nobody can publish there.
+// progressTopic is the topic on which the server tells a reader of the history how far it has read. Clients cannot publish to it.
 const progressTopic = "$SYS/progress"
 
 // bookmark is where a Subscriber with Feed.From resumes in a new session.
 type bookmark struct {
-	from string // the value of foxmq-from; "": the place of the message
-	// The properties of the message that it was taken from. They are decoded only when needed.
+	from string // the value for foxmq-from; if empty, the position in properties is used
+	// The properties of the message that the bookmark refers to. They are decoded only when needed.
 	properties []byte
-	again      bool // the message itself is wanted, and not what follows it
+	again      bool // resume with that message itself, not after it
 }
 
-// hasPlace reports whether a message tells how far the subscriber has read. Direct messages overtake the history.
+// hasPlace reports whether a message tells how far the subscriber has read. Direct messages do not, since they overtake the
+// history.
 func hasPlace(p *mqtt.Publish) bool {
 	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
 }
 
-// setProgress moves the bookmark to where a progress message says.
+// setProgress moves the bookmark to the position in a progress message.
 func (b *bookmark) setProgress(p *mqtt.Publish) {
 	*b = bookmark{from: string(p.Payload), properties: p.Forward}
 }
 
-// setAfter moves the bookmark behind a message.
+// setAfter moves the bookmark to just after a message.
 func (b *bookmark) setAfter(p *mqtt.Publish) {
 	if hasPlace(p) {
 		*b = bookmark{properties: append(b.properties[:0], p.Forward...)}
@@ -52,7 +53,7 @@ func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.next
-	if s.lasting && !s.granted { // what has come so far is of the filters that the session had before
+	if s.lasting && !s.granted { // messages so far belong to the session's earlier filters, so ignore their position
 		b = bookmark{from: s.feed.From}
 	}
 	f, _ := mqtt.ParseForward(b.properties) // the client has checked them
@@ -61,7 +62,7 @@ func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 		at.Number++
 	}
 	all = all.Add("foxmq-from", cmp.Or(b.from, at.String())).Add("foxmq-progress", "1")
-	if !at.Time.IsZero() { // lets the server notice that indexes were given anew
+	if !at.Time.IsZero() { // lets the server notice that indexes were reused after a restore
 		all = all.Add("foxmq-time", at.Time.Format(time.RFC3339Nano))
 	}
 	return all

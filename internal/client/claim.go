@@ -11,56 +11,57 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Claim sees to it that of several clients with one session that lasts, wherever they are, one is served and the others stand by.
-// MQTT alone gives the session to whoever connects last, and two that both want it would take it from each other for ever.
+// Claim elects one of several clients that want the same persistent session; the others stand by. MQTT alone gives the session to
+// whoever connects last, so two such clients would take it from each other for ever.
 //
-// A retained message says whether somebody has the session. Who wants it watches that, and asks on the same topic: all see the
-// questions in one order, and the first one after the session has become free gets it. The end of the holder's connection,
-// whatever ends it, is told by its will.
+// A retained message on the claim's topic says whether the session is held or free. A client that wants the session subscribes to
+// the topic and publishes a request there. All clients see the requests in the same order, and the first request after the session
+// has become free wins. The holder's will marks the session as free, however its connection ends.
 type Claim struct {
 	topic  string
-	holder string // names this client
-	known  bool   // somebody has had the session before
+	holder string // identifies this client
+	known  bool   // some client has held the session before
 	pause  time.Duration
-	// standsBy is called when somebody else has the session, or asked for it first.
+	// standsBy is called when another client holds the session, or requested it first.
 	standsBy func()
 }
 
 const (
 	sessionFree = "free"
-	sessionHeld = "held by " // and the holder
-	question    = "?"        // and the asker
+	sessionHeld = "held by " // followed by the holder's id
+	question    = "?"        // followed by the requester's id
 )
 
 const (
-	// willDelay in seconds is how long the holder may be away before another one is served.
+	// willDelay is how many seconds the holder may be disconnected before another client takes over.
 	willDelay = 1
-	// claimPatience is how long who asked first may take to connect before the others ask again.
+	// claimPatience is how long the winner may take to connect before the others request the session again.
 	claimPatience = 5 * time.Second
-	// takenOverPause is how long a client waits at least that had the session taken from it.
+	// takenOverPause is the minimum pause after another client has taken the session over.
 	takenOverPause = time.Second
 )
 
-// NewClaim returns one for the session that the topic is about.
+// NewClaim returns a Claim that uses the topic for its election.
 func NewClaim(topic string) *Claim { return &Claim{topic: topic, holder: rand.Text()} }
 
-// will says that the session is free. It does not go while another connection has the session.
+// will returns the will that marks the session as free. The server does not publish it while another connection has the session.
 func (c *Claim) will() *mqtt.Will {
 	return &mqtt.Will{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
 }
 
-// hold says who has the session, on the connection that has it. If another one has taken it since, it has no effect.
+// hold publishes that this client holds the session, on the session's connection. It has no effect if another connection has taken
+// the session since.
 func (c *Claim) hold(_ context.Context, conn *Client) error {
 	c.known = true
 	return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionHeld + c.holder), QoS: 1, Retain: true}, nil)
 }
 
-// release says that nobody has it.
+// release publishes that the session is free.
 func (c *Claim) release(conn *Client) {
-	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil) // or the will does
+	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil) // if this fails, the will says the same
 }
 
-// await returns when it is this client's turn to connect. Reached says that it was let in before.
+// await returns when this client has won the election. Reached says that the server has accepted it before.
 func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
 		err := c.watch(ctx, link)
@@ -73,7 +74,7 @@ func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 	}
 }
 
-// rest is called when the client has lost its connection, perhaps to another client, and reports false if ctx ends.
+// rest pauses after the client has lost its connection, perhaps to another client. It returns false if ctx ends.
 func (c *Claim) rest(ctx context.Context, takenOver bool, connected time.Duration) bool {
 	if connected > c.pause {
 		c.pause = 0
@@ -85,7 +86,7 @@ func (c *Claim) rest(ctx context.Context, takenOver bool, connected time.Duratio
 	return sleep(ctx, c.pause+mathrand.N(c.pause))
 }
 
-// watch is await on one connection of its own.
+// watch takes part in the election over one separate connection, until this client wins or the connection fails.
 func (c *Claim) watch(ctx context.Context, link *Link) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -103,7 +104,7 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 		return err
 	}
 	defer conn.leave()
-	defer cancel() // or the reading goroutine might wait for us, and we for that
+	defer cancel() // runs before leave, which waits for the reading goroutine, which may be blocked on messages
 	subscribed := make(chan error, 1)
 	go func() { subscribed <- conn.Subscribe(ctx, c.topic, 1) }()
 	e := election{claim: c, ask: func() error {
@@ -134,13 +135,13 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 	return nil
 }
 
-// election is what a client that wants the session knows from the topic.
+// election is what a client that wants the session has learned from the claim's topic.
 type election struct {
 	claim *Claim
 	ask   func() error
-	asked bool   // the own question has come back, so all that was retained has come
-	state string // the retained message; "": none
-	first string // who was the first to ask since state came; "": nobody
+	asked bool   // this client's request has come back, so any retained message has arrived too
+	state string // the retained message; "" if there is none
+	first string // the first requester since state arrived; "" if there is none
 	won   bool
 }
 
@@ -150,7 +151,7 @@ func (e *election) free() bool {
 	return !held || holder == e.claim.holder
 }
 
-// hear takes in a message on the topic.
+// hear handles a message on the claim's topic.
 func (e *election) hear(word string) error {
 	asker, asks := strings.CutPrefix(word, question)
 	if !asks {
@@ -174,7 +175,7 @@ func (e *election) hear(word string) error {
 	return nil
 }
 
-// askAgain is called when who asked first has had time enough.
+// askAgain repeats the request if the session is still free although the winner has had time to connect.
 func (e *election) askAgain() error {
 	if !e.asked || !e.free() {
 		return nil
@@ -183,7 +184,7 @@ func (e *election) askAgain() error {
 	return e.ask()
 }
 
-// Forget deletes a session that lasts, by its client id, with what waits in it, and what the topic says of it.
+// Forget deletes a persistent session with its queued messages, and the retained message on its claim's topic.
 func Forget(ctx context.Context, link Link, clientID, topic string) error {
 	o := link.Options
 	o.ClientID = clientID

@@ -1,11 +1,10 @@
-// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes under way at once,
-// tells when each is acknowledged, and costs little. A Publisher and a Subscriber connect again whenever a connection
-// ends, and go on where they were.
+// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes in flight at once, and reports
+// when each is acknowledged. A Publisher and a Subscriber reconnect whenever a connection ends, and continue where they were.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. Callbacks run on a connection's reading goroutine, one after the other,
-// and must not call methods that wait (Subscribe, Publish, Flush).
+// All methods may be called from any goroutine. Callbacks run on a connection's reading goroutine, one after the other, and must
+// not call methods that wait (Subscribe, Publish, Flush).
 package client
 
 import (
@@ -25,56 +24,58 @@ import (
 
 // Options say how to connect. The zero value is a clean MQTT 5 session under an id that the server assigns.
 type Options struct {
-	Version   mqtt.Version // 0: V5
+	Version   mqtt.Version // 0 means V5
 	ClientID  string
-	Username  string // with Password, if not empty
+	Username  string // if not empty, sent together with Password
 	Password  string
 	KeepAlive uint16 // seconds
 	// Ping keeps the connection alive, and ends it if the server is silent for too long. Without it, a client that sends
 	// nothing else is closed by the server.
 	Ping bool
 	Will *mqtt.Will
-	// Resume goes on with the session that the server has under the client id, if there is one. SessionExpiry in seconds is
-	// how long it keeps the session after the connection.
+	// Resume continues the session that the server has for the client id, if there is one. SessionExpiry is how many seconds the
+	// server keeps the session after the connection ends.
 	Resume        bool
 	SessionExpiry uint32
 	// ReceiveMaximum bounds the messages at QoS 1 and 2 that the server sends before it has acknowledgements; 0: 65,535.
 	ReceiveMaximum uint16
-	// ManualAck leaves it to Ack to acknowledge messages, which otherwise happens when OnMessage returns.
+	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
 	ManualAck bool
-	// Places asks a server in another process for the places of publishes at QoS 1 and 2.
+	// Places asks a server in another process for the stream positions of publishes at QoS 1 and 2.
 	Places bool
-	// OnUnmatched, if set, is called before a publish ends that the server has accepted, but has nobody for (0x10).
+	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
+	// completes.
 	OnUnmatched func()
-	// Inflight bounds the publishes at QoS 1 and 2 that wait for their acknowledgement; 0: 100. The server's
-	// Receive Maximum holds too.
+	// Inflight limits the publishes at QoS 1 and 2 that wait for their acknowledgement; 0 means 100. The server's Receive Maximum
+	// applies too.
 	Inflight int
-	// OnMessage takes what arrives, each QoS 2 message once. The packet and its payload are valid until it returns.
+	// OnMessage is called for each message that arrives, at QoS 2 only once. The packet and its payload are valid until it
+	// returns.
 	OnMessage func(*mqtt.Publish)
 	// OnClose is told why the connection ended, if not by Close or Disconnect.
 	OnClose func(error)
 
-	// Prepare, if not nil, adds to the CONNECT what the other options do not say.
+	// Prepare, if not nil, may change the CONNECT packet before it is sent.
 	Prepare func(*mqtt.Connect)
 	// Goodbye is the DISCONNECT that Disconnect sends.
 	Goodbye mqtt.Disconnect
 
-	onMessage func(*Client, *mqtt.Publish) // OnMessage for who needs the connection, which Connect may not have returned yet
-	farewell  func(*Client)                // is called before a Link disconnects; nil: nothing is left to say
+	onMessage func(*Client, *mqtt.Publish) // replaces OnMessage and also gets the Client, since messages may arrive before Connect returns
+	farewell  func(*Client)                // called before a Link disconnects; may be nil
 }
 
-// ErrClosed is returned, and given to callbacks, for what was under way when the connection ended.
+// ErrClosed is returned, and passed to callbacks, for operations that were in progress when the connection ended.
 var ErrClosed = errors.New("connection closed")
 
-// errHeld is ErrClosed for a message at QoS 2 that the server has received, and is still to be told to pass on.
+// errHeld wraps ErrClosed for a message at QoS 2 that got its PUBREC but not its PUBCOMP.
 var errHeld = fmt.Errorf("%w before the message was released", ErrClosed)
 
 // RefusedError is a server's refusal.
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
-	Reason string // the server's own words, if the code does not tell
-	First  uint64 // messages that were to be read back are not kept, up to this index; else 0
+	Reason string // the server's reason string, if the code alone says too little
+	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 }
 
 // Error implements error.
@@ -85,29 +86,29 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code)
 }
 
-// ForeignError says that what answers is no MQTT server, or speaks MQTT below another protocol such as TLS.
+// ForeignError means that the answer to CONNECT is not MQTT: the port may be for another protocol, such as TLS or HTTP.
 type ForeignError struct {
-	Answer []byte // its beginning
+	Answer []byte // the first bytes of the answer
 }
 
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Place is where a message stands in the stream of all messages. It is zero where that is not known: a server in another
-// process tells it only with Options.Places.
+// Place is a message's position in the stream of all messages. It is zero if unknown: a server in another process reports it only
+// with Options.Places.
 type Place struct {
 	Index  uint64
 	Time   time.Time
 	Number uint32 // within the index
 }
 
-// Client is one connection. The fields without a word on their guard never change after Dial.
+// Client is one connection. Fields whose comment names no guard are constant after Dial.
 type Client struct {
 	options Options
 	version mqtt.Version
 	conn    net.Conn
 	connack *mqtt.Connack
-	orders  *orders // nil: the connection does not tell what becomes of publishes
+	orders  *orders // nil unless the connection reports the results of publishes itself
 	life    life
 	out     output
 	ids     chan uint16   // packet ids that are free
@@ -119,18 +120,18 @@ type Client struct {
 	inflight map[uint16]*pending // guarded by mu
 	waiting  int                 // publishes that Flush waits for; guarded by mu
 	idle     chan struct{}       // closed when waiting falls to 0; nil if nobody waits; guarded by mu
-	received map[uint16]struct{} // QoS 2 messages delivered and not yet released; the reading goroutine's
+	received map[uint16]struct{} // QoS 2 messages delivered and not yet released; owned by the reading goroutine
 }
 
-// pending is a packet of ours that waits for its answer.
+// pending is a packet that was sent and waits for its answer.
 type pending struct {
-	qos  byte // of a PUBLISH
-	held bool // the server has received the message at QoS 2, and answered so
+	qos  byte // set for a PUBLISH
+	held bool // PUBREC has arrived
 	done func(mqtt.Packet, error)
-	told mqtt.UserProperties // of PUBACK or PUBREC, with Options.Places
+	told mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Places
 }
 
-// fails tells who waits that no answer comes.
+// fails tells the waiting caller that no answer will come.
 func (p *pending) fails() {
 	switch {
 	case p.done == nil:
@@ -151,7 +152,8 @@ func Dial(ctx context.Context, addr string, o Options) (*Client, error) {
 	return Connect(ctx, conn, o)
 }
 
-// Connect is Dial over a connection that is there already, which the client owns from now on.
+// Connect sends CONNECT over an open connection and waits for the CONNACK, until ctx ends. The client takes ownership of the
+// connection.
 func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	if o.Version == 0 {
 		o.Version = mqtt.V5
@@ -183,7 +185,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	r := bufio.NewReaderSize(conn, buffer)
 	if err := c.connect(ctx, r); err != nil {
 		conn.Close()
-		if ctx.Err() != nil { // that has closed the connection before
+		if ctx.Err() != nil { // the end of ctx has closed the connection, and is the real cause
 			err = context.Cause(ctx)
 		}
 		return nil, fmt.Errorf("connect to %s: %w", conn.RemoteAddr(), err)
@@ -201,8 +203,8 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	return c, nil
 }
 
-// readBuffer is how much is read at once, and pipeBuffer how much where that takes no system call: a program may have many
-// subscriptions.
+// readBuffer is how much is read at once. In-process connections use the smaller pipeBuffer: their reads need no system call, and
+// a program may have many of them.
 const (
 	readBuffer = 64 << 10
 	pipeBuffer = 4 << 10
@@ -247,7 +249,7 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 // Connack returns the server's answer to CONNECT.
 func (c *Client) Connack() *mqtt.Connack { return c.connack }
 
-// Disconnect says good-bye, so that no will goes, and closes.
+// Disconnect sends DISCONNECT, so that the will is not published, and closes the connection.
 func (c *Client) Disconnect() {
 	c.out.append(context.Background(), func(b []byte) []byte { return c.options.Goodbye.Append(b, c.version) })
 	c.out.finish()
@@ -258,7 +260,7 @@ func (c *Client) Disconnect() {
 	c.Close()
 }
 
-// Close closes the connection without a word and returns when all callbacks have.
+// Close closes the connection without DISCONNECT, and returns when all callbacks have returned.
 func (c *Client) Close() {
 	c.fail(ErrClosed)
 	c.group.Wait()
@@ -274,7 +276,7 @@ func (c *Client) Err() error {
 	return c.err
 }
 
-// fail ends the connection for a reason; the first one counts.
+// fail ends the connection. Only the first reason is kept.
 func (c *Client) fail(reason error) {
 	c.mu.Lock()
 	if c.err != nil {

@@ -19,7 +19,7 @@ func Fetch(ctx context.Context, link Link, topic string) ([]byte, error) {
 	}
 	c, err := link.connect(ctx, &o)
 	for err != nil && ctx.Err() == nil && !hopeless(err, false) && link.Retry != nil && link.Retry(err, false) {
-		c, err = link.connect(ctx, &o) // to the next server
+		c, err = link.connect(ctx, &o) // tries the next server
 	}
 	if err != nil {
 		return nil, err

@@ -8,13 +8,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// errSilent ends a connection on which nothing comes.
+// errSilent ends a connection on which the server has sent nothing for too long.
 var errSilent = errors.New("the server does not answer")
 
-// life tells whether the server is there.
+// life records signs that the server is alive.
 type life struct {
-	packets atomic.Uint64 // that have come
-	busy    atomic.Bool   // one is being handled, and others may wait behind it
+	packets atomic.Uint64 // the number of packets received
+	busy    atomic.Bool   // a packet is being handled, so others may be waiting unread
 }
 
 func (l *life) begin() {
@@ -24,7 +24,7 @@ func (l *life) begin() {
 
 func (l *life) end() { l.busy.Store(false) }
 
-// interval is how long the client may be silent; 0 is for ever.
+// interval returns the keep alive; 0 means none.
 func (c *Client) interval() time.Duration {
 	seconds := c.options.KeepAlive
 	if c.connack.HasServerKeepAlive {
@@ -33,7 +33,7 @@ func (c *Client) interval() time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// keepAlive sends a PINGREQ twice in every interval, and ends the connection when nothing has come for one and a half.
+// keepAlive sends a PINGREQ twice per interval, and ends the connection when nothing has arrived for one and a half intervals.
 func (c *Client) keepAlive(interval time.Duration) {
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()

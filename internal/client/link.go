@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// shortestPause and longestPause are how long a Link waits before it tries again.
+	// shortestPause and longestPause limit the back-off between attempts to connect.
 	shortestPause = 50 * time.Millisecond
 	longestPause  = 5 * time.Second
 	// connectTimeout is how long the server may take for one attempt.
@@ -22,21 +22,21 @@ const (
 	goodbyeTimeout = 5 * time.Second
 )
 
-// Link says how to reach a server again and again.
+// Link says how to connect and reconnect to a server.
 type Link struct {
-	// Dial opens a connection, to any of several servers if there are more. An error that wraps net.ErrClosed says that there
-	// will be nothing to connect to any more.
+	// Dial opens a connection, possibly to one of several servers. An error that wraps net.ErrClosed means that the server is gone
+	// for good.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Options are those of every connection. Who uses the Link sets the callbacks and what concerns the session.
+	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the session options.
 	Options Options
-	// Retry, if not nil, is told why a connection has ended or could not be made, unless every further attempt would end alike, and
-	// says whether there is to be one. Reached says that a connection has been in use.
+	// Retry, if not nil, is called when a connection has ended or could not be made, and decides whether to try again. It is not
+	// called for permanent errors. Reached says that an earlier connection succeeded.
 	Retry func(err error, reached bool) bool
-	Log   *slog.Logger // nil: silent
+	Log   *slog.Logger // nil logs nothing
 }
 
-// keep connects, and connects again whenever the connection ends, until ctx ends or there is no use in going on, and returns why.
-// Begin makes of a new connection what it is to be.
+// keep connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry
+// says so. Begin sets up each new connection.
 func (l *Link) keep(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
 	pause := shortestPause
 	for reached := false; ; {
@@ -51,7 +51,7 @@ func (l *Link) keep(ctx context.Context, o *Options, begin func(context.Context,
 			return ctx.Err()
 		case hopeless(err, reached) || l.Retry != nil && !l.Retry(err, reached):
 			return err
-		case time.Since(start) > pause: // it was of some use
+		case time.Since(start) > pause: // the connection lasted for a while
 			pause = shortestPause
 		}
 		if l.Log != nil {
@@ -66,7 +66,7 @@ func (l *Link) keep(ctx context.Context, o *Options, begin func(context.Context,
 
 var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", connectTimeout)
 
-// errGone is what hopeless knows of a server that has gone for good.
+// errGone means that the server is gone for good.
 var errGone = errors.New("there is no server any more")
 
 // once connects and returns why the connection has ended, or could not be made.
@@ -101,7 +101,7 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	return Connect(ctx, conn, *o)
 }
 
-// leave is Disconnect that does not wait for ever.
+// leave disconnects, and closes the connection if that takes longer than goodbyeTimeout.
 func (c *Client) leave() {
 	timer := time.AfterFunc(goodbyeTimeout, func() { c.conn.Close() })
 	defer timer.Stop()
@@ -111,9 +111,9 @@ func (c *Client) leave() {
 	c.Disconnect()
 }
 
-// hopeless reports whether the same is to be expected of every further attempt. Who has once been let in goes on trying,
-// since whoever runs the server may mend what keeps it out; but it does not take its session back from another client, which
-// would do the same.
+// hopeless reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
+// refusal, since the operator may fix the cause. But it does not take its session back from another client, because that one would
+// do the same.
 func hopeless(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {

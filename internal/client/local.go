@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// ErrFilterTaken is Publisher.Subscribe's error if one of its subscriptions has the filter.
+// ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already has the filter.
 var ErrFilterTaken = errors.New("the client has a subscription to the same filter that leaves out its own messages")
 
 // maxLocal bounds, in messages and in bytes, what waits in a subscription on a publisher's connection.
@@ -18,11 +18,11 @@ const (
 	maxLocalBytes = 32 << 20
 )
 
-// locals are subscriptions on the connection of a Publisher. MQTT's No Local leaves out what comes from the same client, so
-// it takes one client for both. Its acknowledgements must not wait for who receives: what somebody is too slow for is dropped, and
-// the gap is told.
+// locals are the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one client
+// both publishes and subscribes. The publisher's acknowledgements must not wait behind a slow receiver, so messages are dropped
+// when its queue is full, and the next one reports the gap.
 type locals struct {
-	lock chan struct{} // capacity 1: taken by who subscribes or unsubscribes
+	lock chan struct{} // capacity 1: held while subscribing or unsubscribing
 
 	mu   sync.Mutex
 	all  map[uint32]*Subscriber // by subscription identifier; guarded by mu
@@ -45,7 +45,7 @@ func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, erro
 	s.cancel = sync.OnceFunc(func() { p.unsubscribe(s) })
 	for {
 		c, err := p.connection(ctx)
-		if err == nil && !s.wasGranted() { // else it was, with the connection
+		if err == nil && !s.wasGranted() { // otherwise renew has subscribed when the connection was made
 			err = s.subscribe(ctx, c)
 		}
 		switch {
@@ -78,7 +78,7 @@ func (l *locals) add(feed Feed) (*Subscriber, error) {
 	return s, nil
 }
 
-// remove forgets a subscription, and reports false if that has been done.
+// remove removes a subscription, and returns false if it was already removed.
 func (l *locals) remove(s *Subscriber) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +89,7 @@ func (l *locals) remove(s *Subscriber) bool {
 	return true
 }
 
-// unsubscribe ends a subscription. The server is told if there is one.
+// unsubscribe ends a subscription, and sends UNSUBSCRIBE if there is a connection.
 func (p *Publisher) unsubscribe(s *Subscriber) {
 	p.locals.lock <- struct{}{}
 	defer func() { <-p.locals.lock }()
@@ -102,7 +102,7 @@ func (p *Publisher) unsubscribe(s *Subscriber) {
 	if c != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), goodbyeTimeout)
 		defer cancel()
-		_ = c.Unsubscribe(ctx, s.feed.Filters[0].Filter) // what still comes is for nobody
+		_ = c.Unsubscribe(ctx, s.feed.Filters[0].Filter) // if this fails, further messages are ignored
 	}
 	s.end(ErrClosed)
 	close(s.over)
@@ -123,7 +123,7 @@ func (l *locals) renew(ctx context.Context, c *Client) error {
 		err := s.subscribe(ctx, c)
 		var refused *RefusedError
 		if errors.As(err, &refused) {
-			if l.remove(s) { // the others go on
+			if l.remove(s) { // the other subscriptions continue
 				s.end(err)
 				close(s.over)
 			}
@@ -134,7 +134,7 @@ func (l *locals) renew(ctx context.Context, c *Client) error {
 	return nil
 }
 
-// take hands a message to those for whom it is.
+// take passes a message to the subscriptions whose identifiers it carries.
 func (l *locals) take(p *mqtt.Publish) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -156,7 +156,7 @@ func (s *Subscriber) offer(p *mqtt.Publish) {
 	s.push(&Received{Publish: *p, subscriber: s})
 }
 
-// end tells all that the publisher has ended.
+// end ends all subscriptions, because the publisher has ended.
 func (l *locals) end(reason error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -178,13 +178,13 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	}
 	for i := range p.Subscriptions {
 		if f := &p.Subscriptions[i]; c.Connack().SessionPresent && f.RetainHandling == 0 {
-			f.RetainHandling = 1 // what is retained came when the session began
+			f.RetainHandling = 1 // the retained messages were sent when the session began
 		}
 	}
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
 	if s.feed.Places && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
-		p.UserProperties = s.feed.Properties // the cluster does not keep places for such sessions yet
+		p.UserProperties = s.feed.Properties // the cluster's level does not support positions for persistent sessions yet
 		err = c.SubscribeTo(ctx, p)
 	}
 	if err != nil {

@@ -8,21 +8,21 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// ordering is a connection that tells what becomes of each PUBLISH, in the order in which they were written.
+// ordering is an in-process connection that reports the result of each PUBLISH, in the order in which they were written.
 type ordering interface {
 	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
 }
 
-// errNoRecipient comes with the place of a direct message whose client does not exist.
+// errNoRecipient is returned, together with a position, for a direct message whose recipient does not exist.
 var errNoRecipient = errors.New("the recipient is not connected and has no session")
 
-// orders are the publishes on such a connection that nothing was told of.
+// orders holds the callbacks of the publishes on such a connection that have no result yet.
 type orders struct {
-	concluded func() // is called for each
+	concluded func() // called for each result
 
 	mu    sync.Mutex
-	queue []func(Place, error) // the first are done with; guarded by mu
-	done  int                  // how many; guarded by mu
+	queue []func(Place, error) // guarded by mu
+	done  int                  // how many at the front of queue have their result; guarded by mu
 }
 
 func (o *orders) push(done func(Place, error)) {
@@ -36,7 +36,7 @@ func (o *orders) push(done func(Place, error)) {
 	o.queue = append(o.queue, done)
 }
 
-// next is told what became of the oldest one.
+// next passes a result to the oldest publish.
 func (o *orders) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	o.mu.Lock()
 	if o.done == len(o.queue) {
@@ -59,8 +59,7 @@ func (o *orders) next(code mqtt.ReasonCode, index uint64, number uint32, at time
 	}
 }
 
-// Abandon gives up the publishes of which the server has told nothing yet: they end with ErrClosed. It is called when the
-// connection is over.
+// Abandon ends the publishes that have no result yet with ErrClosed. Call it after the connection has ended.
 func (c *Client) Abandon() {
 	if c.orders == nil {
 		return

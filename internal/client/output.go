@@ -9,14 +9,14 @@ import (
 // maxUnwritten is how many bytes may wait to be written before append waits.
 const maxUnwritten = 1 << 20
 
-// output gathers packets and writes what has gathered with one call.
+// output collects packets and writes many of them with one call.
 type output struct {
-	finished chan struct{} // closed when everything up to finish is written
+	finished chan struct{} // closed after finish, when everything has been written
 
 	mu     sync.Mutex
 	change sync.Cond // on mu: something was gathered, written, finished or closed
 	buf    []byte    // guarded by mu
-	last   bool      // nothing comes any more; guarded by mu
+	last   bool      // finish was called; guarded by mu
 	closed bool      // guarded by mu
 }
 
@@ -25,7 +25,7 @@ func (o *output) init() {
 	o.finished = make(chan struct{})
 }
 
-// append adds a packet that f appends. It waits while too much is unwritten, until ctx ends, and reports whether it could.
+// append adds the packet that f appends, and reports whether it did. It waits while too much is unwritten, until ctx ends.
 func (o *output) append(ctx context.Context, f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -48,7 +48,7 @@ func (o *output) wake() {
 	o.change.Broadcast()
 }
 
-// appendNow is append that never waits, for the reading goroutine: its answers are as bounded as what it reads.
+// appendNow adds a packet without waiting. The reading goroutine uses it: its answers are limited by what it reads.
 func (o *output) appendNow(f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,7 +67,7 @@ func (o *output) add(f func([]byte) []byte) bool {
 	return true
 }
 
-// finish lets nothing further in; finished is closed when all is written.
+// finish refuses further packets. The channel finished is closed when the earlier ones are written.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.last = true

@@ -13,7 +13,7 @@ func TakePlace(f *mqtt.Forwarded) (at Place) {
 	for name, value := range f.UserProperties.All() {
 		switch name {
 		case "foxmq-index":
-			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is none
+			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is not a number
 		case "foxmq-time":
 			at.Time, _ = time.Parse(time.RFC3339Nano, value)
 		case "foxmq-number":

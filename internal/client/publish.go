@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Publish publishes and waits until the message is acknowledged in full; at QoS 0 until it is on its way.
+// Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the message is queued for writing.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos byte, retain bool) error {
 	answered := make(chan error, 1)
 	p := &mqtt.Publish{Topic: topic, Payload: payload, QoS: qos, Retain: retain}
@@ -22,13 +22,14 @@ func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos 
 	}
 }
 
-// PublishAsync publishes and returns when the message is on its way, for which it may have to wait. Done, if not
-// nil, is called when the message is acknowledged in full, or at once at QoS 0.
+// PublishAsync publishes and returns when the message is queued for writing, which may block. Done, if not nil, is called when the
+// message is fully acknowledged, or at once at QoS 0.
 func (c *Client) PublishAsync(topic string, payload []byte, qos byte, done func(error)) error {
 	return c.Send(&mqtt.Publish{Topic: topic, Payload: payload, QoS: qos}, done)
 }
 
-// Send is PublishAsync of a packet that the caller has filled in, but for its packet id. The packet is not kept.
+// Send publishes a packet that the caller has filled in, except for its packet id. It blocks and calls done as PublishAsync does,
+// and does not keep the packet.
 func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 	var told func(Place, error)
 	if done != nil {
@@ -37,13 +38,11 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 	return c.Submit(context.Background(), p, told)
 }
 
-// Submit is Send that waits until ctx ends, and tells the message's place in the stream if the server tells it. Done, if not nil, is
-// called once if Submit returns nil, and else never.
+// Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, done is called exactly
+// once, with the message's stream position if the server reports it. Done may be nil.
 //
-// Where the server tells the places of messages, it also tells of them after the connection has ended: then done is called when the
-// message is ordered or refused, at QoS 0 too, or by Abandon.
-//
-// On a connection within the process, done gets errNoRecipient beside the place if a direct message reached nobody.
+// An in-process connection reports results even after it has ended. There, done is called when the message is ordered or refused,
+// also at QoS 0, or else by Abandon. For a direct message without a recipient it gets errNoRecipient and the position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
@@ -60,9 +59,9 @@ func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, e
 	return c.submit(ctx, p, false, done)
 }
 
-// submit sends a publish that has its packet id, or only its release if the server holds it already.
+// submit sends a publish that has its packet id. If held is set, the server already has the message, and only PUBREL is sent.
 func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done func(Place, error)) error {
-	qos, id := p.QoS, p.PacketID // done may be called at any time, and the publish is its caller's then
+	qos, id := p.QoS, p.PacketID // copied, because the caller may reuse p as soon as done is called
 	entered := false
 	c.out.append(ctx, func(b []byte) []byte {
 		if entered = c.enter(p, held, done); !entered {
@@ -88,7 +87,7 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 	return nil
 }
 
-// enter remembers who waits for the end of a publish that is about to be written. It fails if the connection is over.
+// enter registers the callback of a publish that is about to be written. It returns false if the connection has ended.
 func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +113,7 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool
 	return true
 }
 
-// acknowledged ends a publish: code is the server's last word on it.
+// acknowledged completes a publish with the reason code of its last acknowledgement.
 func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) error {
 	c.mu.Lock()
 	p := c.inflight[id]
@@ -138,14 +137,14 @@ func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) erro
 	return nil
 }
 
-// free lets another publish have a packet id. One from an earlier connection may be beyond this one's window.
+// free returns a packet id for reuse. An id from an earlier connection may be outside this one's window, and is dropped.
 func (c *Client) free(id uint16) {
 	if int(id) <= cap(c.ids) {
 		c.ids <- id
 	}
 }
 
-// concluded counts a publish that somebody may have waited for.
+// concluded counts a completed publish, and wakes Flush after the last one.
 func (c *Client) concluded() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +179,7 @@ func (c *Client) Flush(ctx context.Context) error {
 	}
 }
 
-// noteAck takes what PUBACK or PUBREC says beside success: that nobody gets the message, and its place.
+// noteAck handles the details of a PUBACK or PUBREC: the code "no matching subscribers", and the message's position.
 func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()

@@ -9,21 +9,21 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// ErrUncertain is the end of a publish that was sent, and that may or may not have been ordered.
+// ErrUncertain is the result of a publish that was sent, but may or may not have been ordered.
 var ErrUncertain = errors.New("the connection ended before the message was acknowledged")
 
-// maxTries is how often a message is sent. One that so many connections ended with may be the cause of it.
+// maxTries limits how often a message is sent. If so many connections end while it is in flight, the message may be the cause.
 const maxTries = 10
 
-// Publisher publishes, over as many connections as it takes. What a lost connection leaves open is sent again at QoS 1, at
-// QoS 2 in a session that lasts, and at any QoS if the server says that it did not take the message; everything else ends with
-// ErrUncertain.
+// Publisher publishes messages and reconnects as needed. After a lost connection it resends an unacknowledged message if it is at
+// QoS 1, or at QoS 2 in a persistent session, or if the server said that it did not accept it. Other unacknowledged messages end
+// with ErrUncertain.
 type Publisher struct {
 	link    Link
 	lasting bool
 	cancel  context.CancelFunc
 	over    chan struct{} // closed when it has ended
-	turn    chan struct{} // capacity 1: taken by who sends, so that messages go in the order of the calls
+	turn    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
 
 	mu      sync.Mutex
 	current *Client       // nil: not connected; guarded by mu
@@ -33,25 +33,25 @@ type Publisher struct {
 
 	locals locals // subscriptions on the publisher's own connection
 
-	count uint64  // of messages; who has the turn
-	last  *Client // the latest connection; the goroutine that keeps it
+	count uint64  // the number of messages so far; guarded by sending
+	last  *Client // the latest connection; owned by the goroutine that reconnects
 }
 
-// Sent is a message that a Publisher has taken.
+// Sent is a message that a Publisher has accepted, and its result.
 type Sent struct {
 	publisher *Publisher
 	packet    mqtt.Publish
 	number    uint64
 	tries     int
-	open      bool          // the session has its packet id, as the last connection has left it
-	held      bool          // the server has received it at QoS 2
-	done      chan struct{} // closed when it has come to its end, as place and err say
+	open      bool          // a lost connection has left its packet id in use in the session
+	held      bool          // its PUBREC has arrived
+	done      chan struct{} // closed when position and err are set
 	absent    bool          // see NoRecipient
 	place     Place
 	err       error
 }
 
-// NewPublisher begins to connect. Whoever made it closes it.
+// NewPublisher starts to connect. The caller must close the Publisher.
 func NewPublisher(link Link) *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Publisher{
@@ -71,8 +71,8 @@ func NewPublisher(link Link) *Publisher {
 	return p
 }
 
-// Send returns when the message is on its way, for which it waits until there is a connection and room. Messages go in the order
-// of the calls. The payload is copied; what else the packet refers to must not change.
+// Send waits for a connection and for room, and returns when the message is queued for writing. Messages go out in the order of
+// the calls. The payload is copied; other data that the packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
 	select {
 	case p.turn <- struct{}{}:
@@ -97,8 +97,8 @@ func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error
 	}
 }
 
-// Flush waits until what was sent has come to its end, and until the server has read it at QoS 0, over as many connections as it
-// takes.
+// Flush waits until all messages so far have their results, and the server has read those at QoS 0. It keeps waiting across
+// reconnects.
 func (p *Publisher) Flush(ctx context.Context) error {
 	for {
 		c, err := p.connection(ctx)
@@ -111,7 +111,7 @@ func (p *Publisher) Flush(ctx context.Context) error {
 	}
 }
 
-// Close waits for a moment until what was sent has come to its end, and says good-bye.
+// Close waits briefly for the results of sent messages, and disconnects.
 func (p *Publisher) Close() {
 	p.mu.Lock()
 	c := p.current
@@ -125,10 +125,10 @@ func (p *Publisher) Close() {
 	<-p.over
 }
 
-// Done is closed when the message has come to its end.
+// Done is closed when the message has its result.
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
-// Result returns the end of a message that is done: its place, a *RefusedError or ErrUncertain.
+// Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
 func (s *Sent) Result() (Place, error) { return s.place, s.err }
 
 // NoRecipient reports whether the message is done, and went to a client that does not exist. Only a connection within the process
@@ -142,7 +142,7 @@ func (s *Sent) NoRecipient() bool {
 	}
 }
 
-// Wait waits for Result. If ctx ends before, the error is that of ctx.
+// Wait waits for the result. If ctx ends first, it returns the error of ctx.
 func (s *Sent) Wait(ctx context.Context) (Place, error) {
 	select {
 	case <-s.done:
@@ -156,7 +156,7 @@ func (s *Sent) Wait(ctx context.Context) (Place, error) {
 	return s.Result()
 }
 
-// connection waits for one.
+// connection waits until there is a working connection, and returns it.
 func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	for {
 		p.mu.Lock()
@@ -176,8 +176,8 @@ func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	}
 }
 
-// begin sends again what the last connection has left, before anything new. It is called with each new connection, in which the server
-// has seen the end of all others under this client id: what it has not ordered by now never will be.
+// begin sets up a new connection, and resends what the last one has left before anything new is sent. By now the server has ended
+// all earlier connections with this client id, so their messages that are not ordered yet never will be.
 func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	if p.last != nil {
 		p.last.Abandon()
@@ -212,13 +212,13 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	return nil
 }
 
-// announce tells who waits for a change; mu is held.
+// announce wakes those that wait for a connection. The caller holds mu.
 func (p *Publisher) announce() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// end is the last thing that happens to a Publisher.
+// end fails all remaining messages and subscriptions when the Publisher stops.
 func (p *Publisher) end(reason error) {
 	if errors.Is(reason, context.Canceled) {
 		reason = ErrClosed
@@ -251,7 +251,7 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 	return err
 }
 
-// ended is told what became of the message on one connection.
+// ended handles the result of one attempt to send the message: it schedules another attempt or completes the message.
 func (s *Sent) ended(place Place, err error) {
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
@@ -269,7 +269,7 @@ func (s *Sent) ended(place Place, err error) {
 	}
 }
 
-// keeps takes a message that is to be sent again, unless that will not happen.
+// keeps stores a message for the next connection. It returns false if the Publisher has ended.
 func (p *Publisher) keeps(s *Sent) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

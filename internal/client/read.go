@@ -51,7 +51,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})
 		return nil
 	case *mqtt.Suback:
-		p.UserProperties = slices.Clone(p.UserProperties) // they are in the read buffer
+		p.UserProperties = slices.Clone(p.UserProperties) // they point into the read buffer
 		return c.answered(p.PacketID, p)
 	case *mqtt.Unsuback:
 		return c.answered(p.PacketID, p)
@@ -66,7 +66,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 	return fmt.Errorf("unexpected %s", p.Type())
 }
 
-// release tells the server to pass on a message at QoS 2 that it has received.
+// release answers a PUBREC with PUBREL.
 func (c *Client) release(id uint16) {
 	c.mu.Lock()
 	if p := c.inflight[id]; p != nil {
@@ -76,7 +76,7 @@ func (c *Client) release(id uint16) {
 	c.answer(&mqtt.Pubrel{PacketID: id})
 }
 
-// deliver hands a message on, once, and acknowledges it.
+// deliver passes a message to OnMessage, unless it is a duplicate at QoS 2, and acknowledges it.
 func (c *Client) deliver(p *mqtt.Publish) {
 	_, again := c.received[p.PacketID]
 	if p.QoS < 2 || !again {
@@ -100,7 +100,7 @@ func (c *Client) Ack(packetID uint16, qos byte) {
 	}
 }
 
-// answer sends an acknowledgement. If the connection is over, nobody misses it.
+// answer sends a small packet without waiting. It does nothing if the connection has ended.
 func (c *Client) answer(p mqtt.Packet) {
 	c.out.appendNow(func(b []byte) []byte { return p.Append(b, c.version) })
 }

@@ -7,25 +7,26 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The packet ids of what is not a publish. Publishes use those from 1 to the window's size, 32,767 at most.
+// The packet ids of requests other than PUBLISH. Publishes use the ids from 1 to the window's size, 32,767 at most.
 const (
 	subscribeID   = 0xFFF0
 	unsubscribeID = 0xFFF1
-	pingID        = 0xFFF2 // PINGREQ has none: this is its place in inflight
+	pingID        = 0xFFF2 // PINGREQ has no packet id; this is its key in inflight
 )
 
-// Subscribe subscribes to one filter at a QoS and waits for the SUBACK. One Subscribe at a time.
+// Subscribe subscribes to one filter at a QoS and waits for the SUBACK. Only one subscription request may be in progress at a
+// time.
 func (c *Client) Subscribe(ctx context.Context, filter string, qos byte) error {
 	return c.SubscribeWith(ctx, mqtt.Subscription{Filter: filter, QoS: qos})
 }
 
-// SubscribeWith is Subscribe with all options.
+// SubscribeWith subscribes to one filter with subscription options, and waits for the SUBACK.
 func (c *Client) SubscribeWith(ctx context.Context, s mqtt.Subscription) error {
 	return c.SubscribeTo(ctx, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{s}})
 }
 
-// SubscribeTo is Subscribe to all that the packet names, whose packet id it sets. If one filter is refused, it returns why;
-// the others may have been granted.
+// SubscribeTo sets the packet's id, sends it and waits for the SUBACK. If a filter is refused, it returns the reason; the other
+// filters may have been granted.
 func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	p.PacketID = subscribeID
 	answer, err := c.request(ctx, subscribeID, p)
@@ -44,19 +45,19 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// Unsubscribe ends a subscription and waits for the UNSUBACK. One Unsubscribe at a time.
+// Unsubscribe ends a subscription and waits for the UNSUBACK. Only one call may be in progress at a time.
 func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
 	_, err := c.request(ctx, unsubscribeID, &mqtt.Unsubscribe{PacketID: unsubscribeID, Filters: []string{filter}})
 	return err
 }
 
-// Ping sends a PINGREQ and waits for the answer. One Ping at a time.
+// Ping sends a PINGREQ and waits for the answer. Only one call may be in progress at a time.
 func (c *Client) Ping(ctx context.Context) error {
 	_, err := c.request(ctx, pingID, &mqtt.Pingreq{})
 	return err
 }
 
-// request sends a packet and waits for the answer that answered hands on under that id.
+// request sends a packet and waits for the answer with the given id.
 func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Packet, error) {
 	type result struct {
 		packet mqtt.Packet
@@ -81,7 +82,7 @@ func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Pa
 	}
 }
 
-// answered hands an answer to who waits for it under that id.
+// answered passes an answer to the request that waits for that id.
 func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	c.mu.Lock()
 	p := c.inflight[id]

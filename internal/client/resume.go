@@ -2,10 +2,8 @@ package client
 
 import "context"
 
-// A message at QoS 2 that a connection has left unfinished goes on where it was in the next one, if the server has kept the
-// session [MQTT-4.4.0-1]: that it arrives once depends on its packet id.
-
-// reserve keeps the packet ids of such messages from others.
+// reserve keeps new publishes from using the packet ids of unfinished messages at QoS 2. If the server has kept the session, such
+// a message must be resent with the same id [MQTT-4.4.0-1], or it could arrive twice.
 func (c *Client) reserve(lost []*Sent) {
 	used := map[uint16]bool{}
 	for _, s := range lost {
@@ -20,8 +18,8 @@ func (c *Client) reserve(lost []*Sent) {
 	}
 }
 
-// resume sends such a message again, or only its release. It is ErrUncertain if the session has gone, or if the server takes fewer
-// messages at once than the one before.
+// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the
+// packet id is outside the new connection's window.
 func (c *Client) resume(ctx context.Context, s *Sent) error {
 	if !c.connack.SessionPresent || int(s.packet.PacketID) > cap(c.ids) {
 		return ErrUncertain

@@ -11,36 +11,36 @@ import (
 )
 
 const (
-	// window is how many messages at QoS 1 and 2 a Subscriber is sent before it acknowledges one, and how many at QoS 0 may wait
-	// in it before the server has to.
+	// window is a Subscriber's Receive Maximum. It is also how many messages may be queued before one at QoS 0 pauses reading.
 	window = 1024
-	// maxWaiting is how many bytes may wait in a Subscriber before the server has to.
+	// maxWaiting is how many bytes may be queued in a Subscriber before reading pauses.
 	maxWaiting = 16 << 20
 )
 
 // Feed is what a Subscriber subscribes to, and how.
 type Feed struct {
 	Filters []mqtt.Subscription
-	// ID comes with each message that one of the filters matches; 0: none. In a session that lasts, messages without it are
-	// of other filters, with which the session was used before; they are dropped.
+	// ID is the subscription identifier; 0 means none. In a persistent session, messages without it come from filters that the
+	// session had earlier, and are dropped.
 	ID uint32
-	// Places asks for each message's place in the stream, in the user properties foxmq-index and foxmq-time. Messages come
-	// without where the server cannot tell.
+	// Places asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not
+	// support that, messages come without it.
 	Places bool
-	// From is where in the history to begin, as the user property foxmq-from has it; "": with new messages. It implies Places.
+	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Places. If it is empty, only
+	// new messages are received.
 	From string
 	// Properties are further user properties of the SUBSCRIBE.
 	Properties mqtt.UserProperties
-	// Unsubscribe has filters that are to leave the session.
+	// Unsubscribe lists filters to remove from the session.
 	Unsubscribe []string
-	// Fresh has a session that lasts begin anew, instead of going on with what the server has.
+	// Fresh starts a persistent session anew, instead of resuming the one that the server has.
 	Fresh bool
 	// Claim, if not nil, is held while there is a connection.
 	Claim *Claim
 }
 
-// Subscriber receives messages, over as many connections as it takes. With a session that lasts it misses none; without one it
-// tells where some may be missing.
+// Subscriber receives messages and reconnects as needed. With a persistent session it misses none; without one it marks where some
+// may be missing.
 type Subscriber struct {
 	link    Link
 	feed    Feed
@@ -49,36 +49,36 @@ type Subscriber struct {
 	ready   chan struct{} // closed when the first SUBSCRIBE has been granted, or another client has the session
 	once    sync.Once     // closes ready
 	over    chan struct{} // closed when it has ended
-	arrived chan struct{} // capacity 1: something was queued
-	room    chan struct{} // capacity 1: something was taken
+	arrived chan struct{} // raised when a message was queued
+	room    chan struct{} // raised when a message was taken from the queue
 
 	mu      sync.Mutex
 	queue   []*Received // guarded by mu
-	bytes   int         // of them; guarded by mu
+	bytes   int         // payload bytes in queue; guarded by mu
 	gap     bool        // something may be missing before the next message; guarded by mu
-	granted bool        // a SUBSCRIBE was; guarded by mu
+	granted bool        // a SUBSCRIBE has been granted; guarded by mu
 	err     error       // why it has ended; guarded by mu
-	next    bookmark    // with Feed.From, what follows the queue; guarded by mu
+	next    bookmark    // with Feed.From: the position after the queued messages; guarded by mu
 	current *Client     // the latest connection; guarded by mu
 
-	// Of a session that lasts, what the server may send again after a reconnect though it has come; both guarded by mu.
-	open  map[uint16]*Received // handed over and not acknowledged, by packet id
-	acked [2 * window]uint16   // the packet ids that were acknowledged last; 0: none
-	acks  int                  // how many were
+	// For a persistent session: messages that have arrived, but that the server may resend after a reconnect. Guarded by mu.
+	open  map[uint16]*Received // not acknowledged yet, by packet id
+	acked [2 * window]uint16   // a ring of the packet ids that were acknowledged last; 0 is unused
+	acks  int                  // the number of acknowledgements so far
 }
 
-// Received is a message, which is the receiver's own.
+// Received is a received message. The receiver owns it.
 type Received struct {
 	mqtt.Publish
 	Gap bool // messages before it may be missing
 
 	subscriber *Subscriber
-	conn       *Client // that it is to be acknowledged on; nil: it has been; guarded by subscriber.mu
-	taken      bool    // by Next; guarded by subscriber.mu
-	settled    bool    // it was acknowledged; guarded by subscriber.mu
+	conn       *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
+	taken      bool    // Next has returned it; guarded by subscriber.mu
+	settled    bool    // guarded by subscriber.mu
 }
 
-// NewSubscriber begins to connect. Whoever made it closes it.
+// NewSubscriber starts to connect. The caller must close the Subscriber.
 func NewSubscriber(link Link, feed Feed) *Subscriber {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Subscriber{
@@ -96,7 +96,7 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	return s
 }
 
-// run keeps a connection, and with a claim only while that is held.
+// run keeps the Subscriber connected. With a Claim, it connects only after winning the election.
 func (s *Subscriber) run(ctx context.Context, o *Options) error {
 	claim := s.feed.Claim
 	if claim == nil {
@@ -189,7 +189,7 @@ func (s *Subscriber) end(reason error) {
 	s.err = reason
 }
 
-// Close ends the Subscriber. A session that lasts stays.
+// Close ends the Subscriber. The server keeps a persistent session.
 func (s *Subscriber) Close() {
 	s.cancel()
 	<-s.over
@@ -232,13 +232,13 @@ func (s *Subscriber) pop() *Received {
 	return r
 }
 
-// take queues a message. It holds up the connection while much waits; but messages that have to be acknowledged are few, and
-// an answer of the server may be behind them.
+// take queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte
+// limit: the Receive Maximum limits their number, and an answer from the server may be behind them.
 func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if (s.current != c || s.feed.From != "") && c.Err() != nil {
-		return // it was read before its connection ended, and another one has begun since or will get it again
+		return // its connection has ended, and a newer one has begun or will receive the message again
 	}
 	s.adopt(c)
 	if s.feed.From != "" && p.Topic == progressTopic {
@@ -257,7 +257,7 @@ func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 		}
 		s.mu.Lock()
 		if c.Err() != nil || ctx.Err() != nil {
-			return // without a session that lasts, what comes next says that something is missing
+			return // in a local session, the next message will report a gap
 		}
 	}
 	r := &Received{Publish: *p, subscriber: s, conn: c}
@@ -278,8 +278,8 @@ func (s *Subscriber) push(r *Received) {
 	signal(s.arrived)
 }
 
-// adopt is called with all that comes on a connection, the first time before anything else happens to it; mu is held. In a session
-// that lasts, the server sends again what was not acknowledged, so the queued messages are dropped here.
+// adopt switches to a new connection. It is called before anything from a connection is handled, with mu held. In a persistent
+// session it drops the queued messages, since the server resends what was not acknowledged.
 func (s *Subscriber) adopt(c *Client) {
 	if s.current == c {
 		return
@@ -296,8 +296,8 @@ func (s *Subscriber) adopt(c *Client) {
 	}
 }
 
-// settles deals with a message in a session that lasts that is not to be handed over: one of a filter that the session had before,
-// or one that was handed over on an earlier connection; mu is held.
+// settles reports whether a message in a persistent session must not be queued: it comes from a filter that the session had
+// earlier, or it was already delivered on an earlier connection. It acknowledges the message if necessary. The caller holds mu.
 func (s *Subscriber) settles(c *Client, p *mqtt.Publish) bool {
 	if s.feed.ID != 0 && !slices.Contains(p.SubscriptionIDs, s.feed.ID) {
 		c.Ack(p.PacketID, p.QoS)
@@ -317,7 +317,7 @@ func (s *Subscriber) settles(c *Client, p *mqtt.Publish) bool {
 	return false
 }
 
-// forget is called when another client has had the session: nobody knows how far it has come.
+// forget drops all message state after another client has had the session, since its progress is unknown.
 func (s *Subscriber) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -332,7 +332,7 @@ func (s *Subscriber) dropQueue() {
 	s.queue, s.bytes = nil, 0
 }
 
-// Stands reports whether the message is still this client's to deal with: no other one has the session now.
+// Stands reports whether this client should still process the message. It returns false once another client has taken the session.
 func (r *Received) Stands() bool {
 	s := r.subscriber
 	s.mu.Lock()
@@ -340,10 +340,10 @@ func (r *Received) Stands() bool {
 	return !s.lasting || r.QoS == 0 || s.open[r.PacketID] == r
 }
 
-// Ack acknowledges the message. Until then, a session that lasts has it sent again on the next connection.
+// Ack acknowledges the message. Until then, the server resends it on each new connection of a persistent session.
 func (r *Received) Ack() { r.answer(mqtt.Success) }
 
-// Refuse is Ack with a reason code of failure, for a message at QoS 1. If it came from a queue, it goes back there.
+// Refuse acknowledges a message at QoS 1 with a failure code. A job from a work queue goes back to its queue.
 func (r *Received) Refuse() { r.answer(mqtt.UnspecifiedError) }
 
 func (r *Received) answer(code mqtt.ReasonCode) {

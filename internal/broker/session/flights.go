@@ -9,7 +9,7 @@ import (
 // identifiers is the number of packet identifiers: 1 to 65,535.
 const identifiers = 65535
 
-// PacketID returns the packet identifier of a delivery number. So a message keeps its identifier when the client
+// PacketID returns the packet identifier for a delivery number. Deriving it lets a message keep its identifier when the client
 // changes nodes.
 func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
 
@@ -23,7 +23,7 @@ type flight struct {
 // 65,535 apart, so that their identifiers are unique (docs/semantics.md, "Sessions").
 type flights struct{ list container.FIFO[flight] }
 
-// covers reports whether the number may be added.
+// covers reports whether the number is close enough to the oldest one to have a unique packet identifier.
 func (f *flights) covers(number uint64) bool {
 	oldest := f.list.First()
 	return oldest == nil || number-oldest.number < identifiers
@@ -31,7 +31,7 @@ func (f *flights) covers(number uint64) bool {
 
 func (f *flights) push(number uint64, state progress) { f.list.Push(flight{number, state}) }
 
-// find returns nil for an unused identifier.
+// find returns the state of the message with a packet identifier, or nil if the identifier is unused.
 func (f *flights) find(id uint16) *progress {
 	if f.list.Len() == 0 || id == 0 {
 		return nil
@@ -39,13 +39,13 @@ func (f *flights) find(id uint16) *progress {
 	return f.at(f.number(id))
 }
 
-// number returns the number of an identifier, which is unique among those within reach of the oldest one.
+// number returns the delivery number for a packet identifier, among the 65,535 numbers from the oldest one on.
 func (f *flights) number(id uint16) uint64 {
 	oldest := f.list.First().number
 	return oldest + uint64((int(id)-int(PacketID(oldest))+identifiers)%identifiers)
 }
 
-// at returns nil for a number that is not in flight.
+// at returns the state of the message with a delivery number, or nil if it is not in flight.
 func (f *flights) at(number uint64) *progress {
 	place := f.place(number)
 	if place == f.list.Len() || f.list.At(place).number != number {
@@ -59,7 +59,7 @@ func (f *flights) place(number uint64) int {
 	return sort.Search(f.list.Len(), func(i int) bool { return f.list.At(i).number >= number })
 }
 
-// land removes a flight and returns its progress. Its number still counts while an older one is in flight.
+// land removes a flight and returns its last state. Its list element stays until all older flights are removed too.
 func (f *flights) land(number uint64) progress {
 	before := idle
 	if state := f.at(number); state != nil {

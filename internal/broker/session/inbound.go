@@ -17,7 +17,7 @@ type inbound struct {
 // Arrival is how to treat a PUBLISH at QoS 1 or 2.
 type Arrival uint8
 
-// The arrivals.
+// Results of Receive.
 const (
 	// Fresh: a new message, to be published.
 	Fresh Arrival = iota + 1

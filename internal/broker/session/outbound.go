@@ -18,13 +18,13 @@ func (s *Session[M]) PubAck(id uint16) error {
 // Receipt is how to answer a PUBREC.
 type Receipt uint8
 
-// The receipts.
+// Results of PubRec.
 const (
 	// Done: do not answer, or not yet.
 	Done Receipt = iota + 1
 	// Release: answer with PUBREL.
 	Release
-	// Record: the receipt is in the next Report, and must be ordered before PUBREL is sent.
+	// Record: do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent.
 	Record
 )
 
@@ -67,7 +67,7 @@ func (s *Session[M]) PubComp(id uint16) error {
 	return nil
 }
 
-// finish completes a message. For one with a number that takes effect when it is ordered.
+// finish completes a message. A numbered message is added to the next Report.
 func (s *Session[M]) finish(id uint16, state *progress) {
 	if number, numbered := s.out.close(id, state); numbered {
 		s.report.Done = append(s.report.Done, number)
@@ -78,7 +78,7 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 type Report struct {
 	Received []uint64 // PUBREC received
 	Done     []uint64 // complete, or never sent
-	Refused  []uint64 // those of Done that were refused or withheld; only after Work
+	Refused  []uint64 // the part of Done that was refused or withheld; only filled after Work was called
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.
@@ -97,8 +97,8 @@ func (s *Session[M]) Unreported() (done int, urgent bool) {
 	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.works && len(s.report.Done) > 0 || s.atGap()
 }
 
-// atGap reports whether the client has acknowledged everything, and the next message waits only for the report of that,
-// because its number is far ahead.
+// atGap reports whether the client has acknowledged everything, but the next message cannot be sent until that is reported,
+// because its number is 65,535 or more ahead of the oldest one in flight.
 func (s *Session[M]) atGap() bool {
 	head := s.head()
 	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)

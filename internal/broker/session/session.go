@@ -38,16 +38,16 @@ type Session[M any] struct {
 	limits Limits
 
 	queue  container.FIFO[Entry[M]]
-	queued int // entries in queue that count
-	bytes  int // size of these
-	extra  int // free entries in queue without a number
+	queued int // entries in queue that count towards the limits
+	bytes  int // their total size
+	extra  int // entries in queue that are Free and not Numbered
 	front  []Entry[M]
-	paused bool // until Prepend
+	paused bool // set by Pause, cleared by Prepend
 
 	out    window
 	unsent uint64 // lasting: no delivery from this number on has been sent
 	report Report
-	urgent bool // it includes messages that were never sent
+	urgent bool // report includes messages that were never sent
 	works  bool // see Work
 	in     inbound
 }
@@ -57,8 +57,8 @@ func New[M any](limits Limits) *Session[M] {
 	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
 }
 
-// NewLasting returns the state of a lasting session on a new connection. Earlier connections have sent no delivery from
-// unsent on. Push their unfinished deliveries before anything else.
+// NewLasting returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier
+// connections have not sent. Push their unfinished deliveries before anything else.
 func NewLasting[M any](limits Limits, unsent uint64) *Session[M] {
 	s := New[M](limits)
 	s.out.lasting, s.unsent = true, unsent
@@ -86,9 +86,8 @@ type Entry[M any] struct {
 	Again bool
 	// Received: the client has the message; send PUBREL instead of PUBLISH.
 	Received bool
-	// Free: the entry does not count towards the queue's limits, since something else limits it: the stream for
-	// numbered entries, and otherwise the replay of one command, and MaxExtra for clients that subscribe repeatedly
-	// without reading.
+	// Free: the entry does not count towards the queue's limits. The state machine limits numbered entries. Other free entries are
+	// old messages that the client has asked for, and MaxExtra limits those.
 	Free bool
 	// Withheld: do not send the message, for example because it is too large for the client. Only its delivery number
 	// is completed.
@@ -110,9 +109,9 @@ type Sending[M any] struct {
 // Verdict is the result of Push.
 type Verdict uint8
 
-// The verdicts.
+// Results of Push.
 const (
-	// Queued: Pop will come to the entry.
+	// Queued: the entry was added.
 	Queued Verdict = iota + 1
 	// Dropped: the queue is full, and the message was at QoS 0.
 	Dropped
@@ -168,7 +167,7 @@ func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
 // Bytes returns how much of QueueBytes is used.
 func (s *Session[M]) Bytes() int { return s.bytes }
 
-// Counted returns the queued entries that count, oldest first.
+// Counted returns the queued entries that count towards the limits, oldest first.
 func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
 	return func(yield func(*Entry[M]) bool) {
 		for i := range s.queue.Len() {
@@ -180,8 +179,8 @@ func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
 }
 
 // Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that waits for
-// the client's window holds up everything behind it, so that the order of the stream is kept, whatever the mixture of QoS. In a lasting session an
-// expired message does too, until its completion is ordered: otherwise the next connection might send it after later
+// room in the client's window blocks everything behind it, so that the order is kept across QoS levels. In a persistent session an
+// expired message also blocks the queue until its completion is ordered: otherwise the next connection might send it after later
 // ones.
 func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	if !s.Ready(now) {

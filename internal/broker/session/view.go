@@ -2,8 +2,6 @@ package session
 
 import "iter"
 
-// What operators see of a session. Nothing here changes it.
-
 // Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
 func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
 
@@ -38,7 +36,7 @@ func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
 type Flight struct {
 	PacketID uint16
 	Awaits   string // the packet that comes next
-	Number   uint64 // of the delivery, only with Numbered
+	Number   uint64 // the delivery number; only with Numbered
 	Numbered bool
 }
 

@@ -23,7 +23,7 @@ const (
 	skipped                     // lasting: never sent, but that is not ordered yet
 )
 
-// begin returns the first progress of an entry taken from the queue.
+// begin returns the first state of an entry that is taken from the queue.
 func begin[M any](e *Entry[M]) progress {
 	switch {
 	case e.Received:
@@ -35,19 +35,19 @@ func begin[M any](e *Entry[M]) progress {
 	}
 }
 
-// window has the messages in flight to the client. In a local session slots assign the packet identifiers, in a lasting
-// one the delivery numbers do.
+// window has the messages in flight to the client. A local session takes packet identifiers from cells; a persistent one derives
+// them from delivery numbers.
 type window struct {
 	limit   int
 	used    int
-	slots   slots             // local
-	numbers map[uint16]uint64 // local: by identifier, for those with a delivery number
-	flights flights           // lasting
+	slots   slots             // for a local session
+	numbers map[uint16]uint64 // for a local session: delivery numbers by packet identifier, for messages that have one
+	flights flights           // for a persistent session
 	skipped int               // flights that were never sent
 	lasting bool
 }
 
-// full reports whether a message must wait; the number matters in a lasting session.
+// full reports whether a message must wait. The delivery number matters only in a persistent session.
 func (w *window) full(number uint64) bool {
 	return w.used >= w.limit || !w.covers(number)
 }
@@ -55,7 +55,7 @@ func (w *window) full(number uint64) bool {
 // covers reports whether the number may join those in flight.
 func (w *window) covers(number uint64) bool { return !w.lasting || w.flights.covers(number) }
 
-// open assigns an identifier to a message, for which full must be false.
+// open assigns a packet identifier to a message. The window must not be full.
 func (w *window) open(number uint64, numbered bool, state progress) (id uint16) {
 	w.used++
 	if w.lasting {
@@ -118,15 +118,15 @@ type slot struct {
 	state progress
 }
 
-// slots assigns consecutive identifiers. Identifier i is in slot i modulo their number, a power of two that grows on
-// demand. An identifier whose slot is in use is skipped. So a look-up is one index, and clients that acknowledge in
-// order see consecutive identifiers.
+// slots assigns consecutive packet identifiers. Identifier i is in cell i modulo the number of cells, which is a power of two and
+// grows on demand. An identifier whose cell is in use is skipped. So a lookup is one index operation, and clients that acknowledge
+// in order see consecutive identifiers.
 type slots struct {
 	next  uint16
 	taken []slot
 }
 
-// open assigns an identifier, which used already includes.
+// open assigns an identifier. Used is the number of messages in flight, including this one.
 func (s *slots) open(used int, state progress) uint16 {
 	if used > len(s.taken) {
 		s.grow()

@@ -1,10 +1,10 @@
 package session
 
-// Work says that the client takes jobs from work queues. The stream sends only a few before it hears what became of them, so every
-// report is urgent from now on, and tells refusals apart.
+// Work marks the client as a worker of work queues. The state machine sends a worker only a few jobs until it learns their
+// outcome. So from now on every report is urgent, and lists refusals separately.
 func (s *Session[M]) Work() { s.works = true }
 
-// Refuse is PubAck for a reason code of 0x80 and above.
+// Refuse completes a message at QoS 1 whose PUBACK has a reason code of 0x80 or above.
 func (s *Session[M]) Refuse(id uint16) error {
 	before := len(s.report.Done)
 	err := s.PubAck(id)
@@ -14,8 +14,8 @@ func (s *Session[M]) Refuse(id uint16) error {
 	return err
 }
 
-// popped reports a numbered entry that was taken from the queue, if no acknowledgement will come because it is a job at QoS 0. A job
-// that is withheld counts as refused, so that another client gets it.
+// popped adds a job that was taken from the queue to the report, if no acknowledgement will come because it is at QoS 0. A
+// withheld job counts as refused, so that another client gets it.
 func (s *Session[M]) popped(e *Entry[M]) {
 	if e.QoS == 0 {
 		s.report.Done = append(s.report.Done, e.Number)

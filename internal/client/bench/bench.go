@@ -28,7 +28,7 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // before measuring; default 1 s
-	Settle    bool          // at an unlimited rate, the warm-up also lasts until a whole window has been delivered
+	Settle    bool          // at an unlimited rate, extend the warm-up until a whole window has been delivered
 	Duration  time.Duration // of measuring; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
@@ -54,7 +54,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Run measures every workload against every target. After an error the report has the runs before.
+// Run measures every workload against every target. After an error, the report has the runs that were completed.
 func Run(ctx context.Context, c Config) (*Report, error) {
 	c = c.withDefaults()
 	report := &Report{}

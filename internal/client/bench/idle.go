@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// a cluster is idle after settleFor without a new event; settleWithin limits the wait for that
+	// A cluster counts as idle after idleAfter without a new event. idleTimeout limits the wait for that.
 	settleFor    = time.Second
 	settleWithin = 30 * time.Second
 )
@@ -65,8 +65,8 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Id
 	return idle, nil
 }
 
-// settled waits until the nodes create no events, and returns the result of created. A cluster that never becomes idle
-// is not an error but a result.
+// settled waits until the nodes create no more events, and returns the sequence number of each node's last event. If the cluster
+// never becomes idle, it returns after idleTimeout without an error, so that the result shows the activity.
 func settled(ctx context.Context, admins []string) ([]uint64, error) {
 	var before []uint64
 	for start := time.Now(); ; {

@@ -9,7 +9,7 @@ import (
 type Result struct {
 	Delivered      uint64 // messages delivered within Elapsed
 	Elapsed        time.Duration
-	P50, P99, P999 time.Duration // time from publish to delivery, of Delivered
+	P50, P99, P999 time.Duration // percentiles of the time from publish to delivery
 	CPU            time.Duration // of the broker's processes within Elapsed; 0 if unknown
 	LoadCPU        time.Duration // of this process, which generates the load, within Elapsed; 0 if unknown
 	Memory         uint64        // peak resident bytes of the broker's processes; 0 if unknown

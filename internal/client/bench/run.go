@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// dialsAtOnce clients connect concurrently, and dialWithin limits the time for all of them
+	// dialsAtOnce clients connect concurrently, and all must be connected within dialWithin.
 	dialsAtOnce = 16
 	dialWithin  = 30 * time.Second
-	// how often a run checks for progress
+	// lookEvery is how often a run checks for progress.
 	lookEvery = 20 * time.Millisecond
 )
 
@@ -153,7 +153,8 @@ func (r *run) start() {
 	}
 }
 
-// warmUp returns false if the run fails meanwhile. A slow broker reads the first window before it delivers at its steady rate.
+// warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it also waits for the first
+// window, which a slow broker reads before it delivers at its steady rate.
 func (r *run) warmUp(ctx context.Context) bool {
 	w := &r.workload
 	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }
@@ -203,8 +204,8 @@ func (r *run) expected() (n uint64) {
 	return n
 }
 
-// watch waits until d has passed or done is true, and returns true; or false if the run fails, which it does if nothing
-// arrives for too long.
+// watch returns true when d has passed or done returns true, and false if the run fails first. It fails the run if nothing arrives
+// for Config.Patience.
 func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()

@@ -19,10 +19,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Connection says how to reach a server, and as whom, by flags and by variables of the environment.
+// Connection says how to reach a server and how to log in. It is filled from flags and environment variables.
 type Connection struct {
 	Properties Properties
-	Topic      string // of -L; "": none
+	Topic      string // the topic in the URL of -L, or ""
 	Quiet      bool
 
 	settings settings
@@ -30,8 +30,8 @@ type Connection struct {
 	servers  []string
 	url      string
 	flags    *pflag.FlagSet
-	env      *pflag.FlagSet // those of them that may be in the environment, too
-	reach    *servers       // nil before Link
+	env      *pflag.FlagSet // the flags that may also be set in the environment
+	reach    *servers       // nil until Link is called
 }
 
 type settings struct {
@@ -80,17 +80,17 @@ func (c *Connection) Bind(flags *pflag.FlagSet) {
 	})
 }
 
-// keepFor is how long a server keeps a session whose client looks for another server.
+// keepFor is the session expiry that lets a client find its session on another server after a failure.
 const keepFor = 5 * time.Minute
 
-// Link returns how to connect, once the flags are parsed. With resume, the session outlives a lost connection. Tell is told when the
-// client turns to another server.
+// Link returns how to connect. Call it after the flags are parsed. With resume, the session outlives a lost connection. Tell gets
+// a line for the user when the client switches to another server.
 func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
 	if err := config.MergeEnv(c.env, os.Getenv); err != nil {
 		return client.Link{}, err
 	}
-	if !named { // the environment does not stand against -h and -p
+	if !named { // -h and -p override FOXMQ_SERVER
 		c.servers = nil
 	}
 	all, err := c.endpoints()
@@ -162,7 +162,7 @@ func (c *Connection) parseServers() (all []*endpoint.Endpoint, err error) {
 	return all, nil
 }
 
-// versions are the protocol versions by their flags.
+// versions maps the values of --protocol-version to versions.
 var versions = map[string]mqtt.Version{
 	"mqttv5": mqtt.V5, "5": mqtt.V5, "mqttv311": mqtt.V311, "311": mqtt.V311, "mqttv31": mqtt.V31, "31": mqtt.V31,
 }
@@ -206,5 +206,5 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	return o, nil
 }
 
-// forEver is a session's expiry interval.
+// forEver is the session expiry interval that means "never expires".
 const forEver = 1<<32 - 1

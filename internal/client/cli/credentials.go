@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// tls returns what certificates to trust and to show.
+// tls returns the TLS configuration: the certificates to trust, and the client's own.
 func (c *Connection) tls() (*tls.Config, error) {
 	config := &tls.Config{InsecureSkipVerify: c.settings.Insecure}
 	if file := c.login.CAFile; file != "" {
@@ -42,7 +42,7 @@ func (c *Connection) tls() (*tls.Config, error) {
 	return config, nil
 }
 
-// secret returns what the file says, if there is one, or else the text.
+// secret returns the content of the file if one is named, and otherwise the text.
 func secret(text, file string) (string, error) {
 	if file == "" {
 		return text, nil

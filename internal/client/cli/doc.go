@@ -1,3 +1,3 @@
-// Package cli is what the commands that are MQTT clients share: the flags that say how to reach a server, MQTT 5 properties on
-// the command line, and the ways to print a message. Options and formats are those of Mosquitto's clients where those have them.
+// Package cli has what the MQTT client commands share: the flags that say how to reach a server, MQTT 5 properties on the command
+// line, and the output formats. Options and formats follow Mosquitto's clients where possible.
 package cli

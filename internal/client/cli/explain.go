@@ -27,7 +27,7 @@ func cause(err error) error {
 	}
 }
 
-// Explain returns an error of the connection in short, with the server and with what mends it. The client must have ended.
+// Explain shortens a connection error for the user, and adds the server's URL and a remedy. The client must have ended.
 func (c *Connection) Explain(err error) error {
 	if err == nil || c.reach == nil {
 		return err
@@ -44,7 +44,7 @@ func (c *Connection) Explain(err error) error {
 	return short
 }
 
-// otherProtocol says for each scheme what the port may speak instead, if the server does not answer.
+// otherProtocol has, for each scheme, the hint for a server that closes the connection without an answer.
 var otherProtocol = map[string]string{
 	"mqtt":  "if the port is for TLS, use mqtts:// or --cafile",
 	"mqtts": "if the port is not for TLS, use mqtt://, or leave out --cafile",
@@ -52,7 +52,7 @@ var otherProtocol = map[string]string{
 	"wss":   "is the port for WebSockets over TLS? A FoxMQ node has one with --secure-websockets, by default 8443",
 }
 
-// remedy returns what to do about an error; "": nothing is known.
+// remedy returns what the user can do about an error, or "".
 func remedy(err error) string {
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok {
 		return refusalRemedy(refused)
@@ -110,7 +110,7 @@ func refusalRemedy(refused *client.RefusedError) string {
 	return ""
 }
 
-// foreignRemedy knows other protocols by the beginning of an answer.
+// foreignRemedy recognizes other protocols by the first bytes of an answer, and returns a hint.
 func foreignRemedy(answer []byte) string {
 	const alert = 21 // TLS's record type, RFC 8446 §5.1
 	switch {

@@ -12,27 +12,27 @@ import (
 	"github.com/lestrrat-go/strftime"
 )
 
-// Format prints messages as the option -F of mosquitto_sub says: %t stands for the topic, @H for the hour, \n for the end of a line.
-// Two more are ours: %i and %T, the message's place and time in the order of all messages.
+// Format prints messages as the option -F of mosquitto_sub does: %t stands for the topic, @H for the hour, \n for the end of a
+// line. FoxMQ adds %i and %T, the message's position and time in the stream.
 type Format []directive
 
-// directive is a part of a format: text, or what a message has.
+// directive is a part of a format: literal text, or a field of the message.
 type directive struct {
 	text      string
-	time      *strftime.Strftime // of @ and a letter
-	verb      byte               // of %; 0: none
+	time      *strftime.Strftime // set for @ and a letter
+	verb      byte               // the letter after %, or 0
 	left      bool
 	zero      bool
 	width     int
-	precision int // -1: none
+	precision int // -1 if there is none
 }
 
-// maxWidth bounds what a format can make of a short message.
+// maxWidth limits the padding that a format can ask for.
 const maxWidth = 10_000
 
 var errIncomplete = errors.New("it ends within a directive")
 
-// escapes are the characters behind a backslash.
+// escapes maps the letter after a backslash to its character.
 var escapes = map[byte]string{'\\': "\\", '0': "\x00", 'a': "\a", 'e': "\x1b", 'n': "\n", 'r': "\r", 't': "\t", 'v': "\v"}
 
 // ParseFormat reads a format.
@@ -81,7 +81,7 @@ func parseDirective(mark byte, s string) (d directive, rest string, err error) {
 	return d, rest, err
 }
 
-// nanoseconds adds @N, which the function strftime has not.
+// nanoseconds adds @N, which strftime lacks.
 var nanoseconds = strftime.WithSpecification('N', strftime.AppendFunc(func(b []byte, t time.Time) []byte {
 	return fmt.Appendf(b, "%09d", t.Nanosecond())
 }))
@@ -120,7 +120,7 @@ func (f Format) Append(dst []byte, m *Message) []byte {
 	return dst
 }
 
-// append appends what the message has, in its width.
+// append appends the directive's field of the message, padded to its width.
 func (d *directive) append(dst []byte, m *Message) []byte {
 	value := m.value(d.verb)
 	if d.precision >= 0 && strings.IndexByte("CIRt", d.verb) >= 0 {
@@ -137,7 +137,7 @@ func (d *directive) append(dst []byte, m *Message) []byte {
 	return append(append(dst, padding...), value...)
 }
 
-// value returns what a letter stands for; nil: the message has none.
+// value returns the field that a letter stands for, or nil if the message has none.
 func (m *Message) value(verb byte) []byte {
 	number := func(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 	switch verb {
@@ -171,7 +171,8 @@ func (m *Message) value(verb byte) []byte {
 	return m.property(verb)
 }
 
-// place returns the message's place in the order, or the time of that, so that text order is time order.
+// place returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts as
+// text.
 func (m *Message) place(verb byte) []byte {
 	switch {
 	case m.Index == 0:

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// object is a message as JSON, with the names that mosquitto_sub gives. A payload that is no text is in payload_base64.
+// object is a message as JSON, with the keys of mosquitto_sub. A payload that is not UTF-8 is in payload_base64.
 type object struct {
 	Time       string     `json:"tst"`
 	Index      uint64     `json:"index,omitempty"`
@@ -49,18 +49,19 @@ func (u userJSON) MarshalJSON() ([]byte, error) {
 	return append(object, '}'), nil
 }
 
-// encode returns a value as JSON in one line, without the escapes for web pages.
+// encode returns a value as one line of JSON, without HTML escapes.
 func encode(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		panic(err) // there is nothing in it that could fail
+		panic(err) // the values of this file always encode
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
 }
 
-// JSON returns the message as an object in one line. With embed a payload that is JSON stands in it as it is, and else as a string.
+// JSON returns the message as one line of JSON. With embed, a payload that is valid JSON is included as it is, and not as a
+// string.
 func (m *Message) JSON(embed bool) []byte {
 	p := m.properties()
 	o := object{

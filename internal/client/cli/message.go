@@ -13,14 +13,14 @@ import (
 // Message is a message to be printed.
 type Message struct {
 	*mqtt.Publish
-	Time   time.Time // when it came, or was ordered if Index says so
-	Index  uint64    // its place in the order; 0: not known
+	Time   time.Time // when it was ordered if Index is set, otherwise when it arrived
+	Index  uint64    // its index in the stream; 0 if unknown
 	Within uint64    // its number within the index
-	Number int       // among the printed ones, from 1 on
-	Safe   bool      // show what could upset a terminal in another way
+	Number int       // counts the printed messages, from 1
+	Safe   bool      // escape characters that could control a terminal
 }
 
-// NewMessage returns a message that has just come. With places, it has the place that the server has told.
+// NewMessage wraps a message that has just arrived. If positions is set, it reads the position from the user properties.
 func NewMessage(p *mqtt.Publish, places bool) *Message {
 	m := &Message{Publish: p, Time: time.Now()}
 	if !places {
@@ -46,7 +46,7 @@ func (m *Message) properties() mqtt.Forwarded {
 	return p
 }
 
-// shown returns a text of the message as it may be printed.
+// shown returns a text of the message for printing, escaped if Safe is set.
 func (m *Message) shown(text []byte) []byte {
 	if !m.Safe {
 		return text

@@ -10,7 +10,7 @@ import (
 type Printer struct {
 	Order bool // print the place of each message before it
 
-	safe    bool // for a terminal
+	safe    bool // the output is a terminal
 	format  string
 	verbose bool
 	json    bool
@@ -27,7 +27,7 @@ func (p *Printer) Bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.noEnd, "no-newline", "N", false, "print no end of line behind a message")
 }
 
-// Ready is called when the flags are parsed, and told whether a terminal is printed to.
+// Ready parses the format. Call it after the flags are parsed. Terminal says whether the output is a terminal.
 func (p *Printer) Ready(terminal bool) (err error) {
 	p.safe = terminal
 	format := p.format

@@ -11,21 +11,22 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Properties are MQTT 5 properties as Mosquitto's clients take them: -D publish content-type text/plain. The words behind the first
-// one are no flags, so they end up among the arguments, from where Rest takes them. All in one word do as well.
+// Properties are MQTT 5 properties in the syntax of Mosquitto's clients: -D publish content-type text/plain. The flag parser takes
+// only the first word as the value of -D and leaves the others among the arguments, where Rest finds them. The words may also be
+// quoted as one value.
 type Properties struct {
 	flags *pflag.FlagSet
 	begun []begun
 	wire  map[string][]byte // by packet
 }
 
-// begun is a property whose other words are among the arguments.
+// begun is a -D flag whose remaining words are among the arguments.
 type begun struct {
 	packet string
 	at     int
 }
 
-// ours are properties that the client sets itself.
+// ours maps the properties that the client sets itself to the error for a user who tries to set them.
 var ours = map[string]string{
 	"connect session-expiry-interval": "the session's expiry is a flag, --session-expiry",
 	"connect receive-maximum":         "the client sets the receive maximum itself",

@@ -9,22 +9,22 @@ import (
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 )
 
-// servers are those that a client may use, one at a time. When one fails, it is the next one's turn. Its methods are called by the
-// goroutine that keeps the connection.
+// servers are the servers that a client may use. It uses one at a time, and the next one when that fails. Only the goroutine that
+// reconnects calls the methods.
 type servers struct {
 	all    []*endpoint.Endpoint
-	at     int // whose turn it is
-	failed int // how many did so in a row before the first connection
+	at     int // index of the current server
+	failed int // failures so far; only matters before the first connection
 	tell   func(string)
-	told   map[string]time.Time // by what was told
+	told   map[string]time.Time // when each message was last shown
 }
 
-// repeatAfter is how long the same failure is not told again.
+// repeatAfter is the time before the same failure is shown again.
 const repeatAfter = time.Minute
 
 func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.at].Dial(ctx) }
 
-// retry goes on to the next server. A client that none has served gives up when all have failed.
+// retry switches to the next server. A client that has never connected gives up when all servers have failed.
 func (s *servers) retry(err error, reached bool) bool {
 	if s.failed++; !reached && s.failed == len(s.all) {
 		return false

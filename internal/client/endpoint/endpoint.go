@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/websocket"
 )
 
-// dialTimeout is how long a connection may take, without MQTT's part of it.
+// dialTimeout limits opening a connection, not counting the MQTT handshake.
 const dialTimeout = 10 * time.Second
 
 // ports has the default port of each scheme, and unix, which has none.
@@ -24,11 +24,11 @@ var ports = map[string]string{"mqtt": "1883", "mqtts": "8883", "ws": "80", "wss"
 
 // Endpoint is where a server listens.
 type Endpoint struct {
-	URL *url.URL    // with its port; a user in it is for the caller
+	URL *url.URL    // always has a port, except for unix; Dial ignores a user in it
 	TLS *tls.Config // for mqtts, wss and quic; nil trusts the system's authorities
 }
 
-// Parse reads a URL. One without a scheme, such as localhost or [::1]:1884, has mqtt.
+// Parse reads a URL. The default scheme is mqtt, as in localhost or [::1]:1884.
 func Parse(s string) (*Endpoint, error) {
 	if !strings.Contains(s, "://") {
 		s = "mqtt://" + s
