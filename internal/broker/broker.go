@@ -14,10 +14,16 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/broker/ban"
+	"github.com/foxmq/foxmq/internal/broker/hookcall"
+	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/broker/throttle"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Broker serves MQTT clients. See the package comment.
@@ -26,20 +32,20 @@ type Broker struct {
 	limits     atomic.Pointer[Config] // config with the changes of SetLimits
 	refusals   *zap.Logger            // logs refusals, with a rate limit
 	counters   counters
-	bans       *bans
-	epoch      time.Time // the zero of the broker's clock; see elapsed
+	bans       *ban.Table
+	started    time.Time // the zero of the broker's clock; see elapsed
 	numbers    atomic.Uint64
 	quit       context.Context // ends when the broker stops
-	giveUp     context.CancelFunc
-	userQuotas userQuotas
-	shares     shares
+	cancel     context.CancelFunc
+	userQuotas *quota.Users
+	shares     *quota.Ledger
 	queued     queueTotal
-	readers    readers     // of the history
-	turns      *fair.Turns // limits how many readers handle packets at a time
-	arrivals   arrivals
-	calls      *calls
+	throttle   throttle.Throttle // of the clients that read the history
+	turns      *fair.Turns       // limits how many readers handle packets at a time
+	arrivals   *netio.Arrivals
+	calls      *hookcall.Watcher
 
-	usersChanged chan struct{} // raised when followUsers has work
+	usersChanged pace.Signal // raised when followUsers has work
 
 	observers atomic.Int64 // the number of running observers that are not stuck in a hook
 	dispatcher
@@ -49,7 +55,7 @@ type Broker struct {
 	mu        sync.Mutex
 	open      map[*client]struct{} // guarded by mu
 	newest    map[string]*client   // the latest connection of each client id; guarded by mu
-	strangers map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
+	evictable map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
 	stopping  bool                 // guarded by mu
 }
 
@@ -60,15 +66,16 @@ func New(config Config) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		config: config, refusals: logging.Limit(config.Log), epoch: time.Now(), bans: newBans(), open: map[*client]struct{}{}, newest: map[string]*client{},
-		arrivals: arrivals{poll: newPoll()}, usersChanged: make(chan struct{}, 1), strangers: map[*client]int64{},
+		config: config, refusals: logging.Limit(config.Log), started: time.Now(), bans: ban.NewTable(), open: map[*client]struct{}{}, newest: map[string]*client{},
+		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(), evictable: map[*client]int64{},
 	}
-	b.turns = fair.NewTurns(config.Readers, turnWork)
-	b.calls = newCalls(config.Readers)
-	b.queued.most, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*body{}
+	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
+	b.calls = hookcall.NewWatcher(config.Readers)
+	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
 	b.limits.Store(&b.config)
-	b.userQuotas = userQuotas{config: b.limits.Load, byUser: map[replica.Holder]*userQuota{}}
-	b.quit, b.giveUp = context.WithCancel(context.Background())
+	b.shares = quota.NewLedger(b.poolState)
+	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
+	b.quit, b.cancel = context.WithCancel(context.Background())
 	b.initDispatcher(b)
 	return b, nil
 }
@@ -85,12 +92,18 @@ func (b *Broker) SetLimits(change func(*Config)) {
 // disconnects the clients (0x8B) and returns when their goroutines have ended. The Stream and the State must work
 // until then. If a listener fails, Run stops in the same way and returns the error.
 func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
-	defer b.watchCalls()()
+	if b.config.Hooks.Publish != nil || b.config.Hooks.Subscribe != nil {
+		watching, stop := context.WithCancel(context.Background()) // outlives ctx, since readers call hooks until they end
+		var watcher sync.WaitGroup
+		watcher.Go(func() { b.calls.Watch(watching) })
+		defer watcher.Wait()
+		defer stop()
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, l := range listeners {
 		group.Go(func() error { return b.accept(ctx, l) })
 	}
-	group.Go(func() error { b.tellSystem(ctx); return nil })
+	group.Go(func() error { b.runSystemTopics(ctx); return nil })
 	group.Go(func() error { b.followUsers(ctx); return nil })
 	group.Go(func() error {
 		<-ctx.Done()
@@ -103,7 +116,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	err := group.Wait()
 	b.clients.Wait()
 	b.awaitObservers()
-	b.arrivals.poll.close()
+	b.arrivals.Close()
 	return err
 }
 
@@ -121,10 +134,7 @@ func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 			return fmt.Errorf("accept on %s: %w", l.Addr(), err)
 		default:
 			b.config.Log.Warn("accept failed", zap.Error(err))
-			select {
-			case <-ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
+			pace.Sleep(ctx, 100*time.Millisecond)
 		}
 	}
 }
@@ -133,7 +143,7 @@ func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 // address is banned, it closes the connection at once.
 func (b *Broker) Handle(conn net.Conn) {
 	c := newClient(b, conn)
-	if b.bans.keepOut("", "", c.address) {
+	if b.bans.Matches("", "", c.address) {
 		b.counters.bannedConnections.Add(1)
 		conn.Close()
 		return
@@ -142,22 +152,22 @@ func (b *Broker) Handle(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	go func() { c.conclude(c.serve()) }()
+	go func() { c.cleanUp(c.serve()) }()
 }
 
 func (b *Broker) enter(c *client) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.stopping || len(b.open) >= c.terms.MaxConnections && c.program == nil && !b.dropStranger() {
+	if b.stopping || len(b.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
 		b.counters.refusedConnections.Add(1)
 		if !b.stopping {
-			c.tellRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.terms.MaxConnections))
+			c.logRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.initialLimits.MaxConnections))
 		}
 		return false
 	}
 	b.open[c] = struct{}{}
 	if c.program == nil {
-		b.strangers[c] = c.since + int64(strangerPatience)
+		b.evictable[c] = c.since + int64(evictAfter)
 	}
 	b.clients.Add(1)
 	b.counters.connections.Add(1)
@@ -167,7 +177,7 @@ func (b *Broker) enter(c *client) bool {
 func (b *Broker) leave(c *client) {
 	b.mu.Lock()
 	delete(b.open, c)
-	delete(b.strangers, c)
+	delete(b.evictable, c)
 	if b.newest[c.id] == c {
 		delete(b.newest, c.id)
 	}
@@ -180,19 +190,19 @@ func (b *Broker) leave(c *client) {
 func (b *Broker) closeAll() {
 	b.mu.Lock()
 	b.stopping = true
-	b.giveUp()
+	b.cancel()
 	b.mu.Unlock()
-	for _, c := range b.everyone() {
+	for _, c := range b.allClients() {
 		c.close(mqtt.ServerShuttingDown)
 	}
 }
 
-// everyone returns the clients of all open connections, including those without an accepted CONNECT.
-func (b *Broker) everyone() []*client {
+// allClients returns the clients of all open connections, including those without an accepted CONNECT.
+func (b *Broker) allClients() []*client {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Collect(maps.Keys(b.open))
 }
 
 // elapsed is the broker's clock in ns. It is monotonic and never 0.
-func (b *Broker) elapsed() int64 { return int64(time.Since(b.epoch)) + 1 }
+func (b *Broker) elapsed() int64 { return int64(time.Since(b.started)) + 1 }

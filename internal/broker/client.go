@@ -6,15 +6,18 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/hookcall"
+	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // phase is the state of a connection.
@@ -28,50 +31,47 @@ const (
 
 // client is one connection.
 type client struct {
-	broker  *Broker
-	conn    net.Conn
-	address netip.Addr      // remote IP address; zero if there is none
-	number  uint64          // identifies the connection in commands
-	ctx     context.Context // ends when closing begins
-	cancel  context.CancelFunc
-	since   int64   // when it was accepted, on the broker's clock
-	terms   *Config // the limits at that time; CONNACK announces some of them
+	broker        *Broker
+	conn          net.Conn
+	address       netip.Addr      // remote IP address; zero if there is none
+	number        uint64          // identifies the connection in commands
+	ctx           context.Context // ends when closing begins
+	cancel        context.CancelFunc
+	since         int64   // when it was accepted, on the broker's clock
+	initialLimits *Config // the limits at that time; CONNACK announces some of them
 
-	served  bool // the client was admitted; owned by the reader
-	lasting bool // the session is persistent; constant once admitted
+	served     bool // the client was admitted; owned by the reader
+	persistent bool // the session is persistent; constant once admitted
 
 	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
-	version    mqtt.Version
-	bridge     bool   // the client is another broker that uses MQTT 3
-	terse      bool   // it wants no reason strings and user properties in acknowledgements
-	ownPlaces  bool   // it wants the stream positions of its messages in acknowledgements
-	keepAlive  uint16 // seconds, as granted
-	id         string
-	from       fair.Key // the key under which the stream schedules its commands
-	program    *program // the embedding program that owns the client; nil for network clients
-	user       string
-	userQuota  *userQuota  // nil until the client has logged in
-	login      Login       // nil if the login cannot be revoked: it is by certificate, or by a hook without an Account
-	expires    *time.Timer // ends the connection when the login expires; nil if it never does
-	may        Authorizer
-	maxPacket  int      // the client's Maximum Packet Size; 0 means no limit
-	expiry     uint32   // the granted session expiry interval, in seconds
-	prolongs   bool     // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
-	endMatters bool     // it has a will, or a session that may outlive the connection
-	goodbye    *goodbye // set if endMatters
-	limits     session.Limits
+	version          mqtt.Version
+	bridge           bool   // the client is another broker that uses MQTT 3
+	terse            bool   // it wants no reason strings and user properties in acknowledgements
+	ownPositions     bool   // it wants the stream positions of its messages in acknowledgements
+	keepAlive        uint16 // seconds, as granted
+	id               string
+	streamKey        fair.Key // the key under which the stream schedules its commands
+	program          *program // the embedding program that owns the client; nil for network clients
+	user             string
+	userQuota        *quota.User // nil until the client has logged in
+	login            Login       // nil if the login cannot be revoked: it is by certificate, or by a hook without an Account
+	expires          *time.Timer // ends the connection when the login expires; nil if it never does
+	rights           Authorizer
+	maxPacket        int        // the client's Maximum Packet Size; 0 means no limit
+	expiry           uint32     // the granted session expiry interval, in seconds
+	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
+	endMatters       bool       // it has a will, or a session that may outlive the connection
+	endWaiter        *endWaiter // set if endMatters
+	limits           session.Limits
 
 	info     *ClientInfo // for hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
-	announced atomic.Bool // the CONNECT has been submitted, or will be
-	over      atomic.Bool // the state machine has ended the connection
-	gapless   atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
-	works     atomic.Bool // it has received jobs from a work queue
-	screened  atomic.Bool // its subscriptions may be wider than its permissions, so each delivery is checked
-
-	handled atomic.Uint32   // the number of packets that were handled
-	socket  syscall.RawConn // the socket under conn; nil if it cannot be polled
+	announced       atomic.Bool // the CONNECT has been submitted, or will be
+	endedInStream   atomic.Bool // the state machine has ended the connection
+	gapless         atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
+	isWorker        atomic.Bool // it has received jobs from a work queue
+	checkDeliveries atomic.Bool // its subscriptions may be wider than its permissions, so each delivery is checked
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages for which its queue had no room
@@ -84,39 +84,31 @@ type client struct {
 	publisher publisher
 	releaser  releaser
 
-	backlog   backlog
-	deadlines deadlines
-	source    source
-	input     input  // owned by the reader
-	routes    routes // owned by the apply goroutine
+	backlog backlog
+	source  netio.Source
+	input   input  // owned by the reader
+	routes  routes // owned by the apply goroutine
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
-	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), terms: b.limits.Load()}
-	c.handshake.admitted, c.publisher.caughtUp, c.ended = make(chan struct{}), make(chan struct{}, 1), make(chan struct{})
+	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
+	c.handshake.admitted, c.publisher.caughtUp, c.ended = make(chan struct{}), pace.NewSignal(), make(chan struct{})
 	c.outbox.init(c)
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
 	c.publisher.publish.Connection = c.number
 	c.backlog.init(c)
-	c.deadlines.conn = conn
-	c.source = source{
-		conn: conn, deadlines: &c.deadlines, client: c,
-		reader: mqtt.NewReader(nil, 0, c.terms.MaxPacketSize).Lending(),
-		turn:   b.turns.Turn(fair.Key{Address: fair.Host(c.address), Client: c.number}),
-	}
-	c.socket = socketOf(conn)
-	c.program, c.may = programOf(conn), b.config.Permissions
+	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, fair.Key{Address: fair.Host(c.address), Client: c.number})
+	c.program, c.rights = programOf(conn), b.config.Permissions
 	if c.program != nil {
-		c.may = everythingAllowed{}
+		c.rights = everythingAllowed{}
 	}
-	c.source.initBuffer()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
 // serve runs the handshake and handles the client's packets. It returns the error that ends the connection.
 func (c *client) serve() error {
-	c.broker.arrivals.watch(c)
+	c.broker.arrivals.Watch(&c.source)
 	if err := c.handshake.run(); err != nil {
 		return err
 	}
@@ -127,8 +119,8 @@ func (c *client) serve() error {
 	return c.receive()
 }
 
-// conclude ends the connection and releases what it holds. The reader calls it, unless the reader is stuck in a hook.
-func (c *client) conclude(err error) {
+// cleanUp ends the connection and releases what it holds. The reader calls it, unless the reader is stuck in a hook.
+func (c *client) cleanUp(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
 	if c.served {
@@ -138,8 +130,8 @@ func (c *client) conclude(err error) {
 	if c.expires != nil {
 		c.expires.Stop()
 	}
-	c.source.turn.End()
-	c.source.endWatch()
+	c.source.Turn.End()
+	c.source.EndWatch()
 	c.log("client disconnected", zap.Error(err))
 	c.leaveQuota()
 	if c.login != nil {
@@ -158,3 +150,14 @@ func (c *client) log(message string, more ...zap.Field) {
 
 // connectToken returns the token that identifies the client's CONNECT in the stream.
 func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: &h.client.handshake} }
+
+// input is state that only a client's reader goroutine uses.
+type input struct {
+	postponed  bool           // the backlog may not be empty
+	acked      bool           // acknowledgements have made room in the send window, and the writer was not woken yet
+	replied    bool           // answers are queued, and the writer was not woken yet
+	submitted  bool           // something after CONNECT has been submitted
+	packet     int32          // bytes of PoolIncomingBytes that the present packet holds
+	call       *hookcall.Call // reused for hook calls; nil before the first
+	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
+}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,32 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
+
+// Stream accepts commands for the ordered stream; *txpool.Pool implements it. Results come back through Broker.Applied, in the
+// order of submission for each client. The key identifies the client for fair scheduling. A command is encoded before the call
+// returns, so the caller may reuse it.
+type Stream interface {
+	// Submit adds a command. It blocks while too much waits to be ordered, until ctx ends.
+	Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error
+	// TrySubmit is like Submit but fails instead of blocking.
+	TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error
+	// Withdraw removes a CONNECT that has not been sent to other nodes yet, and reports whether it could.
+	Withdraw(from fair.Key, token replica.Token) bool
+}
+
+// State is the replicated state, up to the last transaction applied on this node.
+type State interface {
+	// Do runs f on the apply goroutine, between two calls of Applied, and returns when it has run. The only error is
+	// that the node has stopped.
+	Do(f func(*replica.Machine)) error
+	// Stalled reports that nothing can be ordered because too few nodes are connected, and that this node has applied
+	// all that was ordered. A node that has just started and does not know that yet is not stalled.
+	Stalled() bool
+	// Idle reports whether this node has applied all transactions that it knows of, and shares its host with no other member.
+	Idle() bool
+}
 
 // Config configures a Broker. New replaces zero fields by their defaults.
 type Config struct {
@@ -144,23 +170,23 @@ func (c Config) withDefaults() Config {
 	if c.SystemTime == nil {
 		c.SystemTime = func(at int64) time.Time { return time.Unix(0, at).UTC() }
 	}
-	orDefault(&c.ConnectTimeout, 10*time.Second)
-	orDefault(&c.Hooks.Timeout, 5*time.Second)
-	orDefault(&c.WriteTimeout, 30*time.Second)
-	orDefault(&c.Readers, max(1, runtime.GOMAXPROCS(0)-1))
-	orDefault(&c.MaxConnections, 100_000)
-	orDefault(&c.MaxPacketSize, 8<<20+128<<10)
-	orDefault(&c.MaxInflight, 1024)
-	orDefault(&c.SendMaximum, 1024)
-	orDefault(&c.MaxTopicAliases, 32)
-	orDefault(&c.MaxTopicLength, math.MaxUint16)
-	orDefault(&c.MaxTopicLevels, math.MaxUint16+1)
-	orDefault(&c.MaxSubscriptions, 10_000)
-	orDefault(&c.MaxSubscriptionBytes, 2000<<20)
-	orDefault(&c.MaxIncomingBytes, 1<<30)
-	orDefault(&c.MaxQueuedMessages, 1<<16)
-	orDefault(&c.MaxQueuedBytes, 32<<20)
-	orDefault(&c.MaxQueuedBytesTotal, 1<<30)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 10*time.Second)
+	c.Hooks.Timeout = cmp.Or(c.Hooks.Timeout, 5*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 30*time.Second)
+	c.Readers = cmp.Or(c.Readers, max(1, runtime.GOMAXPROCS(0)-1))
+	c.MaxConnections = cmp.Or(c.MaxConnections, 100_000)
+	c.MaxPacketSize = cmp.Or(c.MaxPacketSize, 8<<20+128<<10)
+	c.MaxInflight = cmp.Or(c.MaxInflight, 1024)
+	c.SendMaximum = cmp.Or(c.SendMaximum, 1024)
+	c.MaxTopicAliases = cmp.Or(c.MaxTopicAliases, 32)
+	c.MaxTopicLength = cmp.Or(c.MaxTopicLength, math.MaxUint16)
+	c.MaxTopicLevels = cmp.Or(c.MaxTopicLevels, math.MaxUint16+1)
+	c.MaxSubscriptions = cmp.Or(c.MaxSubscriptions, 10_000)
+	c.MaxSubscriptionBytes = cmp.Or(c.MaxSubscriptionBytes, 2000<<20)
+	c.MaxIncomingBytes = cmp.Or(c.MaxIncomingBytes, 1<<30)
+	c.MaxQueuedMessages = cmp.Or(c.MaxQueuedMessages, 1<<16)
+	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
+	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
@@ -177,7 +203,7 @@ func (c Config) withDefaults() Config {
 		c.Entries = func(*replica.Entry) bool { return false }
 	}
 	if c.Watch == nil {
-		c.Watch = nobodyWatches{}
+		c.Watch = noWatch{}
 	}
 	if c.Permissions == nil {
 		c.Permissions = everythingAllowed{}
@@ -186,12 +212,6 @@ func (c Config) withDefaults() Config {
 }
 
 func never() bool { return false }
-
-func orDefault[T int | time.Duration](field *T, value T) {
-	if *field == 0 {
-		*field = value
-	}
-}
 
 // validate checks a Config with its defaults.
 func (c *Config) validate() error {

@@ -9,8 +9,10 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // quorumPoll is how often a reader that waits for the stream checks whether the node still has a quorum.
@@ -25,7 +27,7 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	entrance    fair.Key         // the stream key for CONNECT. If an older connection has the same id, it is that one's key, so CONNECT is ordered after its commands
+	connectKey  fair.Key         // the stream key for CONNECT. If an older connection has the same id, it is that one's key, so CONNECT is ordered after its commands
 	clean       bool             // CONNECT has Clean Start
 	nameIsToken bool             // see Grant
 	userSecrecy secrecy          // constant after check
@@ -41,7 +43,7 @@ func (h *handshake) run() error {
 	c := h.client
 	p, err := h.readConnect()
 	if err == nil {
-		c.broker.unmarkStranger(c)
+		c.broker.unmarkEvictable(c)
 		err = h.check(p)
 	}
 	if err != nil {
@@ -54,18 +56,18 @@ func (h *handshake) run() error {
 		c.reportOffence(offence)
 		return errRefused
 	}
-	c.source.pause()
-	c.source.releaseEmptyBuffer() // many clients may wait to be admitted at once
+	c.source.Pause()
+	c.source.ReleaseEmptyBuffer() // many clients may wait to be admitted at once
 	h.prepare(p)
 	if !c.outbox.fits(len(h.connack.Append(nil, c.version))) {
 		c.refuse(&mqtt.Error{Code: mqtt.PacketTooLarge})
 		return errRefused
 	}
-	if err := h.announce(p); err != nil {
+	if err := h.orderConnect(p); err != nil {
 		return err
 	}
 	c.recheckLogin()
-	if c.screened.Load() {
+	if c.checkDeliveries.Load() {
 		c.leaveGroups()
 	}
 	return nil
@@ -74,8 +76,8 @@ func (h *handshake) run() error {
 // readConnect reads the first packet, which must be CONNECT [MQTT-3.1.0-1] and arrive in time.
 func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c := h.client
-	c.source.setPatience(c.broker.config.ConnectTimeout)
-	packet, err := c.source.next()
+	c.source.SetIdleTimeout(c.broker.config.ConnectTimeout)
+	packet, err := c.source.Next()
 	var bad *mqtt.Error
 	if errors.As(err, &bad) {
 		c.version = bad.Version // the version for the answer; 0 if the client would understand none
@@ -88,14 +90,14 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 		return nil, errNoConnect
 	}
 	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
-	c.ownPlaces = wantsOwnPlaces(p)
+	c.ownPositions = wantsOwnPositions(p)
 	return p, nil
 }
 
 // errNoConnect means that the first packet is not CONNECT. It is not answered.
 var errNoConnect = errors.New("first packet is not CONNECT")
 
-// check decides whether this node accepts the client. The machine may still refuse it.
+// check decides whether this node accepts the client. The state machine may still refuse it.
 func (h *handshake) check(p *mqtt.Connect) error {
 	c := h.client
 	if p.AuthMethod != "" {
@@ -104,7 +106,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.identify(p); err != nil {
 		return err
 	}
-	if err := h.available(); err != nil {
+	if err := h.checkAvailable(); err != nil {
 		return err
 	}
 	c.bridge = h.isBridge(p)
@@ -120,7 +122,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.redirect(); err != nil {
 		return err
 	}
-	c.introduce()
+	c.prepareHooks()
 	if err := h.checkWill(p); err != nil {
 		return err
 	}
@@ -133,23 +135,23 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 	if w == nil {
 		return nil
 	}
-	c, m := h.client, will(w)
+	c, m := h.client, willMessage(w)
 	m.Direct = c.broker.isDirect(w.Topic)
 	switch {
-	case !c.takesName(w.Topic, false):
+	case !c.checkTopicName(w.Topic, false):
 		c.broker.counters.refusedTopics.Add(1)
-		return lawful{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
+		return benignError{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(w.Topic, w.QoS, w.Retain, false):
 		if c.dropsWill(p) {
 			p.Will = nil
 			return nil
 		}
-		return lawful{&mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the will's topic is not permitted"}}
+		return benignError{&mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the will's topic is not permitted"}}
 	case !mqtt.FitsPayload(w.Forward, w.Payload):
 		c.broker.counters.invalidPayloads.Add(1)
 		return &mqtt.Error{Code: mqtt.PayloadFormatInvalid}
 	}
-	return h.askWill(m)
+	return h.callWillHook(m)
 }
 
 // identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that for clean sessions
@@ -158,7 +160,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 	c := h.client
 	c.id = p.ClientID
 	if c.id != "" {
-		if c.program.takesID(c.id) {
+		if c.program.allowsID(c.id) {
 			return nil
 		}
 		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "client ids that begin with " + programIDs + " are for programs that hold a node"}
@@ -177,9 +179,9 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 // on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.refusedConnects.Add(1)
-	c.broker.markStranger(c, 0)
+	c.broker.markEvictable(c, 0)
 	if !hasGone(err) {
-		c.tellRefusal("connection refused", zap.Error(err))
+		c.logRefusal("connection refused", zap.Error(err))
 	}
 	var answer *mqtt.Error
 	known := errors.As(err, &answer) && c.version != 0 && !c.broker.config.Silent()
@@ -198,9 +200,9 @@ func (c *client) refuse(err error) {
 // prepare sets the client's keep alive, limits and session expiry, and builds the CONNACK.
 func (h *handshake) prepare(p *mqtt.Connect) {
 	c := h.client
-	c.from = streamKey(c)
-	h.entrance = c.from
-	config := c.terms
+	c.streamKey = streamKey(c)
+	h.connectKey = c.streamKey
+	config := c.initialLimits
 	keepAlive := p.KeepAlive
 	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's
 	// keep-alive probes detect when it has gone. An in-process connection needs none, since its end is never missed.
@@ -209,7 +211,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	}
 	c.keepAlive = keepAlive
 	// One and a half times the keep alive [MQTT-3.1.2-22].
-	c.source.setPatience(time.Duration(keepAlive) * 1500 * time.Millisecond)
+	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
 	c.limits = session.Limits{
 		Send:          config.SendMaximum,
 		QueueMessages: config.MaxQueuedMessages,
@@ -219,36 +221,36 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 		c.limits.Send = min(c.limits.Send, int(p.ReceiveMaximum))
 		c.limits.Receive = config.MaxInflight
 	}
-	c.outbox.takeAliases(min(int(p.TopicAliasMaximum), config.MaxTopicAliases))
-	h.clean, c.expiry, c.prolongs = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
+	c.outbox.aliases.Max = min(int(p.TopicAliasMaximum), config.MaxTopicAliases)
+	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
 	if c.endMatters = p.Will != nil || c.expiry > 0; c.endMatters {
-		c.goodbye = &goodbye{ordered: make(chan struct{})}
+		c.endWaiter = &endWaiter{ordered: make(chan struct{})}
 	}
-	h.connack = h.acceptance(p, keepAlive)
+	h.connack = h.buildConnack(p, keepAlive)
 }
 
 // grantedExpiry returns the session expiry interval. An MQTT 3 client gets 0 with a clean session, and otherwise the maximum.
 func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 	c := h.client
 	if c.version == mqtt.V5 {
-		return c.broker.longest(p.SessionExpiry)
+		return c.broker.limitExpiry(p.SessionExpiry)
 	}
 	if p.CleanStart {
 		return 0
 	}
-	return c.broker.longest(replica.Never)
+	return c.broker.limitExpiry(replica.Never)
 }
 
-// longest limits a session expiry interval to Config.MaxSessionExpiry.
-func (b *Broker) longest(expiry uint32) uint32 {
+// limitExpiry limits a session expiry interval to Config.MaxSessionExpiry.
+func (b *Broker) limitExpiry(expiry uint32) uint32 {
 	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }
 
-// acceptance returns the successful CONNACK. It contains what differs from the client's request or from MQTT's
+// buildConnack returns the successful CONNACK. It contains what differs from the client's request or from MQTT's
 // defaults; whether a session is present is set later.
-func (h *handshake) acceptance(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
+func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
 	c := h.client
-	config := c.terms
+	config := c.initialLimits
 	ack := &mqtt.Connack{
 		HasSessionExpiry:   c.expiry != p.SessionExpiry,
 		SessionExpiry:      c.expiry,
@@ -265,4 +267,35 @@ func (h *handshake) acceptance(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack 
 		ack.UserProperties = greet(c.id)
 	}
 	return ack
+}
+
+// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With try_private false they
+// are recognized by the topic of their will, unless notifications are off too.
+func (h *handshake) isBridge(p *mqtt.Connect) bool {
+	c := h.client
+	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(c.id)
+}
+
+// forBridge sets subscription options that MQTT 3 lacks: a bridge must not get its own messages back, or they would
+// loop, and it must see which messages are retained.
+func forBridge(subscriptions []mqtt.Subscription) {
+	for i := range subscriptions {
+		s := &subscriptions[i]
+		s.NoLocal = !isShared(s.Filter) // [MQTT-3.8.3-4]
+		s.RetainAsPublished = true
+	}
+}
+
+// willDropper is implemented by a Login whose client is admitted without its will if the will is not permitted. Other clients are
+// refused in that case, so that they do not rely on a will that is never sent.
+type willDropper interface{ DropsDeniedWill() bool }
+
+// dropsWill reports whether a will that is not permitted is dropped, and logs it if so.
+func (c *client) dropsWill(p *mqtt.Connect) bool {
+	if l, ok := c.login.(willDropper); !ok || !l.DropsDeniedWill() {
+		return false
+	}
+	c.broker.counters.deniedPublishes.Add(1)
+	c.logRefusal("will dropped, the topic is not permitted", zap.String("topic", logging.Without(p.Will.Topic, string(p.Password))))
+	return true
 }

@@ -16,8 +16,9 @@ type dispatcher struct {
 	trie   topic.Trie[*client, subscription]
 	byID   map[string]*client // the connected clients
 
-	leaving map[string]chan struct{} // by client id: closed when that client's connection to another node ends
-	clock   streamClock
+	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
+	progress progressClients
+	clock    streamClock
 
 	now      int64                       // when the batch arrived, on the broker's clock
 	serial   uint64                      // counts the messages that were matched; identifies the current one
@@ -32,13 +33,13 @@ type dispatcher struct {
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
 	woken    []*client                   // the clients whose writers wakeAll will wake
 
-	published int64  // the number of messages that were ordered
-	handed    uint64 // the number of messages that were delivered early, before they were ordered
-	localOnly bool   // the current message is being delivered early
-	repeats   uint64 // the current message's number among the early ones; 0 if it was not delivered early
+	published   int64  // the number of messages that were ordered
+	earlyCount  uint64 // the number of messages that were delivered early, before they were ordered
+	localOnly   bool   // the current message is being delivered early
+	earlySerial uint64 // the current message's number among the early ones; 0 if it was not delivered early
 
-	followed *followed         // the publish whose effects are being handled, if it is tracked
-	traced   trace.Publication // the message being delivered, while a trace is on
+	tracked *trackedPublish   // the publish whose effects are being handled, if it is tracked
+	traced  trace.Publication // the message being delivered, while a trace is on
 }
 
 // routes is the part of a client that the apply goroutine owns.
@@ -47,19 +48,19 @@ type routes struct {
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // a local session's subscriptions that still read the history; they are not in subscriptions
-	historian     bool                    // a historyReader is running
+	readsHistory  bool                    // a historyReader is running
 	hit           hit
 	woken         bool // the client is in dispatcher.woken
 }
 
 // hit collects a client's subscriptions that match the current message.
 type hit struct {
-	serial uint64
-	qos    byte
-	retain bool // some subscription has Retain As Published
-	order  bool // some subscription wants the message's stream position
-	handed bool // some subscription got the message early, before it was ordered
-	ids    []uint32
+	serial   uint64
+	qos      byte
+	retain   bool // some subscription has Retain As Published
+	order    bool // some subscription wants the message's stream position
+	gotEarly bool // some subscription got the message early, before it was ordered
+	ids      []uint32
 }
 
 // wakeEvery is the amount of work after which the writers are woken, so that they keep up with a long batch.
@@ -96,7 +97,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 			runtime.Gosched()
 		}
 	}
-	d.broker.readers.published.Store(d.published)
+	d.broker.throttle.Published.Store(d.published)
 	if d.newBans {
 		d.closeBanned()
 	}
@@ -121,7 +122,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 			e.Message = e.Message.Keep() // the tracer recognizes deliveries by the message's address
 			d.traceOrdered(r, e)
 		}
-		d.deliver(e.Message, e.ClientID, placeOf(r, e), d.now)
+		d.deliver(e.Message, e.ClientID, positionOf(r, e), d.now)
 	case replica.Send:
 		d.sendTo(e, d.now)
 	case replica.Direct, replica.Undeliverable:
@@ -130,14 +131,14 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 			d.traceOrdered(r, e)
 		}
 	case replica.Superseded:
-		d.lost(e, mqtt.SessionTakenOver)
+		d.closeEnded(e, mqtt.SessionTakenOver)
 	case replica.Ended:
-		d.lost(e, mqtt.ServerShuttingDown)
+		d.closeEnded(e, mqtt.ServerShuttingDown)
 	case replica.Dismissed:
-		d.lost(e, mqtt.AdministrativeAction)
+		d.closeEnded(e, mqtt.AdministrativeAction)
 	case replica.Overflow:
 		d.traceOverflow(r, e)
-		if c := d.holder(e); c != nil {
+		if c := d.clientOf(e); c != nil {
 			c.closeSlow(mqtt.QuotaExceeded)
 		}
 	case replica.Banned:
@@ -149,22 +150,22 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	}
 }
 
-// holder returns the client of the effect's connection, if that is on this node.
-func (d *dispatcher) holder(e *replica.Effect) *client {
+// clientOf returns the client of the effect's connection, if that is on this node.
+func (d *dispatcher) clientOf(e *replica.Effect) *client {
 	if c := d.byID[e.ClientID]; c != nil && c.routes.name == e.Conn {
 		return c
 	}
 	return nil
 }
 
-// lost disconnects the client whose connection the state machine has ended, if it is on this node.
-func (d *dispatcher) lost(e *replica.Effect, reason mqtt.ReasonCode) {
-	d.left(e.ClientID)
-	c := d.holder(e)
+// closeEnded disconnects the client whose connection the state machine has ended, if it is on this node.
+func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
+	d.notifyLeft(e.ClientID)
+	c := d.clientOf(e)
 	if c == nil {
 		return
 	}
-	c.over.Store(true)
+	c.endedInStream.Store(true)
 	if c.close(reason) && e.Kind == replica.Superseded {
 		d.broker.counters.superseded.Add(1)
 	}
@@ -174,7 +175,7 @@ func (d *dispatcher) lost(e *replica.Effect, reason mqtt.ReasonCode) {
 func (d *dispatcher) admit(c *client) {
 	stored := c.routes.stored
 	c.routes.stored = nil
-	if d.broker.refuseBanned(c) || c.refuseLapsed() || !c.outbox.admit(stored, d.resume(c, stored)) {
+	if d.broker.refuseBanned(c) || c.refuseRevoked() || !c.outbox.admit(stored, d.resume(c, stored)) {
 		return
 	}
 	if old := d.byID[c.id]; old != nil && old.close(mqtt.SessionTakenOver) {
@@ -182,7 +183,7 @@ func (d *dispatcher) admit(c *client) {
 	}
 	d.byID[c.id] = c
 	if stored != nil && stored.Reads {
-		c.startHistorian()
+		c.startHistoryReader()
 	}
 }
 
@@ -197,7 +198,7 @@ func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 	})
 }
 
-// refused answers a publish for which the machine had no room.
+// refused answers a publish for which the state machine had no room.
 func (d *dispatcher) refused(c *client, r *replica.Result) {
 	d.broker.counters.refusedPublishes.Add(1)
 	switch {
@@ -213,7 +214,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 
 // deliver queues a message for every client with a matching subscription. A client gets it once, at the highest QoS
 // of its matching subscriptions and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4].
-func (d *dispatcher) deliver(m *replica.Message, from string, at place, now int64) {
+func (d *dispatcher) deliver(m *replica.Message, from string, at position, now int64) {
 	d.matchLocal(m.Topic, from)
 	d.deliverToHits(m, at, now)
 }
@@ -226,7 +227,7 @@ func (d *dispatcher) matchLocal(topic, from string) {
 	d.trie.Match(topic, d.onMatch)
 }
 
-func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
+func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	if len(d.hits) == 0 {
 		return
 	}
@@ -236,27 +237,27 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at place, now int64) {
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
-	var placed []byte // the message's properties with its position added
+	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
-		if h.handed {
+		if h.gotEarly {
 			continue
 		}
 		var properties []byte
 		if h.order {
-			if placed == nil {
-				placed = at.properties(m)
+			if positioned == nil {
+				positioned = at.properties(m)
 			}
-			properties = placed
+			properties = positioned
 		}
-		e.Message.rare, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
-		if e.Size = e.Message.size(); c.outbox.takes(&e, at.index) {
+		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
+		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
 			c.outbox.push(&e)
 			d.work++
 			d.wakeLater(c)
 		}
 	}
-	d.broker.queued.letGo(e.Message.body)
+	d.broker.queued.unref(e.Message.body)
 	clear(d.hits)
 }
 
@@ -266,7 +267,7 @@ func (d *dispatcher) match(c *client, s subscription) {
 	if s.noLocal && c.id == d.from { // [MQTT-3.8.3-3]
 		return
 	}
-	if d.localOnly && c.lasting {
+	if d.localOnly && c.persistent {
 		return
 	}
 	h := &c.routes.hit
@@ -277,7 +278,7 @@ func (d *dispatcher) match(c *client, s subscription) {
 	h.qos = max(h.qos, s.qos)
 	h.retain = h.retain || s.retainAsPublished
 	h.order = h.order || s.order
-	h.handed = h.handed || d.wasHanded(c, s)
+	h.gotEarly = h.gotEarly || d.gotEarly(c, s)
 	if s.id != 0 {
 		h.ids = append(h.ids, s.id)
 	}
@@ -311,4 +312,10 @@ func (s *streamClock) set(time, elapsed int64) { s.time, s.elapsed = time, elaps
 // age returns how many ns ago a consensus time was.
 func (s *streamClock) age(time, elapsed int64) int64 {
 	return max(0, s.time-time+elapsed-s.elapsed)
+}
+
+// Restored loads the bans and entries of the restored state. The node calls it before Applied.
+func (d *dispatcher) Restored(m *replica.Machine) {
+	m.Bans(d.broker.bans.Put)
+	m.Entries(func(e *replica.Entry) { d.broker.config.Entries(e) })
 }

@@ -1,23 +1,37 @@
-// Package broker speaks MQTT 3.1, 3.1.1 and 5.0 with clients over any net.Listener. It submits what clients ask for as commands
-// to the ordered stream, and sends clients what the stream delivers.
+// Package broker serves MQTT 3.1, 3.1.1 and 5.0 clients over any net.Listener. It submits what clients ask for as commands to the
+// stream, which the cluster puts into one order. Every node applies the stream to its state machine (package replica), and the
+// broker sends the results to its clients.
 //
-// A PUBLISH always goes through the Stream, even if the subscriber is on the same node: only when it comes back through
-// Applied is it matched with subscriptions and, at QoS 1 and 2, acknowledged (docs/semantics.md, "Publishing"). Local sessions
-// are kept here. Lasting sessions are part of the replicated state: the broker sends the deliveries that it has numbered, and
+// A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when it comes back through Applied is
+// it matched with subscriptions and acknowledged (docs/semantics.md, "Publishing"). Local sessions end with their connection and
+// are kept here. Persistent sessions are part of the state machine, which numbers their deliveries; the broker sends these, and
 // reports which of them the client has acknowledged (docs/semantics.md, "Sessions").
 //
-// A client is made of parts with fields of their own: handshake (CONNECT), source (reads packets), publisher, backlog (commands
-// that wait for room in the stream), outbox (queue and writer) and observer (hooks). The path of a PUBLISH: source.go reads it,
-// publish.go checks and submits it, result.go takes the result, dispatch.go queues the message for matching clients, and
-// write.go sends it. Deliveries to lasting sessions and by shared subscriptions come through numbered.go, and report.go
-// reports what became of them. trace.go tells traces of each step.
+// # Files, by prefix
+//
+//	broker, config  the Broker, its listeners and its settings
+//	client          one connection: its state, its end, its log lines, clients of an embedding program
+//	connect         CONNECT: checks, takeover of an older connection, admission, redirection
+//	auth            logins, permissions, bans, offences
+//	receive         the reader's loop, and acknowledgements from the client
+//	publish         PUBLISH on its way into the stream
+//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, work queues, receipts, $SYS
+//	history         subscriptions that read old messages
+//	dispatch        results of the stream on their way into clients' queues
+//	outbox          a client's queue and its writer, and the limit on all queues together
+//	limits          users' shares of the node, and what happens when it is full
+//	hooks           functions of an embedding program
+//	admin           commands and views for operators
+//	stats, trace    counters, lost messages, traces
+//
+// The packages below it are netio (reading sockets, scheduling readers), session (QoS state), quota (users' shares and rates),
+// throttle (processor time for history readers), hookcall (slow and stuck hooks), ban and alias (lookup tables).
 //
 // # Concurrency
 //
-// Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something
-// to send, and a submitter while the stream is full. Readers handle packets in turns (turn.go), and never block in their turn
-// except on a mutex. A hook that takes long ends its reader's turn, and one that does not return costs its client the
-// connection (calls.go). Hooks that only observe have a goroutine per client (observe.go).
+// Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something to
+// send, and another goroutine submits its backlog while the stream is full. Readers handle packets in turns (package netio), and
+// never block in their turn except on a mutex. Hooks that only observe run on one more goroutine per client.
 //
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
 // client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the

@@ -8,14 +8,15 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // nearIndexes is how close to the end of the stream a persistent session must be to start switching to live messages.
 const nearIndexes = 4096
 
 // queue delivers the next messages to a local session.
-func (h *historian) queue() {
-	messages, to := h.take()
+func (h *historyReader) queue() {
+	messages, to := h.nextMessages()
 	entries := h.entries(messages)
 	_ = h.client.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
 		if r := &h.client.routes; slices.Equal(r.reading, h.reading) {
@@ -24,14 +25,14 @@ func (h *historian) queue() {
 			h.dropPassedTimes()
 			r.reading = h.reading
 		} else {
-			h.forget()
+			h.dropBatch()
 		}
 	})
 }
 
 // dropPassedTimes clears the start times of subscriptions once everything up to that time is delivered. From then on the index
 // alone is their position.
-func (h *historian) dropPassedTimes() {
+func (h *historyReader) dropPassedTimes() {
 	for i := range h.reading {
 		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
 			from.Time = 0
@@ -40,29 +41,29 @@ func (h *historian) dropPassedTimes() {
 }
 
 // entries builds the queue entries for messages. Their expiry is set later, on the apply goroutine.
-func (h *historian) entries(messages []replica.Past) []session.Entry[outgoing] {
+func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoing] {
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
 		d, _ := h.reading.Match(h.client.id, &messages[i])
 		var properties []byte
 		if d.Order {
-			properties = placeOfDelivery(&d).properties(d.Message)
+			properties = positionOfDelivery(&d).properties(d.Message)
 		}
-		entries[i] = entry(outgoing{message: d.Message, rare: extras(d.IDs, properties)}, d.QoS, 0)
+		entries[i] = entry(outgoing{message: d.Message, extras: extras(d.IDs, properties)}, d.QoS, 0)
 		entries[i].Retain, entries[i].Free = d.Retain, true
 	}
 	return entries
 }
 
 // push queues the entries of messages, on the apply goroutine.
-func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoing]) {
+func (h *historyReader) push(messages []replica.Past, entries []session.Entry[outgoing]) {
 	c, now := h.client, h.client.broker.elapsed()
 	for i, p := range messages {
 		e := &entries[i]
 		if p.Message.HasExpiry {
 			e.Expires = now + int64(p.Message.Expiry)*second - c.broker.clock.age(p.Time, now)
 		}
-		if c.outbox.takes(e, p.Index) {
+		if c.outbox.accepts(e, p.Index) {
 			c.outbox.push(e)
 		}
 	}
@@ -70,9 +71,9 @@ func (h *historian) push(messages []replica.Past, entries []session.Entry[outgoi
 	c.outbox.wake()
 }
 
-// join switches a local session's subscriptions to live messages if little history is left to read. It runs on the apply
+// switchToLive switches a local session's subscriptions to live messages if little history is left to read. It runs on the apply
 // goroutine, so no message is missed between the last old one and the first live one.
-func (h *historian) join() {
+func (h *historyReader) switchToLive() {
 	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
 		return
 	}
@@ -98,26 +99,26 @@ func (h *historian) join() {
 
 // recall submits the next messages of a persistent session in a Recall command, and waits until they are queued. If there are
 // none, it only advances the session's stored position now and then.
-func (h *historian) recall() error {
+func (h *historyReader) recall() error {
 	c := h.client
-	messages, to := h.take()
+	messages, to := h.nextMessages()
 	near := h.begun && h.failed == nil && to.Index+nearIndexes > h.store.Last()
 	if len(messages) == 0 && !near && h.anchored() && time.Since(h.recalled) < idleRecall {
 		return nil
 	}
 	h.recalled = time.Now()
 	cmd := &replica.Recall{Connection: c.number, Version: h.version, To: to, Near: near, Messages: messages}
-	if c.broker.config.Stream.Submit(c.ctx, c.from, cmd, replica.Token{Owner: h}) != nil {
+	if c.broker.config.Stream.Submit(c.ctx, c.streamKey, cmd, replica.Token{Owner: h}) != nil {
 		return h.notSubmitted(len(messages))
 	}
 	clear(messages)
 	select {
 	case sent := <-h.ordered:
 		if h.reading = h.reading.Moved(to); sent < len(messages) { // the queue is full, or the subscriptions have changed
-			sleep(c.ctx, h.rest)
-			h.rest = min(2*h.rest+reportDelay, grace)
+			pace.Sleep(c.ctx, h.pause)
+			h.pause = min(2*h.pause+reportDelay, unsubscribeGrace)
 		} else {
-			h.rest = 0
+			h.pause = 0
 		}
 	case <-c.ctx.Done():
 	}
@@ -126,9 +127,9 @@ func (h *historian) recall() error {
 
 // notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is ending, it was too large for the
 // pool of pending transactions, so its messages are read again and submitted in smaller batches.
-func (h *historian) notSubmitted(messages int) error {
-	h.forget()
-	h.most /= 2
+func (h *historyReader) notSubmitted(messages int) error {
+	h.dropBatch()
+	h.batchLimit /= 2
 	if messages > 1 || h.client.ctx.Err() != nil {
 		return nil
 	}
@@ -138,7 +139,7 @@ func (h *historian) notSubmitted(messages int) error {
 // idleRecall is how often a session's stored position advances while no message matches.
 const idleRecall = 10 * time.Second
 
-func (h *historian) applied(d *dispatcher, r *replica.Result) {
+func (h *historyReader) applied(d *dispatcher, r *replica.Result) {
 	effects := withoutJobs(r.Effects)
 	own := len(effects) // will be the index of the Recall's first effect
 	for own > 0 && effects[own-1].Kind == replica.Send && effects[own-1].ClientID == h.client.id {

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A subscriber to a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages. Their
@@ -20,8 +21,8 @@ const (
 	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about
 	// to drop the last position.
 	progressEvery = time.Second
-	// lookGrowth is how often the history is checked for that.
-	lookGrowth = 10 * time.Millisecond
+	// growthPoll is how often the history is checked for that.
+	growthPoll = 10 * time.Millisecond
 )
 
 // progressWanted is the user property that asks for progress messages, in wire form.
@@ -29,9 +30,9 @@ var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
 
 func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
 
-// progress maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine uses it.
+// progressClients maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine uses it.
 // While it is not empty, Broker.sendProgress runs.
-type progress map[*client]history.Place
+type progressClients map[*client]history.Place
 
 // startProgress lets the client get progress messages if it has asked for them. The subscriptions of the request must be in force.
 func (q *request) startProgress() {
@@ -39,11 +40,11 @@ func (q *request) startProgress() {
 		return
 	}
 	b := q.client.broker
-	if len(b.readers.progress) == 0 {
-		b.readers.progress = progress{}
+	if len(b.progress) == 0 {
+		b.progress = progressClients{}
 		go b.sendProgress(b.config.History.Last())
 	}
-	b.readers.progress[q.client] = history.Place{}
+	b.progress[q.client] = history.Place{}
 }
 
 // sendProgress sends progress messages until no client wants them, or the broker stops.
@@ -51,10 +52,10 @@ func (b *Broker) sendProgress(last uint64) {
 	for more := true; more; {
 		b.awaitProgress(last + 1)
 		err := b.config.State.Do(func(m *replica.Machine) {
-			for c := range b.readers.progress {
-				b.readers.progress.tell(c, m)
+			for c := range b.progress {
+				b.progress.send(c, m)
 			}
-			last, more = m.Index(), b.readers.progress.prune()
+			last, more = m.Index(), b.progress.prune()
 		})
 		if err != nil || b.quit.Err() != nil {
 			return
@@ -67,32 +68,32 @@ func (b *Broker) awaitProgress(index uint64) {
 	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
 	defer cancel()
 	_ = b.config.History.Read(index).Wait(ctx) // only spares an idle node the polling
-	for sleep(ctx, lookGrowth); ctx.Err() == nil && !b.config.History.Outgrows(index); {
-		sleep(ctx, lookGrowth)
+	for pace.Sleep(ctx, growthPoll); ctx.Err() == nil && !b.config.History.Outgrows(index); {
+		pace.Sleep(ctx, growthPoll)
 	}
 }
 
 // prune removes the clients that have left, and reports whether any remain.
-func (p progress) prune() bool {
+func (p progressClients) prune() bool {
 	maps.DeleteFunc(p, func(c *client, _ history.Place) bool { return !c.outbox.isConnected() })
 	return len(p) > 0
 }
 
-// tell sends a client its position, if it has asked for that and the position is new. A client that has messages queued is
+// send sends a client its position, if it has asked for that and the position is new. A client that has messages queued is
 // skipped, so that progress messages never pile up.
-func (p progress) tell(c *client, m *replica.Machine) {
+func (p progressClients) send(c *client, m *replica.Machine) {
 	told, wanted := p[c]
 	if !wanted {
 		return
 	}
-	at, known := c.nextPlace(m)
+	at, known := c.nextPosition(m)
 	if !known || at == told || !c.outbox.isEmpty() {
 		return
 	}
 	p[c] = at
 	message := &replica.Message{
 		Topic: progressTopic, Payload: []byte(at.String()),
-		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.Time()).Format(placeTime)),
+		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.Time()).Format(timeFormat)),
 	}
 	if c.outbox.fits((&mqtt.Publish{Topic: message.Topic, Payload: message.Payload, Forward: message.Properties}).Size(c.version)) {
 		e := entry(outgoing{message: message}, 0, 0)
@@ -102,11 +103,11 @@ func (p progress) tell(c *client, m *replica.Machine) {
 	}
 }
 
-// nextPlace returns the position before which the client's subscriptions have queued all their messages. It is unknown until each
+// nextPosition returns the position before which the client's subscriptions have queued all their messages. It is unknown until each
 // subscription has reached its start: a client that resumed from an earlier position would get messages that it has not asked for.
-func (c *client) nextPlace(m *replica.Machine) (at history.Place, known bool) {
+func (c *client) nextPosition(m *replica.Machine) (at history.Place, known bool) {
 	reading := c.routes.reading
-	if c.lasting {
+	if c.persistent {
 		reading, _ = m.Reading(c.id)
 	}
 	if !reading.Begun(m) || slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {
@@ -119,10 +120,4 @@ func (c *client) nextPlace(m *replica.Machine) (at history.Place, known bool) {
 		return cmp.Or(cmp.Compare(a.From.Index, b.From.Index), cmp.Compare(a.From.Number, b.From.Number))
 	}).From
 	return history.Place{Index: from.Index, Number: from.Number}, true
-}
-
-// isEmpty reports whether the client is connected and the writer has taken all of the queue.
-func (o *outbox) isEmpty() (empty bool) {
-	o.whileConnected(func() { empty = o.session.Empty() })
-	return empty
 }

@@ -9,25 +9,30 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/throttle"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
-	// lookAgain is how often a waiting historyReader checks whether the subscriptions have changed.
-	lookAgain = 250 * time.Millisecond
-	// grace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is disconnected
+	// refreshInterval is how often a waiting historyReader checks whether the subscriptions have changed.
+	refreshInterval = 250 * time.Millisecond
+	// unsubscribeGrace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is disconnected
 	// again.
-	grace = 2 * time.Second
+	unsubscribeGrace = 2 * time.Second
+	// scanBytes is how much is scanned at once, and joinBytes how much at most when switching to live messages.
+	scanBytes = 24 << 10
+	joinBytes = 128 << 10
 	// batchBytes is how much of the history is queued at once.
 	batchBytes = 512 << 10
 )
 
-// historian is the goroutine that serves a client's subscriptions from the history until they have caught up. It reads a batch
+// historyReader is the goroutine that serves a client's subscriptions from the history until they have caught up. It reads a batch
 // whenever the client's queue is empty, so a slow client holds one batch and nothing else.
-type historian struct {
+type historyReader struct {
 	client  *client
 	store   *history.Store
 	reading replica.Reading // the subscriptions for which batch was read
@@ -35,43 +40,43 @@ type historian struct {
 	begun   bool            // no subscription starts in the future
 	now     int64           // the current consensus time, for the expiry of messages
 
-	reader *history.Reader // nil: the next step opens a new one
-	passed int64           // consensus time of the last index that was scanned
-	oldest uint64          // the index at which subscriptions to the oldest message begin
-	batch  []replica.Past  // messages that were read and not delivered yet
-	bytes  int             // size of batch
-	most   int             // the most bytes that are delivered at once
-	failed error           // the error that reading ran into after batch
-	lag    lag
-	held   int // bytes taken from PoolHistoryBytes
-	wants  int // size of a batch that was dropped for lack of room in that pool; it is read again when there is room
+	reader     *history.Reader // nil: the next step opens a new one
+	passed     int64           // consensus time of the last index that was scanned
+	oldest     uint64          // the index at which subscriptions to the oldest message begin
+	batch      []replica.Past  // messages that were read and not delivered yet
+	bytes      int             // size of batch
+	batchLimit int             // the most bytes that are delivered at once
+	failed     error           // the error that reading ran into after batch
+	lag        throttle.Lag
+	held       int // bytes taken from PoolHistoryBytes
+	wants      int // size of a batch that was dropped for lack of room in that pool; it is read again when there is room
 
 	recalled time.Time     // when the last Recall was submitted
 	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
-	rest     time.Duration // the pause after a Recall that did not send all its messages
+	pause    time.Duration // the pause after a Recall that did not send all its messages
 }
 
-// startHistorian starts the client's historian unless it runs. It is called on the apply goroutine.
-func (c *client) startHistorian() {
-	if !c.routes.historian {
-		c.routes.historian = true
+// startHistoryReader starts the client's history reader unless it runs. It is called on the apply goroutine.
+func (c *client) startHistoryReader() {
+	if !c.routes.readsHistory {
+		c.routes.readsHistory = true
 		c.gapless.Store(true) // a resumed persistent session may read the history without a new SUBSCRIBE
-		h := &historian{client: c, store: c.broker.config.History, most: batchBytes, ordered: make(chan int, 1)}
-		h.lag.published = c.broker.published
+		h := &historyReader{client: c, store: c.broker.config.History, batchLimit: batchBytes, ordered: make(chan int, 1)}
+		h.lag.Published = c.broker.published
 		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
 	}
 }
 
-func (h *historian) run() {
+func (h *historyReader) run() {
 	c := h.client
-	crowded := !c.take(PoolReaders, 1)
+	crowded := !c.account().Take(PoolReaders, 1)
 	if crowded {
-		c.refusedShare(PoolReaders)
+		c.recordShareRefusal(PoolReaders)
 	} else {
-		defer c.charge(PoolReaders, -1)
+		defer c.account().Charge(PoolReaders, -1)
 	}
 	defer h.hold(0)
-	for began := time.Now(); h.awaitRoom() && h.look(); {
+	for began := time.Now(); h.awaitRoom() && h.refresh(); {
 		var err error
 		switch {
 		case h.store == nil || !h.store.Keeps():
@@ -81,10 +86,10 @@ func (h *historian) run() {
 		default:
 			err = h.step()
 		}
-		if err != nil && c.lasting && time.Since(began) < grace {
-			sleep(c.ctx, lookAgain)
+		if err != nil && c.persistent && time.Since(began) < unsubscribeGrace {
+			pace.Sleep(c.ctx, refreshInterval)
 		} else if err != nil {
-			h.dismiss(err)
+			h.disconnect(err)
 		}
 	}
 }
@@ -92,7 +97,7 @@ func (h *historian) run() {
 // hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch
 // is not counted, so it never waits; the limit on readers bounds those. A batch that is larger than any share counts as the
 // largest share.
-func (h *historian) hold(bytes int) bool {
+func (h *historyReader) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
 		bytes = 0
@@ -100,8 +105,8 @@ func (h *historian) hold(bytes int) bool {
 	bytes = int(min(int64(bytes), c.broker.PoolSize(PoolHistoryBytes)/8*7))
 	switch more := bytes - h.held; {
 	case more < 0:
-		c.charge(PoolHistoryBytes, more)
-	case more > 0 && !c.take(PoolHistoryBytes, more):
+		c.account().Charge(PoolHistoryBytes, more)
+	case more > 0 && !c.account().Take(PoolHistoryBytes, more):
 		return false
 	}
 	h.held = bytes
@@ -110,7 +115,7 @@ func (h *historian) hold(bytes int) bool {
 
 // awaitRoom waits until the client's queue is empty and the pool has room for h.wants. A batch that counts in the pool must also
 // have been written. It returns false if the connection has ended.
-func (h *historian) awaitRoom() bool {
+func (h *historyReader) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
 		if c.outbox.awaitEmpty(time.Second, h.held > 0) {
@@ -118,41 +123,43 @@ func (h *historian) awaitRoom() bool {
 				h.wants = 0
 				return true
 			}
-			sleep(c.ctx, lookAgain)
+			pace.Sleep(c.ctx, refreshInterval)
 		}
-		h.forget()
+		h.dropBatch()
 	}
 	return false
 }
 
-// forget drops what was read ahead.
-func (h *historian) forget() { h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil }
+// dropBatch drops what was read ahead.
+func (h *historyReader) dropBatch() {
+	h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil
+}
 
-// look loads the client's current subscriptions, and reports whether any of them still reads the history.
-func (h *historian) look() bool {
+// refresh loads the client's current subscriptions, and reports whether any of them still reads the history.
+func (h *historyReader) refresh() bool {
 	c := h.client
 	err := c.broker.config.State.Do(func(m *replica.Machine) {
 		reading := c.routes.reading
-		if c.lasting {
+		if c.persistent {
 			reading, h.version = m.Reading(c.id)
 		}
 		if !slices.Equal(reading, h.reading) {
 			h.reading = reading
-			h.forget()
+			h.dropBatch()
 		}
 		h.begun, h.now = reading.Begun(m), m.Time()-m.Gaps()
-		if !c.lasting && h.begun && len(reading) > 0 {
-			h.join()
+		if !c.persistent && h.begun && len(reading) > 0 {
+			h.switchToLive()
 		}
-		if c.routes.historian = len(h.reading) > 0; !c.routes.historian {
-			c.broker.readers.progress.tell(c, m)
+		if c.routes.readsHistory = len(h.reading) > 0; !c.routes.readsHistory {
+			c.broker.progress.send(c, m)
 		}
 	})
 	return err == nil && len(h.reading) > 0
 }
 
 // first returns the lowest index that a subscription needs.
-func (h *historian) first() uint64 {
+func (h *historyReader) first() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, b := range h.reading {
 		if b.From.Index == 0 {
@@ -164,7 +171,7 @@ func (h *historian) first() uint64 {
 }
 
 // step reads and delivers a batch.
-func (h *historian) step() error {
+func (h *historyReader) step() error {
 	if first := h.first(); h.reader == nil || h.reader.Index() < first {
 		h.reader = h.store.Read(first)
 	}
@@ -180,20 +187,20 @@ func (h *historian) step() error {
 	}
 	if !h.hold(h.bytes) {
 		h.wants = h.bytes
-		h.forget()
+		h.dropBatch()
 		return nil
 	}
-	if h.client.lasting {
+	if h.client.persistent {
 		return h.recall()
 	}
 	h.queue()
 	return nil
 }
 
-// read fills the batch. A lasting session gets a larger one, since each has to be ordered.
-func (h *historian) read() {
+// read fills the batch. A persistent session gets a larger one, since each has to be ordered.
+func (h *historyReader) read() {
 	c := h.client
-	ctx, cancel := context.WithTimeout(c.ctx, lookAgain)
+	ctx, cancel := context.WithTimeout(c.ctx, refreshInterval)
 	defer cancel()
 	for more := !h.begun || h.reader.Index() <= h.store.Last(); more; {
 		err := h.reader.Wait(ctx)
@@ -206,26 +213,26 @@ func (h *historian) read() {
 			}
 			h.failed = gap
 		case err == nil:
-			h.pacedScan()
+			h.throttledScan()
 		case ctx.Err() == nil:
 			h.fail(err)
 		}
-		more = err == nil && c.lasting && h.failed == nil && h.bytes < batchBytes*3/4 && h.reader.Index() <= h.store.Last() && h.anchored()
+		more = err == nil && c.persistent && h.failed == nil && h.bytes < batchBytes*3/4 && h.reader.Index() <= h.store.Last() && h.anchored()
 	}
 }
 
 // anchored reports whether every subscription has a start index; 0 means "the oldest message", which is not known yet.
-func (h *historian) anchored() bool {
+func (h *historyReader) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
 
-func (h *historian) fail(err error) {
-	h.client.tellRefusal("cannot read the history", zap.Error(err))
+func (h *historyReader) fail(err error) {
+	h.client.logRefusal("cannot read the history", zap.Error(err))
 	h.failed = errors.New("this node cannot read its history")
 }
 
 // scan adds the next messages that the client gets to the batch.
-func (h *historian) scan() {
+func (h *historyReader) scan() {
 	c := h.client
 	var envelope replica.Message
 	err := h.reader.Scan(func(index uint64, e *leaf.Entry) {
@@ -235,7 +242,7 @@ func (h *historian) scan() {
 			if item.Kind != leaf.Message || h.failed != nil {
 				continue
 			}
-			h.lag.scanned++
+			h.lag.Scanned++
 			envelope.Topic = item.Topic
 			p := replica.Past{
 				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
@@ -258,10 +265,10 @@ func (h *historian) scan() {
 
 func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.ClientID) + entryOverhead }
 
-// take removes the first messages from the batch, and returns them with the position that follows them.
-func (h *historian) take() (messages []replica.Past, to replica.Start) {
+// nextMessages removes the first messages from the batch, and returns them with the position that follows them.
+func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Start) {
 	n, bytes := 0, 0
-	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= h.most) {
+	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= h.batchLimit) {
 		bytes += pastSize(&h.batch[n])
 		n++
 	}
@@ -275,15 +282,27 @@ func (h *historian) take() (messages []replica.Past, to replica.Start) {
 	return messages, replica.Start{Index: min(h.reader.Index(), h.store.Last()+1)}
 }
 
-// dismiss disconnects the client and tells it why.
-func (h *historian) dismiss(err error) {
+// disconnect disconnects the client and tells it why.
+func (h *historyReader) disconnect(err error) {
 	c, why := h.client, explain(err)
 	last := mqtt.Disconnect{Code: mqtt.ImplementationSpecificError, ReasonString: why.reason, UserProperties: why.properties}
 	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.14.2-3]
 		last = mqtt.Disconnect{Code: last.Code}
 	}
 	if c.outbox.disconnect(last) {
-		c.loseHistory(err)
-		c.tellRefusal("reader of the history disconnected", zap.Error(err))
+		c.recordHistoryGap(err)
+		c.logRefusal("reader of the history disconnected", zap.Error(err))
 	}
+}
+
+// throttledScan scans the history as soon as the throttle allows it.
+func (h *historyReader) throttledScan() {
+	c := h.client
+	c.userQuota.Scanning.Lock()
+	defer c.userQuota.Scanning.Unlock()
+	c.broker.throttle.Scan(c.ctx, c.broker.config.State.Idle, &h.lag, c.persistent, func() (messages, bytes int) {
+		messages, bytes, h.reader.Batch = len(h.batch), h.bytes, scanBytes
+		h.scan()
+		return len(h.batch) - messages, h.bytes - bytes
+	})
 }

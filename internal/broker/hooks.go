@@ -5,9 +5,13 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"runtime/debug"
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/broker/hookcall"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -77,8 +81,8 @@ func (h *Hooks) observe() bool {
 	return h.Connected != nil || h.Disconnected != nil || h.Delivered != nil
 }
 
-// introduce sets up the ClientInfo and the observer that hooks need, if there are any hooks.
-func (c *client) introduce() {
+// prepareHooks sets up the ClientInfo and the observer that hooks need, if there are any hooks.
+func (c *client) prepareHooks() {
 	if c.program == nil && c.broker.config.Hooks.any() {
 		c.info = &ClientInfo{ID: c.id, User: c.user, Address: c.address, Version: byte(c.version)}
 		if c.broker.config.Hooks.observe() {
@@ -87,41 +91,41 @@ func (c *client) introduce() {
 	}
 }
 
-// askPublish calls the hook for a message that the client publishes, and checks what the hook has changed.
-func (c *client) askPublish(m *replica.Message) error {
+// callPublishHook calls the hook for a message that the client publishes, and checks what the hook has changed.
+func (c *client) callPublishHook(m *replica.Message) error {
 	hook := c.broker.config.Hooks.Publish
 	if hook == nil || c.info == nil {
 		return nil
 	}
 	name, qos := m.Topic, m.QoS
-	err := c.call(func(ctx context.Context) error { return hook(ctx, c.info, m) })
+	err := c.callHook(func(ctx context.Context) error { return hook(ctx, c.info, m) })
 	if m.QoS = qos; err != nil {
 		return err
 	}
-	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.takesTopic(m.Topic) || isSystem(m.Topic)) {
-		return c.hookErred("publish", "topic")
+	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic)) {
+		return c.invalidHookResult("publish", "topic")
 	}
 	if m.Topic != name {
 		m.Direct = c.broker.isDirect(m.Topic)
 	}
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
-		return c.hookErred("publish", "properties")
+		return c.invalidHookResult("publish", "properties")
 	}
-	if len(m.Payload)+len(m.Properties)+len(m.Topic) > c.terms.MaxPacketSize {
-		return c.hookErred("publish", "length")
+	if len(m.Payload)+len(m.Properties)+len(m.Topic) > c.initialLimits.MaxPacketSize {
+		return c.invalidHookResult("publish", "length")
 	}
 	return nil
 }
 
-// askWill calls the publish hook for the client's will.
-func (h *handshake) askWill(m *replica.Message) error {
+// callWillHook calls the publish hook for the client's will.
+func (h *handshake) callWillHook(m *replica.Message) error {
 	c := h.client
-	if err := c.askPublish(m); err != nil {
+	if err := c.callPublishHook(m); err != nil {
 		code, err := refusalOf(err, publishRefusals)
 		if err != nil {
 			return err
 		}
-		return lawful{&mqtt.Error{Code: code, Detail: "a hook refuses the will"}}
+		return benignError{&mqtt.Error{Code: code, Detail: "a hook refuses the will"}}
 	}
 	h.will = m
 	return nil
@@ -138,9 +142,9 @@ func (u *publisher) refusedByHook(token replica.Token, err error) error {
 	return u.deny(token, code)
 }
 
-// narrow calls the hook for a permitted subscription, and returns the reason code for SUBACK.
-func (c *client) narrow(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
-	err := c.askSubscribe(s)
+// applySubscribeHook calls the hook for a permitted subscription, and returns the reason code for SUBACK.
+func (c *client) applySubscribeHook(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+	err := c.callSubscribeHook(s)
 	if err == nil {
 		return mqtt.ReasonCode(s.QoS), nil
 	}
@@ -148,10 +152,10 @@ func (c *client) narrow(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	return refusalOf(err, subscribeRefusals)
 }
 
-// meant returns the filter into which the subscribe hook rewrites the given one.
-func (c *client) meant(filter string) (string, error) {
+// rewrittenFilter returns the filter into which the subscribe hook rewrites the given one.
+func (c *client) rewrittenFilter(filter string) (string, error) {
 	s := mqtt.Subscription{Filter: filter}
-	if err := c.askSubscribe(&s); errors.Is(err, errHook) {
+	if err := c.callSubscribeHook(&s); errors.Is(err, errHook) {
 		return "", err
 	} else if err != nil {
 		return filter, nil
@@ -159,22 +163,22 @@ func (c *client) meant(filter string) (string, error) {
 	return s.Filter, nil
 }
 
-// askSubscribe calls the hook for a subscription, and checks what the hook has changed.
-func (c *client) askSubscribe(s *mqtt.Subscription) error {
+// callSubscribeHook calls the hook for a subscription, and checks what the hook has changed.
+func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	hook := c.broker.config.Hooks.Subscribe
 	if hook == nil || c.info == nil {
 		return nil
 	}
 	filter := s.Filter
-	if err := c.call(func(ctx context.Context) error { return hook(ctx, c.info, s) }); err != nil {
+	if err := c.callHook(func(ctx context.Context) error { return hook(ctx, c.info, s) }); err != nil {
 		return err
 	}
 	group, plain, valid := topic.Parse(s.Filter)
 	switch {
-	case s.Filter != filter && (!valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.takesTopic(plain)):
-		return c.hookErred("subscribe", "filter")
+	case s.Filter != filter && (!valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(plain)):
+		return c.invalidHookResult("subscribe", "filter")
 	case s.QoS > 2 || s.RetainHandling > 2 || s.NoLocal && group != "":
-		return c.hookErred("subscribe", "options")
+		return c.invalidHookResult("subscribe", "options")
 	}
 	return nil
 }
@@ -199,3 +203,49 @@ var (
 	}
 	subscribeRefusals = []mqtt.ReasonCode{mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicFilterInvalid, mqtt.QuotaExceeded}
 )
+
+// errHook ends the connection of a client whose hook failed.
+var errHook = hookcall.ErrFailed
+
+// callHook calls a hook in the reader's turn; see hookcall.Call.Run.
+func (c *client) callHook(f func(context.Context) error) error {
+	if c.input.call == nil {
+		c.input.call = c.newCall(c.broker.config.Hooks.Timeout)
+	}
+	err := c.input.call.Run(f)
+	if c.input.call.Used() {
+		c.input.call = nil // the hook may have kept its context
+	}
+	return err
+}
+
+func (c *client) newCall(timeout time.Duration) *hookcall.Call {
+	return c.broker.calls.NewCall(c.ctx, timeout, c, &c.source, c.number)
+}
+
+// HookPanicked logs the panic of a hook.
+func (c *client) HookPanicked(cause any) {
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook panicked; client disconnected", zap.Any("panic", cause), zap.ByteString("stack", debug.Stack()))
+}
+
+// HookStuck logs that a hook did not return in time.
+func (c *client) HookStuck() {
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook did not return in time; client disconnected")
+}
+
+// EndWithoutReader ends the connection of a client whose reader was abandoned.
+func (c *client) EndWithoutReader() {
+	if c.served {
+		c.cleanUp(errHook)
+		return
+	}
+	c.refuse(errHook)
+	c.cleanUp(errRefused)
+}
+
+// invalidHookResult logs that a hook returned something invalid, and returns the error that ends the connection.
+func (c *client) invalidHookResult(hook, what string) error {
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected", zap.String("hook", hook),
+		zap.String("invalid", what))
+	return errHook
+}

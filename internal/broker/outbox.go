@@ -2,7 +2,9 @@ package broker
 
 import (
 	"sync"
+	"time"
 
+	"github.com/foxmq/foxmq/internal/broker/alias"
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/trace"
@@ -29,16 +31,13 @@ type outbox struct {
 	lastReport int64                      // when the last report was made; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
-	sent aliases // owned by the writer
+	aliases alias.Table // owned by the writer
 }
 
 func (o *outbox) init(c *client) {
 	o.client = c
 	o.change.L = &o.mu
 }
-
-// takeAliases sets the client's Topic Alias Maximum. It must be called before anything is sent.
-func (o *outbox) takeAliases(most int) { o.sent.most = most }
 
 // whileConnected calls f with mu held if the client is connected.
 func (o *outbox) whileConnected(f func()) {
@@ -76,4 +75,81 @@ func (o *outbox) reason() mqtt.ReasonCode {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.closedFor
+}
+
+// awaitChange ends the reader's turn and waits until the outbox changes. Only the reader calls it, with mu held.
+func (o *outbox) awaitChange() {
+	c := o.client
+	o.wakeWriter()
+	c.source.Turn.End()
+	o.change.Wait()
+}
+
+// sendControl queues a packet other than PUBLISH, if the client is connected. If it exceeds the client's Maximum
+// Packet Size, the client is disconnected, since it waits for an answer [MQTT-3.1.2-24].
+func (o *outbox) sendControl(p mqtt.Packet) {
+	if !o.queueControl(p, true) {
+		o.tooLarge()
+	}
+}
+
+// tooLarge disconnects a client whose answer exceeds its Maximum Packet Size.
+func (o *outbox) tooLarge() {
+	c := o.client
+	c.broker.counters.oversized.Add(1)
+	c.close(mqtt.PacketTooLarge)
+}
+
+// queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of
+// this size.
+func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase != connected {
+		return true
+	}
+	before := len(o.control)
+	o.control = p.Append(o.control, c.version)
+	if !o.fits(len(o.control) - before) {
+		o.control = o.control[:before]
+		return false
+	}
+	if now {
+		o.wakeWriter()
+	}
+	return true
+}
+
+// awaitControl blocks the reader while too many answers are queued.
+func (o *outbox) awaitControl() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.phase == connected && len(o.control) > controlLimit {
+		o.awaitChange()
+	}
+	if o.phase != connected {
+		return errClosing
+	}
+	return nil
+}
+
+// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that happened within the given time.
+// If written is set, the writer must also have finished writing.
+func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	late := false
+	defer time.AfterFunc(within, func() { o.whileConnected(func() { late = true; o.change.Broadcast() }) }).Stop()
+	empty := func() bool { return o.session.Empty() && (!written || !o.writing) }
+	for o.phase == connected && !empty() && !late {
+		o.change.Wait()
+	}
+	return o.phase == connected && empty()
+}
+
+// isEmpty reports whether the client is connected and the writer has taken all of the queue.
+func (o *outbox) isEmpty() (empty bool) {
+	o.whileConnected(func() { empty = o.session.Empty() })
+	return empty
 }

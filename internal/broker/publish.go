@@ -2,51 +2,53 @@ package broker
 
 import (
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // publisher submits a client's publishes and answers them. The reader owns its fields, except for unapplied and caughtUp.
 type publisher struct {
-	client    *client
-	unapplied atomic.Int64  // publishes submitted or postponed, without a result
-	caughtUp  chan struct{} // capacity 1: unapplied has fallen to 0
-	held      *held         // nil unless a resumed session has any; set before the client is admitted
+	client     *client
+	unapplied  atomic.Int64   // publishes submitted or postponed, without a result
+	caughtUp   pace.Signal    // raised when unapplied falls to 0
+	unreleased *unreleasedIDs // nil unless a resumed session has any; set before the client is admitted
 
-	aliases []string        // by topic alias - 1; "" is undefined
-	publish replica.Publish // reused for every PUBLISH
-	pace    pace
-	hasty   int64 // since when the client has exceeded its rate without a pause; 0 if it does not
+	aliases        []string        // by topic alias - 1; "" is undefined
+	publish        replica.Publish // reused for every PUBLISH
+	rate           quota.Rate
+	throttledSince int64 // since when the client has exceeded its rate without a pause; 0 if it does not
 }
 
 // receive handles a PUBLISH from the client.
 func (u *publisher) receive(p *mqtt.Publish) error {
 	c := u.client
 	token := replica.Token{Owner: &c.publisher, PacketID: p.PacketID, Kind: p.QoS}
-	f := u.follow(p)
+	f := u.track(p)
 	if f == nil {
-		return u.take(p, token)
+		return u.process(p, token)
 	}
 	token.Owner = f
-	err := u.take(p, token)
+	err := u.process(p, token)
 	if err != nil {
 		u.notOrdered(token, codeOf(err))
 	}
 	return err
 }
 
-// follow returns a trackedPublish if a program or a trace wants the result of the publish, and otherwise nil.
-func (u *publisher) follow(p *mqtt.Publish) (f *followed) {
+// track returns a trackedPublish if a program or a trace wants the result of the publish, and otherwise nil.
+func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 	c := u.client
 	if c.program != nil && c.program.ordered != nil {
-		f = c.program.follow(c)
+		f = c.program.track(c)
 	}
 	if c.broker.config.Tracer.On() {
 		f = u.traceReceived(p, f)
@@ -54,15 +56,15 @@ func (u *publisher) follow(p *mqtt.Publish) (f *followed) {
 	return f
 }
 
-// take checks a publish and submits it.
-func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
+// process checks a publish and submits it.
+func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	c := u.client
 	if c.ctx.Err() != nil { // it may have been closed while it waited for its turn
 		return errClosing
 	}
 	c.broker.counters.received.Add(1)
 	c.received.messages.Add(1)
-	if err := u.keepPace(p); err != nil {
+	if err := u.limitRate(p); err != nil {
 		return err
 	}
 	if err := u.resolveAlias(p); err != nil {
@@ -78,7 +80,7 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 			return nil
 		}
 	}
-	if u.holds(p) {
+	if u.isDuplicate(p) {
 		u.notOrdered(token, mqtt.Success)
 		c.outbox.acknowledge(token, mqtt.Success)
 		c.outbox.wake()
@@ -86,12 +88,12 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	}
 	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
 	switch {
-	case !c.takesName(p.Topic, p.Retain && len(p.Payload) == 0):
+	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain, len(p.Payload) == 0):
 		counters.deniedPublishes.Add(1)
-		c.tellRefusal("publish denied, the topic is not permitted", zap.String("topic", p.Topic))
+		c.logRefusal("publish denied, the topic is not permitted", zap.String("topic", p.Topic))
 		return u.deny(token, mqtt.NotAuthorized)
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		counters.invalidPayloads.Add(1)
@@ -100,18 +102,18 @@ func (u *publisher) take(p *mqtt.Publish, token replica.Token) error {
 	return u.submit(p, direct, token)
 }
 
-// holds reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC, even
+// isDuplicate reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC, even
 // if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the
 // stream still holds, and its next message would be dropped as a duplicate.
-func (u *publisher) holds(p *mqtt.Publish) bool {
-	return p.QoS == 2 && u.held.has(p.PacketID)
+func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
+	return p.QoS == 2 && u.unreleased.has(p.PacketID)
 }
 
-// held are the packet identifiers of publishes at QoS 2 from earlier connections that wait for PUBREL. Nil, the usual
+// unreleasedIDs are the packet identifiers of publishes at QoS 2 from earlier connections that wait for PUBREL. Nil, the usual
 // case, means none.
-type held struct{ ids []uint16 } // ascending
+type unreleasedIDs struct{ ids []uint16 } // ascending
 
-func (h *held) has(id uint16) bool {
+func (h *unreleasedIDs) has(id uint16) bool {
 	if h == nil {
 		return false
 	}
@@ -119,12 +121,12 @@ func (h *held) has(id uint16) bool {
 	return found
 }
 
-func (h *held) release(id uint16) {
+func (h *unreleasedIDs) release(id uint16) {
 	if h == nil {
 		return
 	}
-	if place, found := slices.BinarySearch(h.ids, id); found {
-		h.ids = slices.Delete(h.ids, place, place+1)
+	if index, found := slices.BinarySearch(h.ids, id); found {
+		h.ids = slices.Delete(h.ids, index, index+1)
 	}
 }
 
@@ -135,7 +137,7 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 		return nil
 	}
 	alias := int(p.TopicAlias)
-	if alias > c.terms.MaxTopicAliases {
+	if alias > c.initialLimits.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
 	known := &u.aliases
@@ -152,13 +154,6 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 	return nil
 }
 
-// takesTopic reports whether a topic name or filter is within the limits.
-func (b *Broker) takesTopic(s string) bool {
-	limits := b.limits.Load()
-	return len(s) <= limits.MaxTopicLength && // each level but the first takes a byte, so a short topic needs no count
-		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
-}
-
 // deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and
 // drop it [MQTT-3.3.5-2]. A bridge gets the second, since it would resend the message on every connection and block all messages
 // behind it.
@@ -170,7 +165,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	u.notOrdered(token, code)
 	if c.version != mqtt.V5 {
 		code = mqtt.Success
-		c.lose(loss.PublishDenied, uint64(min(token.Kind, 1)))
+		c.recordLoss(loss.PublishDenied, uint64(min(token.Kind, 1)))
 	}
 	if token.Kind > 0 {
 		c.outbox.acknowledge(token, code)
@@ -183,7 +178,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
 	if token.Kind == 0 || c.version != mqtt.V5 {
-		return lawful{&mqtt.Error{Code: code}}
+		return benignError{&mqtt.Error{Code: code}}
 	}
 	u.notOrdered(token, code)
 	c.outbox.acknowledge(token, code)
@@ -206,25 +201,25 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		Retain:     p.Retain,
 		Direct:     direct,
 	}
-	if err := c.askPublish(&u.publish.Message); err != nil {
+	if err := c.callPublishHook(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)
 	}
 	if admit := c.broker.config.Admit; admit != nil {
 		if code, order := admit(&u.publish.Message); !order {
-			return u.turnAway(token, code)
+			return u.answerUnadmitted(token, code)
 		}
 	}
 	in.submitted = true
 	u.publish.PacketID = 0
-	if c.lasting && p.QoS == 2 {
+	if c.persistent && p.QoS == 2 {
 		u.publish.PacketID = p.PacketID
 	}
 	u.unapplied.Add(1)
 	stream := c.broker.config.Stream
 	in.postponed = in.postponed && c.backlog.exceeds(0)
-	early := u.unordered(&token)
-	if !in.postponed && stream.TrySubmit(c.from, &u.publish, token) == nil {
-		return u.handOver(early)
+	early := u.trackEarly(&token)
+	if !in.postponed && stream.TrySubmit(c.streamKey, &u.publish, token) == nil {
+		return u.deliverEarly(early)
 	}
 	if c.version == mqtt.V5 && p.QoS > 0 {
 		u.postpone(token)
@@ -232,20 +227,20 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	}
 	c.awaitBacklog(0)
 	in.postponed = false
-	c.source.pause()
-	if err := stream.Submit(c.ctx, c.from, &u.publish, token); err != nil {
+	c.source.Pause()
+	if err := stream.Submit(c.ctx, c.streamKey, &u.publish, token); err != nil {
 		return errUnavailable
 	}
 	return nil
 }
 
-// order submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog
+// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog
 // is too large. Size is the number of bytes that the command counts in the backlog.
-func (c *client) order(cmd replica.Command, token replica.Token, size int) error {
+func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) error {
 	in := &c.input
 	in.submitted = true
 	in.postponed = in.postponed && c.backlog.exceeds(0)
-	if !in.postponed && c.broker.config.Stream.TrySubmit(c.from, cmd, token) == nil {
+	if !in.postponed && c.broker.config.Stream.TrySubmit(c.streamKey, cmd, token) == nil {
 		return nil
 	}
 	in.postponed = true
@@ -254,14 +249,10 @@ func (c *client) order(cmd replica.Command, token replica.Token, size int) error
 	return nil
 }
 
-// concluded counts a publish that was applied or given up.
-func (u *publisher) concluded() {
-	if u.unapplied.Add(-1) > 0 {
-		return
-	}
-	select {
-	case u.caughtUp <- struct{}{}:
-	default:
+// countResult counts a publish that was applied or given up.
+func (u *publisher) countResult() {
+	if u.unapplied.Add(-1) <= 0 {
+		u.caughtUp.Raise()
 	}
 }
 
@@ -272,7 +263,7 @@ func (u *publisher) awaitAll() error {
 	if u.unapplied.Load() == 0 {
 		return nil
 	}
-	c.source.pause()
+	c.source.Pause()
 	poll := time.NewTicker(quorumPoll)
 	defer poll.Stop()
 	for u.unapplied.Load() > 0 && !c.broker.config.State.Stalled() {
@@ -299,16 +290,30 @@ func (u *publisher) postpone(token replica.Token) {
 		size:     len(m.Topic) + len(m.Payload) + len(m.Properties),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.releasePacket(0) // the backlog counts it now
+	c.ReleasePacket(0) // the backlog counts it now
 	c.awaitBacklog(c.backlogLimit())
 }
 
 // detach copies a message that may point into the read buffer. After a hook, even a long message may do so in part.
 func (u *publisher) detach(m *replica.Message) {
-	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= readBufferSize {
+	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
 		m.Detach()
 	}
 }
 
-// forgetMessage drops the reference to the last message.
-func (c *client) forgetMessage() { c.publisher.publish.Message = replica.Message{} }
+// ForgetMessage drops the reference to the last message.
+func (c *client) ForgetMessage() { c.publisher.publish.Message = replica.Message{} }
+
+// answerUnadmitted answers a publish that Config.Admit keeps out of the stream.
+func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {
+	c := u.client
+	if code != mqtt.Success {
+		c.broker.counters.refusedPublishes.Add(1)
+		return u.refuse(token, code)
+	}
+	if u.notOrdered(token, code); token.Kind > 0 {
+		c.outbox.acknowledge(token, code)
+		c.outbox.wake()
+	}
+	return nil
+}

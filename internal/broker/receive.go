@@ -9,6 +9,10 @@ import (
 // controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
+// streaming is the number of unapplied publishes from which a reader lets no other reader go first. Such a client sends a stream,
+// and does not coordinate with others.
+const streaming = 32
+
 // Errors that end a connection without a reason code.
 var (
 	errClosing     = errors.New("the connection is being closed")
@@ -19,18 +23,18 @@ var (
 // receive reads and handles packets until the client leaves or an error ends the connection.
 func (c *client) receive() error {
 	for {
-		packet, err := c.source.next()
+		packet, err := c.source.Next()
 		if err != nil {
 			return afterConnect(err)
 		}
-		if _, publishes := packet.(*mqtt.Publish); publishes && c.source.woken {
-			c.letOthersGo()
+		if _, publishes := packet.(*mqtt.Publish); publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming {
+			c.broker.arrivals.LetOthersGo(&c.source)
 		}
-		c.source.woken = false
+		c.source.Woken = false
 		if err := c.handle(packet); err != nil {
 			return err
 		}
-		c.handled.Add(1)
+		c.source.Handled.Add(1)
 	}
 }
 
@@ -52,7 +56,7 @@ func (c *client) handle(packet mqtt.Packet) error {
 	case *mqtt.Pubcomp:
 		return c.onPubcomp(p)
 	}
-	c.wakeAcked() // handling the other packets may block
+	c.WakeAcked() // handling the other packets may block
 	switch p := packet.(type) {
 	case *mqtt.Publish:
 		return c.publisher.receive(p)
@@ -78,10 +82,10 @@ func (c *client) handle(packet mqtt.Packet) error {
 // connected with an expiry of 0 must not set another one [MQTT-3.14.2-2].
 func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 	if p.HasSessionExpiry {
-		if p.SessionExpiry > 0 && !c.prolongs {
+		if p.SessionExpiry > 0 && !c.mayExtendSession {
 			return &mqtt.Error{Code: mqtt.ProtocolError}
 		}
-		expiry := c.broker.longest(p.SessionExpiry)
+		expiry := c.broker.limitExpiry(p.SessionExpiry)
 		c.input.lastExpiry = &expiry
 	}
 	if p.Code == mqtt.NormalDisconnection {
@@ -102,59 +106,10 @@ func (c *client) reply(p mqtt.Packet) error {
 	return nil
 }
 
-// wakeReplied wakes the writer if reply has queued anything.
-func (c *client) wakeReplied() {
+// WakeReplied wakes the writer if reply has queued anything.
+func (c *client) WakeReplied() {
 	if c.input.replied {
 		c.input.replied = false
 		c.outbox.wake()
 	}
-}
-
-// sendControl queues a packet other than PUBLISH, if the client is connected. If it exceeds the client's Maximum
-// Packet Size, the client is disconnected, since it waits for an answer [MQTT-3.1.2-24].
-func (o *outbox) sendControl(p mqtt.Packet) {
-	if !o.queueControl(p, true) {
-		o.tooLarge()
-	}
-}
-
-// tooLarge disconnects a client whose answer exceeds its Maximum Packet Size.
-func (o *outbox) tooLarge() {
-	c := o.client
-	c.broker.counters.oversized.Add(1)
-	c.close(mqtt.PacketTooLarge)
-}
-
-// queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of
-// this size.
-func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
-	c := o.client
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.phase != connected {
-		return true
-	}
-	before := len(o.control)
-	o.control = p.Append(o.control, c.version)
-	if !o.fits(len(o.control) - before) {
-		o.control = o.control[:before]
-		return false
-	}
-	if now {
-		o.wakeWriter()
-	}
-	return true
-}
-
-// awaitControl blocks the reader while too many answers are queued.
-func (o *outbox) awaitControl() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for o.phase == connected && len(o.control) > controlLimit {
-		o.rest()
-	}
-	if o.phase != connected {
-		return errClosing
-	}
-	return nil
 }

@@ -15,14 +15,14 @@ type subscription struct {
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
-	order             bool   // messages come with their place in the stream
-	handed            uint64 // how many messages had been delivered early when the subscription began
+	order             bool   // messages come with their position in the stream
+	earlyCount        uint64 // how many messages had been delivered early when the subscription began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions begin after the client's earlier publishes have been applied, so a message
 // that it has just retained comes as a retained message. SUBACK is sent when all subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
-	c.source.turn.Spend(filterWork * len(p.Subscriptions))
+	c.source.Turn.Spend(filterWork * len(p.Subscriptions))
 	if wantsReceipt(p) {
 		return c.sendReceipt(p)
 	}
@@ -33,9 +33,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	q.queues = c.broker.hasQueues()
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
-		code, err := q.judge(p, s)
+		code, err := q.check(p, s)
 		if err == nil && code < 0x80 {
-			code, err = c.narrow(s)
+			code, err = c.applySubscribeHook(s)
 		}
 		if err != nil {
 			return err
@@ -44,28 +44,28 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	}
 	q.wantHistory(p)
 	for i, code := range q.codes {
-		if s := &p.Subscriptions[i]; code < 0x80 && q.sort(i, s.Filter) {
+		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
-			q.ask(s, p.SubscriptionID)
+			q.addPending(s, p.SubscriptionID)
 		}
 	}
 	if q.order && len(q.ordered) > 0 {
-		if err := c.refuseUnplaced(q, p); err != nil {
+		if err := c.refuseWithoutPositions(q, p); err != nil {
 			return err
 		}
 	}
-	if len(q.own) > 0 {
+	if len(q.local) > 0 {
 		if err := c.publisher.awaitAll(); err != nil {
 			return err
 		}
 	}
-	return c.perform(q, work{
+	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
-		own:    func(places []int, m *replica.Machine) { c.broker.subscribe(q, p, places, m.Index()) },
-		rest: func(places []int) replica.Command {
+		local:  func(indexes []int, m *replica.Machine) { c.broker.subscribe(q, p, indexes, m.Index()) },
+		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
-			for _, i := range places {
-				cmd.Subscriptions = append(cmd.Subscriptions, wanted(&p.Subscriptions[i], q.order))
+			for _, i := range indexes {
+				cmd.Subscriptions = append(cmd.Subscriptions, toReplica(&p.Subscriptions[i], q.order))
 				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
 					cmd.Queues = q.readTerms(p)
 				}
@@ -75,8 +75,8 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	})
 }
 
-// wanted converts a subscription for the machine.
-func wanted(s *mqtt.Subscription, order bool) replica.Subscription {
+// toReplica converts a subscription for the state machine.
+func toReplica(s *mqtt.Subscription, order bool) replica.Subscription {
 	return replica.Subscription{
 		Filter: s.Filter, QoS: s.QoS, NoLocal: s.NoLocal, RetainAsPublished: s.RetainAsPublished, RetainHandling: s.RetainHandling,
 		Order: order,
@@ -84,25 +84,25 @@ func wanted(s *mqtt.Subscription, order bool) replica.Subscription {
 }
 
 // wantSystem notes a replicated subscription to $SYS topics.
-func (q *request) wantSystem(place int, s *mqtt.Subscription, id uint32) {
-	if isSystem(s.Filter) && s.RetainHandling == 0 {
-		q.system = append(q.system, systemRequest{place, s.Filter, id})
+func (q *request) wantSystem(index int, s *mqtt.Subscription, id uint32) {
+	if topic.IsSystem(s.Filter) && s.RetainHandling == 0 {
+		q.system = append(q.system, systemRequest{index, s.Filter, id})
 	}
 }
 
-// judge checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS.
-func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+// checkSubscription checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS.
+func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	counters := &c.broker.counters
 	group, filter, valid := topic.Parse(s.Filter)
 	switch {
-	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.takesTopic(filter):
+	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
 		counters.refusedFilters.Add(1)
 		return mqtt.TopicFilterInvalid, nil
 	case group != "" && s.NoLocal: // [MQTT-3.8.3-4]
 		return 0, &mqtt.Error{Code: mqtt.ProtocolError, Detail: "no local on a shared subscription"}
 	case !c.maySubscribe(s.Filter, s.QoS):
 		counters.deniedSubscriptions.Add(1)
-		c.tellRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
+		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
 		return mqtt.NotAuthorized, nil
 	}
 	return mqtt.ReasonCode(s.QoS), nil
@@ -114,7 +114,7 @@ func (c *client) judge(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 func (c *client) maySubscribe(filter string, qos byte) bool {
 	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
 	if v.Partly {
-		c.screened.Store(true)
+		c.checkDeliveries.Store(true)
 	}
 	return v.May
 }
@@ -125,10 +125,10 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 }
 
 // subscribe makes local subscriptions.
-func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, places []int, index uint64) {
+func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
-	for _, i := range places {
-		if d.subscribeBehind(q, p, i) {
+	for _, i := range indexes {
+		if d.subscribeHistory(q, p, i) {
 			continue
 		}
 		s := &p.Subscriptions[i]
@@ -152,15 +152,15 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
 		return false, false
 	}
-	if !known && !c.take(PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
-		c.refusedShare(PoolSubscriptionBytes)
+	if !known && !c.account().Take(PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
+		c.recordShareRefusal(PoolSubscriptionBytes)
 		return false, false
 	}
 	if c.routes.subscriptions == nil {
 		c.routes.subscriptions = map[string]subscription{}
 	}
-	if made.handed = old.handed; !known {
-		made.handed = d.handed
+	if made.earlyCount = old.earlyCount; !known {
+		made.earlyCount = d.earlyCount
 	}
 	c.routes.subscriptions[filter] = made
 	return d.trie.Subscribe(filter, c, made), true
@@ -168,25 +168,25 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
-	c.source.turn.Spend(filterWork * len(p.Filters))
-	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), unmakes: true, queues: c.broker.hasQueues()}
+	c.source.Turn.Spend(filterWork * len(p.Filters))
+	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
 	for i, filter := range p.Filters {
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid
 			continue
 		}
 		var err error
-		if p.Filters[i], err = c.meant(filter); err != nil {
+		if p.Filters[i], err = c.rewrittenFilter(filter); err != nil {
 			return err
 		}
-		q.sort(i, p.Filters[i])
+		q.classify(i, p.Filters[i])
 	}
-	return c.perform(q, work{
+	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Filters[i] },
-		own:    func(places []int, _ *replica.Machine) { c.broker.unsubscribe(q, p, places) },
-		rest: func(places []int) replica.Command {
+		local:  func(indexes []int, _ *replica.Machine) { c.broker.unsubscribe(q, p, indexes) },
+		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Unsubscribe{Connection: c.number}
-			for _, i := range places {
+			for _, i := range indexes {
 				cmd.Filters = append(cmd.Filters, p.Filters[i])
 			}
 			return cmd
@@ -195,8 +195,8 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 }
 
 // unsubscribe removes local subscriptions.
-func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, places []int) {
-	for _, i := range places {
+func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int) {
+	for _, i := range indexes {
 		if _, known := q.client.routes.subscriptions[p.Filters[i]]; known {
 			d.drop(q.client, p.Filters[i])
 		} else if r := &q.client.routes; r.reading.Find(p.Filters[i]) >= 0 {
@@ -210,21 +210,21 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, places []int) 
 func (d *dispatcher) drop(c *client, filter string) {
 	d.trie.Unsubscribe(filter, c)
 	delete(c.routes.subscriptions, filter)
-	c.charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
+	c.account().Charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
 
-// forget removes the client from the dispatcher.
-func (b *Broker) forget(c *client) {
+// removeClient removes the client from the dispatcher.
+func (b *Broker) removeClient(c *client) {
 	for more := true; more; {
-		err := b.config.State.Do(func(*replica.Machine) { more = b.forgetSome(c) })
+		err := b.config.State.Do(func(*replica.Machine) { more = b.removeChunk(c) })
 		if err != nil {
 			return // the node has stopped
 		}
 	}
 }
 
-// forgetSome removes the client and one chunk of its subscriptions, and reports whether more subscriptions remain.
-func (d *dispatcher) forgetSome(c *client) (more bool) {
+// removeChunk removes the client and one chunk of its subscriptions, and reports whether more subscriptions remain.
+func (d *dispatcher) removeChunk(c *client) (more bool) {
 	if d.byID[c.id] == c {
 		delete(d.byID, c.id)
 	}
@@ -237,3 +237,6 @@ func (d *dispatcher) forgetSome(c *client) (more bool) {
 	}
 	return false
 }
+
+// filterWork is what a topic filter adds to the work of a reader's turn; see netio.TurnWork.
+const filterWork = 128

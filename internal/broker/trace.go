@@ -22,28 +22,28 @@ func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: 
 
 // traceReceived starts to trace a PUBLISH if a trace selects it. It returns f, or a new trackedPublish if f is nil and the PUBLISH
 // is traced.
-func (u *publisher) traceReceived(p *mqtt.Publish, f *followed) *followed {
+func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
 	c := u.client
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
 	if alias := int(p.TopicAlias); m.Topic == "" && alias > 0 && alias <= len(u.aliases) {
 		m.Topic = u.aliases[alias-1]
 	}
 	if way := c.broker.config.Tracer.Received(&m, c.traced()); way != nil {
-		f = cmp.Or(f, &followed{client: c})
+		f = cmp.Or(f, &trackedPublish{client: c})
 		f.way = way
 	}
 	return f
 }
 
 // Pooled implements txpool.Follower.
-func (f *followed) Pooled() { f.way.Mark(trace.Pooled, "") }
+func (f *trackedPublish) Pooled() { f.way.Mark(trace.Pooled, "") }
 
 // Packed implements txpool.Follower.
-func (f *followed) Packed(id hashgraph.ID) { f.way.Packed(id) }
+func (f *trackedPublish) Packed(id hashgraph.ID) { f.way.Packed(id) }
 
 // traceRefused records that a publish has no effect. The code is Success if it repeats an earlier one.
 func traceRefused(token replica.Token, code mqtt.ReasonCode) {
-	f, ok := token.Owner.(*followed)
+	f, ok := token.Owner.(*trackedPublish)
 	if !ok || f.way == nil {
 		return
 	}
@@ -55,7 +55,7 @@ func traceRefused(token replica.Token, code mqtt.ReasonCode) {
 }
 
 // traceResult records how a publish is answered.
-func (f *followed) traceResult(r *replica.Result) {
+func (f *trackedPublish) traceResult(r *replica.Result) {
 	switch {
 	case r.Outcome != replica.Applied:
 		traceRefused(r.Token, codeOfOutcome(r.Outcome))
@@ -72,10 +72,10 @@ func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
 	if d.traced.Index == r.Index {
 		p.Part = d.traced.Part + 1
 	}
-	if c := d.holder(e); c != nil {
+	if c := d.clientOf(e); c != nil {
 		p.From = c.traced()
 	}
-	if f := d.followed; f != nil {
+	if f := d.tracked; f != nil {
 		p.From, p.Way = f.client.traced(), f.way
 	}
 	d.traced = p
@@ -89,31 +89,31 @@ func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
 		p = &trace.Publication{Message: o.message, Index: index}
 	}
 	if delivery := d.broker.config.Tracer.Delivery(p, c.traced()); delivery != nil {
-		if o.rare == nil {
-			o.rare = &rare{}
+		if o.extras == nil {
+			o.extras = &entryExtras{}
 		}
-		o.rare.trace = delivery
+		o.extras.trace = delivery
 	}
 }
 
-// traceOverflow records that the machine has refused the current message for a client's session.
+// traceOverflow records that the state machine has refused the current message for a client's session.
 func (d *dispatcher) traceOverflow(r *replica.Result, e *replica.Effect) {
-	if c := d.holder(e); c != nil && d.traced.Index == r.Index {
+	if c := d.clientOf(e); c != nil && d.traced.Index == r.Index {
 		d.broker.config.Tracer.Delivery(&d.traced, c.traced()).Mark(trace.Dropped, "the session's queue is full")
 	}
 }
 
 // trace returns nil unless the entry is traced.
 func (o *outgoing) trace() *trace.Delivery {
-	if o.rare == nil {
+	if o.extras == nil {
 		return nil
 	}
-	return o.rare.trace
+	return o.extras.trace
 }
 
 // traceQueued records that an entry is in its client's queue.
 func traceQueued(e *session.Entry[outgoing]) {
-	if e.Message.rare != nil {
+	if e.Message.extras != nil {
 		markQueued(e)
 	}
 }

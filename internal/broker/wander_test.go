@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestAWanderingClient lets a client with a lasting session live through whatever chance brings: acknowledgements sooner
+// TestAWanderingClient lets a client with a persistent session live through whatever chance brings: acknowledgements sooner
 // or later and in any order, lost connections, goodbyes, a takeover by another node, an order that stands still. In the
 // end it must have every message above QoS 0, and all that it has in the order of the stream, at QoS 2 once.
 func TestAWanderingClient(t *testing.T) {

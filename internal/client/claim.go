@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Claim elects one of several clients that want the same persistent session; the others stand by. MQTT alone gives the session to
@@ -18,25 +19,26 @@ import (
 // the topic and publishes a request there. All clients see the requests in the same order, and the first request after the session
 // has become free wins. The holder's will marks the session as free, however its connection ends.
 type Claim struct {
-	topic  string
-	holder string // identifies this client
-	known  bool   // some client has held the session before
-	pause  time.Duration
-	// standsBy is called when another client holds the session, or requested it first.
-	standsBy func()
+	topic   string
+	holder  string // identifies this client
+	known   bool   // some client has held the session before
+	backoff pace.Backoff
+	pause   time.Duration // the last step of backoff
+	// onStandby is called when another client holds the session, or requested it first.
+	onStandby func()
 }
 
 const (
-	sessionFree = "free"
-	sessionHeld = "held by " // followed by the holder's id
-	question    = "?"        // followed by the requester's id
+	sessionFree   = "free"
+	sessionHeld   = "held by " // followed by the holder's id
+	requestPrefix = "?"        // followed by the requester's id
 )
 
 const (
 	// willDelay is how many seconds the holder may be disconnected before another client takes over.
 	willDelay = 1
-	// claimPatience is how long the winner may take to connect before the others request the session again.
-	claimPatience = 5 * time.Second
+	// winnerTimeout is how long the winner may take to connect before the others request the session again.
+	winnerTimeout = 5 * time.Second
 	// takenOverPause is the minimum pause after another client has taken the session over.
 	takenOverPause = time.Second
 )
@@ -63,39 +65,40 @@ func (c *Claim) release(conn *Client) {
 
 // await returns when this client has won the election. Reached says that the server has accepted it before.
 func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
 		err := c.watch(ctx, link)
-		if err == nil || ctx.Err() != nil || hopeless(err, reached) {
+		if err == nil || ctx.Err() != nil || isPermanent(err, reached) {
 			return err
 		}
-		if !sleep(ctx, pause) {
+		if !pace.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
 		}
 	}
 }
 
-// rest pauses after the client has lost its connection, perhaps to another client. It returns false if ctx ends.
-func (c *Claim) rest(ctx context.Context, takenOver bool, connected time.Duration) bool {
+// backOff pauses after the client has lost its connection, perhaps to another client. It returns false if ctx ends.
+func (c *Claim) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
 	if connected > c.pause {
-		c.pause = 0
+		c.backoff.Reset()
 	}
-	c.pause = min(max(2*c.pause, shortestPause), longestPause)
+	c.backoff.Min, c.backoff.Max = shortestPause, longestPause
 	if takenOver {
-		c.pause = max(c.pause, takenOverPause)
+		c.backoff.Min = takenOverPause
 	}
-	return sleep(ctx, c.pause+mathrand.N(c.pause))
+	c.pause = c.backoff.Next()
+	return pace.Sleep(ctx, c.pause+mathrand.N(c.pause))
 }
 
 // watch takes part in the election over one separate connection, until this client wins or the connection fails.
 func (c *Claim) watch(ctx context.Context, link *Link) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	words := make(chan string)
+	messages := make(chan string)
 	o := link.Options
 	o.ClientID, o.SessionExpiry, o.Ping = "", 0, true
 	o.OnMessage = func(p *mqtt.Publish) {
 		select {
-		case words <- string(p.Payload):
+		case messages <- string(p.Payload):
 		case <-ctx.Done():
 		}
 	}
@@ -107,22 +110,22 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 	defer cancel() // runs before leave, which waits for the reading goroutine, which may be blocked on messages
 	subscribed := make(chan error, 1)
 	go func() { subscribed <- conn.Subscribe(ctx, c.topic, 1) }()
-	e := election{claim: c, ask: func() error {
-		return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(question + c.holder), QoS: 1}, nil)
+	e := election{claim: c, request: func() error {
+		return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(requestPrefix + c.holder), QoS: 1}, nil)
 	}}
-	patience := time.NewTicker(claimPatience)
-	defer patience.Stop()
+	timeout := time.NewTicker(winnerTimeout)
+	defer timeout.Stop()
 	for !e.won {
 		var err error
 		select {
 		case err = <-subscribed:
 			if err == nil {
-				err = e.ask()
+				err = e.request()
 			}
-		case word := <-words:
-			err = e.hear(word)
-		case <-patience.C:
-			err = e.askAgain()
+		case message := <-messages:
+			err = e.handle(message)
+		case <-timeout.C:
+			err = e.requestAgain()
 		case <-conn.Done():
 			err = conn.Err()
 		case <-ctx.Done():
@@ -137,12 +140,12 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 
 // election is what a client that wants the session has learned from the claim's topic.
 type election struct {
-	claim *Claim
-	ask   func() error
-	asked bool   // this client's request has come back, so any retained message has arrived too
-	state string // the retained message; "" if there is none
-	first string // the first requester since state arrived; "" if there is none
-	won   bool
+	claim     *Claim
+	request   func() error
+	requested bool   // this client's request has come back, so any retained message has arrived too
+	state     string // the retained message; "" if there is none
+	first     string // the first requester since state arrived; "" if there is none
+	won       bool
 }
 
 // free reports whether nobody else has the session.
@@ -151,37 +154,37 @@ func (e *election) free() bool {
 	return !held || holder == e.claim.holder
 }
 
-// hear handles a message on the claim's topic.
-func (e *election) hear(word string) error {
-	asker, asks := strings.CutPrefix(word, question)
-	if !asks {
-		e.state, e.first = word, ""
-		if e.asked && e.free() {
-			return e.ask()
+// handle handles a message on the claim's topic.
+func (e *election) handle(message string) error {
+	requester, isRequest := strings.CutPrefix(message, requestPrefix)
+	if !isRequest {
+		e.state, e.first = message, ""
+		if e.requested && e.free() {
+			return e.request()
 		}
 		return nil
 	}
 	if e.first == "" {
-		e.first = asker
+		e.first = requester
 	}
-	if asker == e.claim.holder {
-		e.asked = true
-		e.won = e.free() && e.first == asker
+	if requester == e.claim.holder {
+		e.requested = true
+		e.won = e.free() && e.first == requester
 		e.claim.known = e.claim.known || e.state != ""
 		if !e.won {
-			e.claim.standsBy()
+			e.claim.onStandby()
 		}
 	}
 	return nil
 }
 
-// askAgain repeats the request if the session is still free although the winner has had time to connect.
-func (e *election) askAgain() error {
-	if !e.asked || !e.free() {
+// requestAgain repeats the request if the session is still free although the winner has had time to connect.
+func (e *election) requestAgain() error {
+	if !e.requested || !e.free() {
 		return nil
 	}
 	e.first = ""
-	return e.ask()
+	return e.request()
 }
 
 // Forget deletes a persistent session with its queued messages, and the retained message on its claim's topic.

@@ -17,7 +17,6 @@ import (
 	"math"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -60,8 +59,8 @@ type Options struct {
 	// Goodbye is the DISCONNECT that Disconnect sends.
 	Goodbye mqtt.Disconnect
 
-	onMessage func(*Client, *mqtt.Publish) // replaces OnMessage and also gets the Client, since messages may arrive before Connect returns
-	farewell  func(*Client)                // called before a Link disconnects; may be nil
+	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage and also gets the Client, since messages may arrive before Connect returns
+	beforeDisconnect func(*Client)                // called before a Link disconnects; may be nil
 }
 
 // ErrClosed is returned, and passed to callbacks, for operations that were in progress when the connection ended.
@@ -94,26 +93,18 @@ type ForeignError struct {
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Place is a message's position in the stream of all messages. It is zero if unknown: a server in another process reports it only
-// with Options.Places.
-type Place struct {
-	Index  uint64
-	Time   time.Time
-	Number uint32 // within the index
-}
-
 // Client is one connection. Fields whose comment names no guard are constant after Dial.
 type Client struct {
-	options Options
-	version mqtt.Version
-	conn    net.Conn
-	connack *mqtt.Connack
-	orders  *orders // nil unless the connection reports the results of publishes itself
-	life    life
-	out     output
-	ids     chan uint16   // packet ids that are free
-	done    chan struct{} // closed when the connection is over
-	group   sync.WaitGroup
+	options  Options
+	version  mqtt.Version
+	conn     net.Conn
+	connack  *mqtt.Connack
+	results  *results // nil unless the connection reports the results of publishes itself
+	liveness liveness
+	out      output
+	ids      chan uint16   // packet ids that are free
+	done     chan struct{} // closed when the connection is over
+	group    sync.WaitGroup
 
 	mu       sync.Mutex
 	err      error               // why the connection is over; guarded by mu
@@ -125,14 +116,14 @@ type Client struct {
 
 // pending is a packet that was sent and waits for its answer.
 type pending struct {
-	qos  byte // set for a PUBLISH
-	held bool // PUBREC has arrived
-	done func(mqtt.Packet, error)
-	told mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Places
+	qos           byte // set for a PUBLISH
+	held          bool // PUBREC has arrived
+	done          func(mqtt.Packet, error)
+	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Places
 }
 
-// fails tells the waiting caller that no answer will come.
-func (p *pending) fails() {
+// fail tells the waiting caller that no answer will come.
+func (p *pending) fail() {
 	switch {
 	case p.done == nil:
 	case p.held:
@@ -178,8 +169,8 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	c.out.init()
 	buffer := readBuffer
 	if told, ok := conn.(ordering); ok {
-		c.orders = &orders{concluded: c.concluded}
-		told.OnOrdered(c.orders.next)
+		c.results = &results{onResult: c.countResult}
+		told.OnOrdered(c.results.next)
 		buffer = pipeBuffer
 	}
 	r := bufio.NewReaderSize(conn, buffer)
@@ -292,7 +283,7 @@ func (c *Client) fail(reason error) {
 	c.conn.Close()
 	c.out.close()
 	for _, p := range lost {
-		p.fails()
+		p.fail()
 	}
 	if c.options.OnClose != nil && !errors.Is(reason, ErrClosed) {
 		c.options.OnClose(reason)

@@ -87,12 +87,12 @@ func (c *cutter) harass(times int) (done func()) {
 }
 
 // TestNothingIsLostOrDoubledWhenConnectionsAreCut: neither on the way to the server, but for what may be sent twice at QoS 1 or,
-// without a session that lasts, be uncertain at QoS 2, nor on the way from it in a session that lasts.
+// without a persistent session, be uncertain at QoS 2, nor on the way from it in a persistent session.
 func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
 	for name, link := range map[string]func(*lone.Node, string) client.Link{"in process": inside, "TCP": overTCP, "lasting": overTCP} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := lone.Start(t) // of its own: the lasting session of one case would collect the messages of the next
+			n := lone.Start(t) // of its own: the persistent session of one case would collect the messages of the next
 			var up, down cutter
 			lasting := link(n, "lasting")
 			lasting.Options.SessionExpiry = 3600

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -18,8 +20,8 @@ const (
 	longestPause  = 5 * time.Second
 	// connectTimeout is how long the server may take for one attempt.
 	connectTimeout = 30 * time.Second
-	// goodbyeTimeout is how long the last packets may take.
-	goodbyeTimeout = 5 * time.Second
+	// closeTimeout is how long the last packets may take.
+	closeTimeout = 5 * time.Second
 )
 
 // Link says how to connect and reconnect to a server.
@@ -35,13 +37,13 @@ type Link struct {
 	Log   *slog.Logger // nil logs nothing
 }
 
-// keep connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry
+// run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry
 // says so. Begin sets up each new connection.
-func (l *Link) keep(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
-	pause := shortestPause
+func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
+	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
 	for reached := false; ; {
-		start := time.Now()
-		err := l.once(ctx, o, func(ctx context.Context, c *Client) error {
+		start, pause := time.Now(), backoff.Next()
+		err := l.runOnce(ctx, o, func(ctx context.Context, c *Client) error {
 			err := begin(ctx, c)
 			reached = reached || err == nil
 			return err
@@ -49,18 +51,18 @@ func (l *Link) keep(ctx context.Context, o *Options, begin func(context.Context,
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case hopeless(err, reached) || l.Retry != nil && !l.Retry(err, reached):
+		case isPermanent(err, reached) || l.Retry != nil && !l.Retry(err, reached):
 			return err
 		case time.Since(start) > pause: // the connection lasted for a while
-			pause = shortestPause
+			backoff.Reset()
+			pause = backoff.Next()
 		}
 		if l.Log != nil {
 			l.Log.Debug("connecting again", "client_id", o.ClientID, "reason", err)
 		}
-		if !sleep(ctx, pause/2+rand.N(pause)) {
+		if !pace.Sleep(ctx, pause/2+rand.N(pause)) {
 			return ctx.Err()
 		}
-		pause = min(2*pause, longestPause)
 	}
 }
 
@@ -69,8 +71,8 @@ var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", c
 // errGone means that the server is gone for good.
 var errGone = errors.New("there is no server any more")
 
-// once connects and returns why the connection has ended, or could not be made.
-func (l *Link) once(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
+// runOnce connects and returns why the connection has ended, or could not be made.
+func (l *Link) runOnce(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
 	c, err := l.connect(ctx, o)
 	if err != nil {
 		return err
@@ -101,20 +103,20 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	return Connect(ctx, conn, *o)
 }
 
-// leave disconnects, and closes the connection if that takes longer than goodbyeTimeout.
+// leave disconnects, and closes the connection if that takes longer than closeTimeout.
 func (c *Client) leave() {
-	timer := time.AfterFunc(goodbyeTimeout, func() { c.conn.Close() })
+	timer := time.AfterFunc(closeTimeout, func() { c.conn.Close() })
 	defer timer.Stop()
-	if c.options.farewell != nil {
-		c.options.farewell(c)
+	if c.options.beforeDisconnect != nil {
+		c.options.beforeDisconnect(c)
 	}
 	c.Disconnect()
 }
 
-// hopeless reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
+// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
 // refusal, since the operator may fix the cause. But it does not take its session back from another client, because that one would
 // do the same.
-func hopeless(err error, reached bool) bool {
+func isPermanent(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {
 	case errors.Is(err, errGone), errors.Is(err, ErrNoHistory) && !reached:
@@ -135,14 +137,33 @@ func hopeless(err error, reached bool) bool {
 	return !reached
 }
 
-// sleep reports false if ctx ends before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// Fetch connects, subscribes to a topic, and returns the payload of the first message on it. Other messages of a resumed session
+// stay unacknowledged.
+func Fetch(ctx context.Context, link Link, topic string) ([]byte, error) {
+	o, first := link.Options, make(chan []byte, 1)
+	o.ManualAck = true
+	o.OnMessage = func(p *mqtt.Publish) {
+		if p.Topic == topic && len(first) == 0 {
+			first <- bytes.Clone(p.Payload)
+		}
+	}
+	c, err := link.connect(ctx, &o)
+	for err != nil && ctx.Err() == nil && !isPermanent(err, false) && link.Retry != nil && link.Retry(err, false) {
+		c, err = link.connect(ctx, &o) // tries the next server
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer c.leave()
+	if err := c.Subscribe(ctx, topic, 0); err != nil {
+		return nil, err
+	}
 	select {
-	case <-timer.C:
-		return true
+	case payload := <-first:
+		return payload, nil
+	case <-c.Done():
+		return nil, c.Err()
 	case <-ctx.Done():
-		return false
+		return nil, ctx.Err()
 	}
 }

@@ -2,7 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -81,7 +84,7 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 		}
 		return ErrClosed
 	}
-	if qos == 0 && done != nil && c.orders == nil {
+	if qos == 0 && done != nil && c.results == nil {
 		done(Place{}, nil)
 	}
 	return nil
@@ -94,21 +97,21 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool
 	if c.err != nil {
 		return false
 	}
-	if c.orders != nil {
+	if c.results != nil {
 		c.waiting++
-		c.orders.push(done)
+		c.results.push(done)
 		done = nil
 	}
 	if p.QoS == 0 {
 		return true
 	}
-	if c.orders == nil {
+	if c.results == nil {
 		c.waiting++
 	}
 	c.inflight[p.PacketID] = &pending{qos: p.QoS, held: held}
 	if done != nil {
 		w := c.inflight[p.PacketID]
-		w.done = func(_ mqtt.Packet, err error) { done(TakePlace(&mqtt.Forwarded{UserProperties: w.told}), err) }
+		w.done = func(_ mqtt.Packet, err error) { done(TakePlace(&mqtt.Forwarded{UserProperties: w.ackProperties}), err) }
 	}
 	return true
 }
@@ -131,8 +134,8 @@ func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) erro
 		p.done(nil, err)
 	}
 	c.free(id)
-	if c.orders == nil {
-		c.concluded()
+	if c.results == nil {
+		c.countResult()
 	}
 	return nil
 }
@@ -144,8 +147,8 @@ func (c *Client) free(id uint16) {
 	}
 }
 
-// concluded counts a completed publish, and wakes Flush after the last one.
-func (c *Client) concluded() {
+// countResult counts a completed publish, and wakes Flush after the last one.
+func (c *Client) countResult() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.waiting--; c.waiting == 0 {
@@ -190,6 +193,74 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.inflight[ack.PacketID]; p != nil {
-		p.told = append(p.told, ack.UserProperties...)
+		p.ackProperties = append(p.ackProperties, ack.UserProperties...)
+	}
+}
+
+// ordering is an in-process connection that reports the result of each PUBLISH, in the order in which they were written.
+type ordering interface {
+	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
+}
+
+// errNoRecipient is returned, together with a position, for a direct message whose recipient does not exist.
+var errNoRecipient = errors.New("the recipient is not connected and has no session")
+
+// results holds the callbacks of the publishes on such a connection that have no result yet.
+type results struct {
+	onResult func() // called for each result
+
+	mu    sync.Mutex
+	queue []func(Place, error) // guarded by mu
+	done  int                  // how many at the front of queue have their result; guarded by mu
+}
+
+func (o *results) push(done func(Place, error)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.done > 1024 && o.done > len(o.queue)/2 {
+		n := copy(o.queue, o.queue[o.done:])
+		clear(o.queue[n:])
+		o.queue, o.done = o.queue[:n], 0
+	}
+	o.queue = append(o.queue, done)
+}
+
+// next passes a result to the oldest publish.
+func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
+	o.mu.Lock()
+	if o.done == len(o.queue) {
+		o.mu.Unlock()
+		return // it was abandoned
+	}
+	done := o.queue[o.done]
+	o.queue[o.done] = nil
+	o.done++
+	o.mu.Unlock()
+	o.onResult()
+	switch {
+	case done == nil:
+	case code.Failed():
+		done(Place{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
+	case code == mqtt.NoMatchingSubscribers:
+		done(Place{Index: index, Number: number, Time: at}, errNoRecipient)
+	default:
+		done(Place{Index: index, Number: number, Time: at}, nil)
+	}
+}
+
+// Abandon ends the publishes that have no result yet with ErrClosed. Call it after the connection has ended.
+func (c *Client) Abandon() {
+	if c.results == nil {
+		return
+	}
+	o := c.results
+	o.mu.Lock()
+	left := o.queue[o.done:]
+	o.queue, o.done = nil, 0
+	o.mu.Unlock()
+	for _, done := range left {
+		if done != nil {
+			done(Place{}, ErrClosed)
+		}
 	}
 }

@@ -19,11 +19,11 @@ const maxTries = 10
 // QoS 1, or at QoS 2 in a persistent session, or if the server said that it did not accept it. Other unacknowledged messages end
 // with ErrUncertain.
 type Publisher struct {
-	link    Link
-	lasting bool
-	cancel  context.CancelFunc
-	over    chan struct{} // closed when it has ended
-	turn    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
+	link       Link
+	persistent bool
+	cancel     context.CancelFunc
+	over       chan struct{} // closed when it has ended
+	sending    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
 
 	mu      sync.Mutex
 	current *Client       // nil: not connected; guarded by mu
@@ -47,7 +47,7 @@ type Sent struct {
 	held      bool          // its PUBREC has arrived
 	done      chan struct{} // closed when position and err are set
 	absent    bool          // see NoRecipient
-	place     Place
+	position  Place
 	err       error
 }
 
@@ -55,16 +55,16 @@ type Sent struct {
 func NewPublisher(link Link) *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Publisher{
-		link: link, lasting: link.Options.SessionExpiry > 0, cancel: cancel, over: make(chan struct{}), turn: make(chan struct{}, 1), changed: make(chan struct{}),
+		link: link, persistent: link.Options.SessionExpiry > 0, cancel: cancel, over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	o := link.Options
 	o.Ping = true
-	o.onMessage = func(_ *Client, m *mqtt.Publish) { p.locals.take(m) }
+	o.onMessage = func(_ *Client, m *mqtt.Publish) { p.locals.dispatch(m) }
 	p.locals.lock = make(chan struct{}, 1)
 	go func() {
 		defer close(p.over)
-		p.end(p.link.keep(ctx, &o, func(ctx context.Context, c *Client) error {
-			o.Resume = p.lasting
+		p.end(p.link.run(ctx, &o, func(ctx context.Context, c *Client) error {
+			o.Resume = p.persistent
 			return p.begin(ctx, c)
 		}))
 	}()
@@ -75,11 +75,11 @@ func NewPublisher(link Link) *Publisher {
 // the calls. The payload is copied; other data that the packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
 	select {
-	case p.turn <- struct{}{}:
+	case p.sending <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { <-p.turn }()
+	defer func() { <-p.sending }()
 	p.count++
 	s := &Sent{publisher: p, packet: packet, number: p.count, done: make(chan struct{})}
 	s.packet.Payload = slices.Clone(packet.Payload)
@@ -117,7 +117,7 @@ func (p *Publisher) Close() {
 	c := p.current
 	p.mu.Unlock()
 	if c != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), goodbyeTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
 		_ = c.Flush(ctx) // what is left ends with ErrUncertain
 	}
@@ -129,7 +129,7 @@ func (p *Publisher) Close() {
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
 // Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
-func (s *Sent) Result() (Place, error) { return s.place, s.err }
+func (s *Sent) Result() (Place, error) { return s.position, s.err }
 
 // NoRecipient reports whether the message is done, and went to a client that does not exist. Only a connection within the process
 // tells that.
@@ -208,12 +208,12 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.current = c
-	p.announce()
+	p.notify()
 	return nil
 }
 
-// announce wakes those that wait for a connection. The caller holds mu.
-func (p *Publisher) announce() {
+// notify wakes those that wait for a connection. The caller holds mu.
+func (p *Publisher) notify() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
@@ -225,7 +225,7 @@ func (p *Publisher) end(reason error) {
 	}
 	p.mu.Lock()
 	p.err, p.current = reason, nil
-	p.announce()
+	p.notify()
 	lost := p.lost
 	p.lost = nil
 	p.mu.Unlock()
@@ -252,25 +252,25 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 }
 
 // ended handles the result of one attempt to send the message: it schedules another attempt or completes the message.
-func (s *Sent) ended(place Place, err error) {
+func (s *Sent) ended(position Place, err error) {
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
 	lost := errors.Is(err, ErrClosed)
-	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.lasting, errors.Is(err, errHeld)
+	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errHeld)
 	switch {
-	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keeps(s):
+	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keepForResend(s):
 	case untaken || lost:
 		s.finish(Place{}, ErrUncertain)
 	case errors.Is(err, errNoRecipient):
 		s.absent = true
-		s.finish(place, nil)
+		s.finish(position, nil)
 	default:
-		s.finish(place, err)
+		s.finish(position, err)
 	}
 }
 
-// keeps stores a message for the next connection. It returns false if the Publisher has ended.
-func (p *Publisher) keeps(s *Sent) bool {
+// keepForResend stores a message for the next connection. It returns false if the Publisher has ended.
+func (p *Publisher) keepForResend(s *Sent) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
@@ -280,8 +280,34 @@ func (p *Publisher) keeps(s *Sent) bool {
 	return true
 }
 
-func (s *Sent) finish(place Place, err error) {
-	s.place, s.err = place, err
+func (s *Sent) finish(position Place, err error) {
+	s.position, s.err = position, err
 	s.packet = mqtt.Publish{}
 	close(s.done)
+}
+
+// reserve keeps new publishes from using the packet ids of unfinished messages at QoS 2. If the server has kept the session, such
+// a message must be resent with the same id [MQTT-4.4.0-1], or it could arrive twice.
+func (c *Client) reserve(lost []*Sent) {
+	used := map[uint16]bool{}
+	for _, s := range lost {
+		if s.open {
+			used[s.packet.PacketID] = true
+		}
+	}
+	for range len(c.ids) {
+		if id := <-c.ids; !used[id] || !c.connack.SessionPresent {
+			c.ids <- id
+		}
+	}
+}
+
+// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the
+// packet id is outside the new connection's window.
+func (c *Client) resume(ctx context.Context, s *Sent) error {
+	if !c.connack.SessionPresent || int(s.packet.PacketID) > cap(c.ids) {
+		return ErrUncertain
+	}
+	s.packet.Dup = true
+	return c.submit(ctx, &s.packet, s.held, s.ended)
 }

@@ -2,9 +2,12 @@ package client
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -17,9 +20,9 @@ func (c *Client) read(r *bufio.Reader) error {
 		if err != nil {
 			return err
 		}
-		c.life.begin()
+		c.liveness.begin()
 		err = c.handle(p)
-		c.life.end()
+		c.liveness.end()
 		if err != nil {
 			return err
 		}
@@ -103,4 +106,49 @@ func (c *Client) Ack(packetID uint16, qos byte) {
 // answer sends a small packet without waiting. It does nothing if the connection has ended.
 func (c *Client) answer(p mqtt.Packet) {
 	c.out.appendNow(func(b []byte) []byte { return p.Append(b, c.version) })
+}
+
+// errSilent ends a connection on which the server has sent nothing for too long.
+var errSilent = errors.New("the server does not answer")
+
+// liveness records signs that the server is alive.
+type liveness struct {
+	packets atomic.Uint64 // the number of packets received
+	busy    atomic.Bool   // a packet is being handled, so others may be waiting unread
+}
+
+func (l *liveness) begin() {
+	l.packets.Add(1)
+	l.busy.Store(true)
+}
+
+func (l *liveness) end() { l.busy.Store(false) }
+
+// interval returns the keep alive; 0 means none.
+func (c *Client) interval() time.Duration {
+	seconds := c.options.KeepAlive
+	if c.connack.HasServerKeepAlive {
+		seconds = c.connack.ServerKeepAlive
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// keepAlive sends a PINGREQ twice per interval, and ends the connection when nothing has arrived for one and a half intervals.
+func (c *Client) keepAlive(interval time.Duration) {
+	tick := time.NewTicker(interval / 2)
+	defer tick.Stop()
+	for heard, silent := uint64(0), 0; ; {
+		select {
+		case <-c.done:
+			return
+		case <-tick.C:
+		}
+		if now := c.liveness.packets.Load(); now != heard || c.liveness.busy.Load() {
+			heard, silent = now, 0
+		} else if silent++; silent > 2 {
+			c.fail(errSilent)
+			return
+		}
+		c.answer(&mqtt.Pingreq{})
+	}
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -93,4 +94,24 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	}
 	p.done(answer, nil)
 	return nil
+}
+
+// refusal returns the error for a reason code. The text is kept where the code says too little.
+func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
+	e := &RefusedError{Packet: packet, Code: code}
+	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {
+		e.Reason = text
+		e.First, _ = strconv.ParseUint(property(properties, "foxmq-first"), 10, 64) // 0 if the property is absent
+	}
+	return e
+}
+
+// property returns the value of a user property, or "".
+func property(all mqtt.UserProperties, name string) string {
+	for other, value := range all.All() {
+		if other == name {
+			return value
+		}
+	}
+	return ""
 }

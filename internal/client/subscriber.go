@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -42,15 +43,15 @@ type Feed struct {
 // Subscriber receives messages and reconnects as needed. With a persistent session it misses none; without one it marks where some
 // may be missing.
 type Subscriber struct {
-	link    Link
-	feed    Feed
-	lasting bool
-	cancel  context.CancelFunc
-	ready   chan struct{} // closed when the first SUBSCRIBE has been granted, or another client has the session
-	once    sync.Once     // closes ready
-	over    chan struct{} // closed when it has ended
-	arrived chan struct{} // raised when a message was queued
-	room    chan struct{} // raised when a message was taken from the queue
+	link       Link
+	feed       Feed
+	persistent bool
+	cancel     context.CancelFunc
+	ready      chan struct{} // closed when the first SUBSCRIBE has been granted, or another client has the session
+	once       sync.Once     // closes ready
+	over       chan struct{} // closed when it has ended
+	arrived    pace.Signal   // raised when a message was queued
+	room       pace.Signal   // raised when a message was taken from the queue
 
 	mu      sync.Mutex
 	queue   []*Received // guarded by mu
@@ -75,20 +76,20 @@ type Received struct {
 	subscriber *Subscriber
 	conn       *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
 	taken      bool    // Next has returned it; guarded by subscriber.mu
-	settled    bool    // guarded by subscriber.mu
+	acked      bool    // guarded by subscriber.mu
 }
 
 // NewSubscriber starts to connect. The caller must close the Subscriber.
 func NewSubscriber(link Link, feed Feed) *Subscriber {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Subscriber{
-		link: link, feed: feed, lasting: link.Options.SessionExpiry > 0, cancel: cancel,
-		ready: make(chan struct{}), over: make(chan struct{}), arrived: make(chan struct{}, 1), room: make(chan struct{}, 1),
+		link: link, feed: feed, persistent: link.Options.SessionExpiry > 0, cancel: cancel,
+		ready: make(chan struct{}), over: make(chan struct{}), arrived: pace.NewSignal(), room: pace.NewSignal(),
 		open: map[uint16]*Received{}, next: bookmark{from: feed.From},
 	}
 	o := link.Options
-	o.Ping, o.ManualAck, o.ReceiveMaximum, o.Resume = true, true, window, s.lasting && !feed.Fresh
-	o.onMessage = func(c *Client, p *mqtt.Publish) { s.take(ctx, c, p) }
+	o.Ping, o.ManualAck, o.ReceiveMaximum, o.Resume = true, true, window, s.persistent && !feed.Fresh
+	o.onMessage = func(c *Client, p *mqtt.Publish) { s.enqueue(ctx, c, p) }
 	go func() {
 		defer close(s.over)
 		s.end(s.run(ctx, &o))
@@ -100,26 +101,26 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 func (s *Subscriber) run(ctx context.Context, o *Options) error {
 	claim := s.feed.Claim
 	if claim == nil {
-		return s.link.keep(ctx, o, func(ctx context.Context, c *Client) error {
-			o.Resume = s.lasting
+		return s.link.run(ctx, o, func(ctx context.Context, c *Client) error {
+			o.Resume = s.persistent
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will, o.farewell, claim.standsBy = claim.will(), claim.release, s.settled
+	o.Will, o.beforeDisconnect, claim.onStandby = claim.will(), claim.release, s.markReady
 	for {
 		if err := claim.await(ctx, &s.link, s.wasGranted()); err != nil {
 			return err
 		}
 		start := time.Now()
-		err := s.link.once(ctx, o, s.begin)
+		err := s.link.runOnce(ctx, o, s.begin)
 		lost := takenOver(err)
-		if ctx.Err() != nil || hopeless(err, s.wasGranted()) && !lost {
+		if ctx.Err() != nil || isPermanent(err, s.wasGranted()) && !lost {
 			return err
 		}
 		if lost {
-			s.forget()
+			s.reset()
 		}
-		if !claim.rest(ctx, lost, time.Since(start)) {
+		if !claim.backOff(ctx, lost, time.Since(start)) {
 			return ctx.Err()
 		}
 	}
@@ -155,11 +156,11 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 			return err
 		}
 	}
-	s.settled()
+	s.markReady()
 	return nil
 }
 
-func (s *Subscriber) settled() { s.once.Do(func() { close(s.ready) }) }
+func (s *Subscriber) markReady() { s.once.Do(func() { close(s.ready) }) }
 
 func (s *Subscriber) wasGranted() bool {
 	s.mu.Lock()
@@ -196,28 +197,7 @@ func (s *Subscriber) Close() {
 }
 
 // TryNext returns the next message if it has come, or else nil.
-func (s *Subscriber) TryNext() *Received { return s.pop() }
-
-// Next waits for the next message. When the Subscriber has ended and nothing is left, it returns the reason.
-func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
-	for {
-		if r := s.pop(); r != nil {
-			return r, nil
-		}
-		select {
-		case <-s.arrived:
-		case <-s.over:
-			if r := s.pop(); r != nil {
-				return r, nil
-			}
-			return nil, s.Err()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-}
-
-func (s *Subscriber) pop() *Received {
+func (s *Subscriber) TryNext() *Received {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.queue) == 0 {
@@ -228,13 +208,32 @@ func (s *Subscriber) pop() *Received {
 	s.queue = s.queue[1:]
 	s.bytes -= len(r.Payload)
 	r.taken = true
-	signal(s.room)
+	s.room.Raise()
 	return r
 }
 
-// take queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte
+// Next waits for the next message. When the Subscriber has ended and nothing is left, it returns the reason.
+func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
+	for {
+		if r := s.TryNext(); r != nil {
+			return r, nil
+		}
+		select {
+		case <-s.arrived:
+		case <-s.over:
+			if r := s.TryNext(); r != nil {
+				return r, nil
+			}
+			return nil, s.Err()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte
 // limit: the Receive Maximum limits their number, and an answer from the server may be behind them.
-func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
+func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if (s.current != c || s.feed.From != "") && c.Err() != nil {
@@ -245,7 +244,7 @@ func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 		s.next.setProgress(p)
 		return
 	}
-	if s.lasting && s.settles(c, p) {
+	if s.persistent && s.skipsKnown(c, p) {
 		return
 	}
 	for s.bytes > maxWaiting || p.QoS == 0 && len(s.queue) >= window {
@@ -261,7 +260,7 @@ func (s *Subscriber) take(ctx context.Context, c *Client, p *mqtt.Publish) {
 		}
 	}
 	r := &Received{Publish: *p, subscriber: s, conn: c}
-	if s.lasting && p.QoS > 0 {
+	if s.persistent && p.QoS > 0 {
 		s.open[p.PacketID] = r
 	}
 	if s.feed.From != "" {
@@ -275,7 +274,7 @@ func (s *Subscriber) push(r *Received) {
 	r.Gap, s.gap = s.gap, false
 	s.queue = append(s.queue, r)
 	s.bytes += len(r.Payload)
-	signal(s.arrived)
+	s.arrived.Raise()
 }
 
 // adopt switches to a new connection. It is called before anything from a connection is handled, with mu held. In a persistent
@@ -285,7 +284,7 @@ func (s *Subscriber) adopt(c *Client) {
 		return
 	}
 	s.current = c
-	if !s.lasting {
+	if !s.persistent {
 		return
 	}
 	s.dropQueue()
@@ -296,9 +295,9 @@ func (s *Subscriber) adopt(c *Client) {
 	}
 }
 
-// settles reports whether a message in a persistent session must not be queued: it comes from a filter that the session had
+// skipsKnown reports whether a message in a persistent session must not be queued: it comes from a filter that the session had
 // earlier, or it was already delivered on an earlier connection. It acknowledges the message if necessary. The caller holds mu.
-func (s *Subscriber) settles(c *Client, p *mqtt.Publish) bool {
+func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 	if s.feed.ID != 0 && !slices.Contains(p.SubscriptionIDs, s.feed.ID) {
 		c.Ack(p.PacketID, p.QoS)
 		return true
@@ -317,8 +316,8 @@ func (s *Subscriber) settles(c *Client, p *mqtt.Publish) bool {
 	return false
 }
 
-// forget drops all message state after another client has had the session, since its progress is unknown.
-func (s *Subscriber) forget() {
+// reset drops all message state after another client has had the session, since its progress is unknown.
+func (s *Subscriber) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.open)
@@ -337,7 +336,7 @@ func (r *Received) Stands() bool {
 	s := r.subscriber
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.lasting || r.QoS == 0 || s.open[r.PacketID] == r
+	return !s.persistent || r.QoS == 0 || s.open[r.PacketID] == r
 }
 
 // Ack acknowledges the message. Until then, the server resends it on each new connection of a persistent session.
@@ -350,10 +349,10 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 	s := r.subscriber
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.settled {
+	if r.acked {
 		return
 	}
-	r.settled = true
+	r.acked = true
 	if s.open[r.PacketID] == r {
 		delete(s.open, r.PacketID)
 		s.acked[s.acks%len(s.acked)] = r.PacketID
@@ -366,9 +365,31 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 	}
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+// subscribe sends a SUBSCRIBE and waits for the answer.
+func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
+	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: s.feed.Properties}
+	if s.feed.From != "" {
+		p.UserProperties = s.addStart(slices.Clip(p.UserProperties))
 	}
+	if s.feed.Places || s.feed.From != "" {
+		p.UserProperties = slices.Clip(p.UserProperties).Add("foxmq-order", "1")
+	}
+	for i := range p.Subscriptions {
+		if f := &p.Subscriptions[i]; c.Connack().SessionPresent && f.RetainHandling == 0 {
+			f.RetainHandling = 1 // the retained messages were sent when the session began
+		}
+	}
+	err := c.SubscribeTo(ctx, p)
+	var refused *RefusedError
+	if s.feed.Places && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
+		p.UserProperties = s.feed.Properties // the cluster's level does not support positions for persistent sessions yet
+		err = c.SubscribeTo(ctx, p)
+	}
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.granted = true
+	return nil
 }

@@ -8,20 +8,20 @@ import (
 
 // TestWhatAnEndedConnectionHasReadChangesNothing: its goroutine may still deliver when the next connection does so, too.
 func TestWhatAnEndedConnectionHasReadChangesNothing(t *testing.T) {
-	s := &Subscriber{lasting: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
+	s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
 	first, second := &Client{}, &Client{}
 	message := func(id uint16) *mqtt.Publish { return &mqtt.Publish{PacketID: id, QoS: 1} }
-	s.take(t.Context(), first, message(1))
+	s.enqueue(t.Context(), first, message(1))
 	first.err = ErrClosed
-	s.take(t.Context(), second, message(1))
-	s.take(t.Context(), first, message(2))
-	s.take(t.Context(), second, message(2))
+	s.enqueue(t.Context(), second, message(1))
+	s.enqueue(t.Context(), first, message(2))
+	s.enqueue(t.Context(), second, message(2))
 	for want := range uint16(2) {
-		if r := s.pop(); r == nil || r.PacketID != want+1 || r.conn != second {
+		if r := s.TryNext(); r == nil || r.PacketID != want+1 || r.conn != second {
 			t.Fatalf("got %+v, want message %d on the second connection", r, want+1)
 		}
 	}
-	if r := s.pop(); r != nil {
+	if r := s.TryNext(); r != nil {
 		t.Errorf("message %d comes again", r.PacketID)
 	}
 }

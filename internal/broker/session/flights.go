@@ -13,7 +13,7 @@ const identifiers = 65535
 // changes nodes.
 func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
 
-// flight is a message of a lasting session that was taken from the queue.
+// flight is a message of a persistent session that was taken from the queue.
 type flight struct {
 	number uint64
 	state  progress
@@ -47,20 +47,20 @@ func (f *flights) number(id uint16) uint64 {
 
 // at returns the state of the message with a delivery number, or nil if it is not in flight.
 func (f *flights) at(number uint64) *progress {
-	place := f.place(number)
-	if place == f.list.Len() || f.list.At(place).number != number {
+	index := f.search(number)
+	if index == f.list.Len() || f.list.At(index).number != number {
 		return nil
 	}
-	return &f.list.At(place).state
+	return &f.list.At(index).state
 }
 
-// place returns the index of the first flight with that number or a higher one.
-func (f *flights) place(number uint64) int {
+// search returns the index of the first flight with that number or a higher one.
+func (f *flights) search(number uint64) int {
 	return sort.Search(f.list.Len(), func(i int) bool { return f.list.At(i).number >= number })
 }
 
-// land removes a flight and returns its last state. Its list element stays until all older flights are removed too.
-func (f *flights) land(number uint64) progress {
+// remove removes a flight and returns its last state. Its list element stays until all older flights are removed too.
+func (f *flights) remove(number uint64) progress {
 	before := idle
 	if state := f.at(number); state != nil {
 		before, *state = *state, idle

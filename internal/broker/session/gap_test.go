@@ -9,7 +9,7 @@ import (
 // TestAGapInTheNumbersHurriesTheReport: the delivery behind a cursor's reserved numbers may have the packet identifier of one
 // before them.
 func TestAGapInTheNumbersHurriesTheReport(t *testing.T) {
-	s := session.NewLasting[string](session.Limits{Send: 10, QueueMessages: 10, QueueBytes: 10}, 0)
+	s := session.NewPersistent[string](session.Limits{Send: 10, QueueMessages: 10, QueueBytes: 10}, 0)
 	for _, number := range []uint64{0, 65_535} {
 		s.Push(session.Entry[string]{Number: number, Numbered: true, QoS: 1})
 	}

@@ -1,8 +1,8 @@
 // Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
 // identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
 //
-// A session is local or lasting (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and
-// acknowledgements complete its messages. In a lasting session the stream assigns each message at QoS 1 and 2 a
+// A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and
+// acknowledgements complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a
 // delivery number, which determines its packet identifier, and receipts and completions take effect when they are
 // ordered. Messages from shared subscriptions are numbered in local sessions too, so that the stream learns of their
 // completion.
@@ -45,7 +45,7 @@ type Session[M any] struct {
 	paused bool // set by Pause, cleared by Prepend
 
 	out    window
-	unsent uint64 // lasting: no delivery from this number on has been sent
+	unsent uint64 // persistent: no delivery from this number on has been sent
 	report Report
 	urgent bool // report includes messages that were never sent
 	works  bool // see Work
@@ -57,15 +57,15 @@ func New[M any](limits Limits) *Session[M] {
 	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
 }
 
-// NewLasting returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier
+// NewPersistent returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier
 // connections have not sent. Push their unfinished deliveries before anything else.
-func NewLasting[M any](limits Limits, unsent uint64) *Session[M] {
+func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
 	s := New[M](limits)
-	s.out.lasting, s.unsent = true, unsent
+	s.out.persistent, s.unsent = true, unsent
 	return s
 }
 
-// Unsent returns the number from which no delivery of a lasting session has been sent, on this connection or earlier.
+// Unsent returns the number from which no delivery of a persistent session has been sent, on this connection or earlier.
 func (s *Session[M]) Unsent() uint64 { return s.unsent }
 
 // Entry is a message in the outbound queue.
@@ -74,7 +74,7 @@ type Entry[M any] struct {
 	Size    int // counts towards QueueBytes
 	// Expires is the time, on the caller's clock, from which the message must not be sent; 0 means never.
 	Expires int64
-	// Number is the ascending delivery number, only with Numbered. In a lasting session all messages at QoS 1 and 2
+	// Number is the ascending delivery number, only with Numbered. In a persistent session all messages at QoS 1 and 2
 	// have one, in a local one those of shared subscriptions.
 	Number   uint64
 	Numbered bool
@@ -190,14 +190,14 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	sending.Entry, sending.PacketID, sending.Expired = *head, 0, head.expired(now)
 	switch {
 	case head.QoS == 0:
-	case !head.lapses(now):
+	case !head.unsendable(now):
 		sending.PacketID = s.out.open(head.Number, head.Numbered, begin(head))
 		if head.Numbered {
 			s.unsent = max(s.unsent, head.Number+1)
 		}
 	case head.Numbered:
 		s.out.skip(head.Number)
-		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.lasting
+		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.persistent
 	}
 	if s.works && head.Numbered {
 		s.popped(head)
@@ -212,7 +212,7 @@ func (s *Session[M]) Ready(now int64) bool {
 		return false
 	}
 	head := s.head()
-	if head == nil || head.lapses(now) {
+	if head == nil || head.unsendable(now) {
 		return head != nil
 	}
 	if head.Received { // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
@@ -221,8 +221,8 @@ func (s *Session[M]) Ready(now int64) bool {
 	return s.out.skipped == 0 && (head.QoS == 0 || !s.out.full(head.Number))
 }
 
-// lapses reports whether the entry must not be sent.
-func (e *Entry[M]) lapses(now int64) bool { return e.Withheld || e.expired(now) }
+// unsendable reports whether the entry must not be sent.
+func (e *Entry[M]) unsendable(now int64) bool { return e.Withheld || e.expired(now) }
 
 func (e *Entry[M]) expired(now int64) bool { return e.Expires != 0 && e.Expires <= now && !e.Again }
 

@@ -7,8 +7,8 @@ func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.que
 
 // Unconfirmed returns how many messages without a delivery number were sent, but have got neither PUBACK nor PUBREC.
 func (s *Session[M]) Unconfirmed() (count int) {
-	for _, slot := range s.out.slots.taken {
-		if _, numbered := s.out.numbers[slot.id]; !numbered && (slot.state == awaitsAck || slot.state == awaitsRec) {
+	for _, cell := range s.out.cells.taken {
+		if _, numbered := s.out.numbers[cell.id]; !numbered && (cell.state == awaitsAck || cell.state == awaitsRec) {
 			count++
 		}
 	}
@@ -51,9 +51,9 @@ func (s *Session[M]) Flights() iter.Seq[Flight] {
 				return
 			}
 		}
-		for _, slot := range w.slots.taken {
-			number, numbered := w.numbers[slot.id]
-			if slot.state != idle && !yield(Flight{slot.id, awaited[slot.state], number, numbered}) {
+		for _, cell := range w.cells.taken {
+			number, numbered := w.numbers[cell.id]
+			if cell.state != idle && !yield(Flight{cell.id, awaited[cell.state], number, numbered}) {
 				return
 			}
 		}

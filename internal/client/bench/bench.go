@@ -1,6 +1,19 @@
+// Package bench measures MQTT brokers as their clients see them: delivered messages per second, the time from publish to delivery,
+// and the processor time of the brokers' processes.
+//
+// A run is one workload against one broker that was started for it. The load is a closed loop: a publisher may be ahead of its
+// subscribers only by a window, so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the
+// result says so; a run never hangs. The runs of one workload alternate between the brokers, because a host's speed varies over
+// time: compare the ratios within a round.
+//
+// # Concurrency
+//
+// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only
+// the publishers' gates, which use atomics and a channel. Run and Idle return after all goroutines have ended.
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -37,21 +50,14 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	setDefault(&c.Rounds, 3)
-	setDefault(&c.Warmup, time.Second)
-	setDefault(&c.Duration, 3*time.Second)
-	setDefault(&c.Patience, 5*time.Second)
+	c.Rounds = cmp.Or(c.Rounds, 3)
+	c.Warmup = cmp.Or(c.Warmup, time.Second)
+	c.Duration = cmp.Or(c.Duration, 3*time.Second)
+	c.Patience = cmp.Or(c.Patience, 5*time.Second)
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Run measures every workload against every target. After an error, the report has the runs that were completed.
@@ -81,15 +87,15 @@ func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error
 // runOnce starts a target, measures one run and stops the target.
 func runOnce(ctx context.Context, w Workload, t Target, c *Config) (Result, error) {
 	var result Result
-	err := with(ctx, t, func(b Broker) (err error) {
+	err := withTarget(ctx, t, func(b Broker) (err error) {
 		result, err = Measure(ctx, w, b, *c)
 		return err
 	})
 	return result, err
 }
 
-// with calls f while the target is running.
-func with(ctx context.Context, t Target, f func(Broker) error) (err error) {
+// withTarget calls f while the target is running.
+func withTarget(ctx context.Context, t Target, f func(Broker) error) (err error) {
 	b, stop, err := t.Start(ctx)
 	if err != nil {
 		return fmt.Errorf("start: %w", err)

@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
 	// A cluster counts as idle after idleAfter without a new event. idleTimeout limits the wait for that.
-	settleFor    = time.Second
-	settleWithin = 30 * time.Second
+	idleAfter   = time.Second
+	idleTimeout = 30 * time.Second
 )
 
 // Idleness is the result of Idle.
@@ -35,7 +37,7 @@ func (i *Idleness) String() string {
 // Idle starts a target, waits until it is idle, and measures it for a while.
 func Idle(ctx context.Context, t Target, d time.Duration) (*Idleness, error) {
 	var idle *Idleness
-	err := with(ctx, t, func(b Broker) (err error) {
+	err := withTarget(ctx, t, func(b Broker) (err error) {
 		idle, err = watchIdle(ctx, t.Name, b, d)
 		return err
 	})
@@ -46,16 +48,16 @@ func Idle(ctx context.Context, t Target, d time.Duration) (*Idleness, error) {
 }
 
 func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Idleness, error) {
-	before, err := settled(ctx, b.Admins)
+	before, err := awaitIdle(ctx, b.Admins)
 	if err != nil {
 		return nil, err
 	}
 	start, cpu := time.Now(), CPUTime(b.PIDs...)
-	if err := sleep(ctx, d); err != nil {
-		return nil, err
+	if !pace.Sleep(ctx, d) {
+		return nil, ctx.Err()
 	}
 	idle := &Idleness{Target: name, Nodes: len(b.Addrs), Elapsed: time.Since(start), CPU: CPUTime(b.PIDs...) - cpu}
-	after, err := created(ctx, b.Admins)
+	after, err := lastEvents(ctx, b.Admins)
 	if err != nil {
 		return nil, err
 	}
@@ -65,27 +67,27 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Id
 	return idle, nil
 }
 
-// settled waits until the nodes create no more events, and returns the sequence number of each node's last event. If the cluster
+// awaitIdle waits until the nodes create no more events, and returns the sequence number of each node's last event. If the cluster
 // never becomes idle, it returns after idleTimeout without an error, so that the result shows the activity.
-func settled(ctx context.Context, admins []string) ([]uint64, error) {
+func awaitIdle(ctx context.Context, admins []string) ([]uint64, error) {
 	var before []uint64
 	for start := time.Now(); ; {
-		now, err := created(ctx, admins)
+		now, err := lastEvents(ctx, admins)
 		if err != nil {
 			return nil, err
 		}
-		if slices.Equal(before, now) || time.Since(start) > settleWithin {
+		if slices.Equal(before, now) || time.Since(start) > idleTimeout {
 			return now, nil
 		}
 		before = now
-		if err := sleep(ctx, settleFor); err != nil {
-			return nil, err
+		if !pace.Sleep(ctx, idleAfter) {
+			return nil, ctx.Err()
 		}
 	}
 }
 
-// created returns the sequence number of each node's last event.
-func created(ctx context.Context, admins []string) ([]uint64, error) {
+// lastEvents returns the sequence number of each node's last event.
+func lastEvents(ctx context.Context, admins []string) ([]uint64, error) {
 	if len(admins) == 0 {
 		return nil, errors.New("no admin listener to ask")
 	}
@@ -122,15 +124,4 @@ func lastEvent(ctx context.Context, admin string) (uint64, error) {
 	}
 	err = json.NewDecoder(resp.Body).Decode(&status)
 	return status.Node.Own, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -29,7 +29,7 @@ type run struct {
 	workload    Workload
 	broker      Broker
 	config      Config
-	epoch       time.Time // start of the run's clock
+	started     time.Time // start of the run's clock
 	began       int64     // start of the measurement, by that clock
 	publishers  []*publisher
 	subscribers []*subscriber
@@ -46,13 +46,13 @@ type run struct {
 func newRun(w Workload, b Broker, c Config) *run {
 	return &run{
 		workload: w, broker: b, config: c,
-		epoch: time.Now(),
-		stop:  make(chan struct{}), failed: make(chan struct{}),
+		started: time.Now(),
+		stop:    make(chan struct{}), failed: make(chan struct{}),
 	}
 }
 
 // now returns the run's clock in ns.
-func (r *run) now() int64 { return int64(time.Since(r.epoch)) }
+func (r *run) now() int64 { return int64(time.Since(r.started)) }
 
 // fail ends the run with a note, unless it has failed already.
 func (r *run) fail(note string) {

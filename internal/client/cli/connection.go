@@ -1,8 +1,13 @@
+// Package cli has what the MQTT client commands share: the flags that say how to reach a server, MQTT 5 properties on the command
+// line, and the output formats. Options and formats follow Mosquitto's clients where possible.
 package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -17,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Connection says how to reach a server and how to log in. It is filled from flags and environment variables.
@@ -101,7 +107,7 @@ func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	if err != nil {
 		return client.Link{}, err
 	}
-	c.reach = &servers{all: all, tell: tell, told: map[string]time.Time{}}
+	c.reach = &servers{all: all, tell: tell, shown: map[string]time.Time{}}
 	return client.Link{Dial: c.reach.dial, Retry: c.reach.retry, Options: o}, nil
 }
 
@@ -199,12 +205,82 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	switch {
 	case s.Expiry > 0:
 	case s.Keep:
-		o.SessionExpiry = forEver
+		o.SessionExpiry = neverExpires
 	case resume && o.Version == mqtt.V5:
 		o.SessionExpiry, o.Goodbye.HasSessionExpiry = uint32(keepFor/time.Second), true
 	}
 	return o, nil
 }
 
-// forEver is the session expiry interval that means "never expires".
-const forEver = 1<<32 - 1
+// neverExpires is the session expiry interval that means "never expires".
+const neverExpires = 1<<32 - 1
+
+// tls returns the TLS configuration: the certificates to trust, and the client's own.
+func (c *Connection) tls() (*tls.Config, error) {
+	config := &tls.Config{InsecureSkipVerify: c.settings.Insecure}
+	if file := c.login.CAFile; file != "" {
+		data, err := files.ReadPEM(file)
+		if err != nil {
+			return nil, fmt.Errorf("--cafile: %w", err)
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(data) {
+			return nil, fmt.Errorf("--cafile: %s has no certificate", file)
+		}
+	}
+	if c.settings.CertFile == "" {
+		return config, nil
+	}
+	cert, err := files.ReadPEM(c.settings.CertFile)
+	if err != nil {
+		return nil, fmt.Errorf("--cert: %w", err)
+	}
+	key, err := files.ReadPEM(cmp.Or(c.settings.KeyFile, c.settings.CertFile))
+	if err != nil {
+		return nil, fmt.Errorf("--key: %w", err)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("--cert and --key: %w", err)
+	}
+	config.Certificates = []tls.Certificate{pair}
+	return config, nil
+}
+
+// secret returns the content of the file if one is named, and otherwise the text.
+func secret(text, file string) (string, error) {
+	if file == "" {
+		return text, nil
+	}
+	return files.ReadSecret(file)
+}
+
+// servers are the servers that a client may use. It uses one at a time, and the next one when that fails. Only the goroutine that
+// reconnects calls the methods.
+type servers struct {
+	all    []*endpoint.Endpoint
+	at     int // index of the current server
+	failed int // failures so far; only matters before the first connection
+	tell   func(string)
+	shown  map[string]time.Time // when each message was last shown
+}
+
+// repeatAfter is the time before the same failure is shown again.
+const repeatAfter = time.Minute
+
+func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.at].Dial(ctx) }
+
+// retry switches to the next server. A client that has never connected gives up when all servers have failed.
+func (s *servers) retry(err error, reached bool) bool {
+	if s.failed++; !reached && s.failed == len(s.all) {
+		return false
+	}
+	failed := s.all[s.at]
+	s.at = (s.at + 1) % len(s.all)
+	what := fmt.Sprintf("%s: %v; connecting to %s", failed, cause(err), s.all[s.at])
+	if time.Since(s.shown[what]) > repeatAfter {
+		s.shown[what] = time.Now()
+		s.tell(what)
+	}
+	return true
+}

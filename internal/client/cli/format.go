@@ -142,9 +142,9 @@ func (m *Message) value(verb byte) []byte {
 	number := func(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 	switch verb {
 	case 'p':
-		return m.shown(m.Payload)
+		return m.escaped(m.Payload)
 	case 't':
-		return m.shown([]byte(m.Topic))
+		return m.escaped([]byte(m.Topic))
 	case 'x':
 		return hex.AppendEncode(nil, m.Payload)
 	case 'X':
@@ -160,20 +160,20 @@ func (m *Message) value(verb byte) []byte {
 	case 'r':
 		return number(flag(m.Retain))
 	case 'i', 'T':
-		return m.place(verb)
+		return m.position(verb)
 	case 'I':
 		return m.Time.AppendFormat(nil, "2006-01-02T15:04:05-0700")
 	case 'U':
 		return fmt.Appendf(nil, "%d.%09d", m.Time.Unix(), m.Time.Nanosecond())
 	case 'j', 'J':
-		return m.shown(m.JSON(verb == 'J'))
+		return m.escaped(m.JSON(verb == 'J'))
 	}
 	return m.property(verb)
 }
 
-// place returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts as
+// position returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts as
 // text.
-func (m *Message) place(verb byte) []byte {
+func (m *Message) position(verb byte) []byte {
 	switch {
 	case m.Index == 0:
 		return []byte{'-'}
@@ -190,15 +190,15 @@ func (m *Message) property(verb byte) []byte {
 	p := m.properties()
 	switch {
 	case verb == 'C':
-		return m.shown([]byte(p.ContentType))
+		return m.escaped([]byte(p.ContentType))
 	case verb == 'R':
-		return m.shown([]byte(p.ResponseTopic))
+		return m.escaped([]byte(p.ResponseTopic))
 	case verb == 'D':
-		return m.shown(p.CorrelationData)
+		return m.escaped(p.CorrelationData)
 	case verb == 'P':
 		var all [][]byte
 		for name, value := range p.UserProperties.All() {
-			all = append(all, m.shown([]byte(name+":"+value)))
+			all = append(all, m.escaped([]byte(name+":"+value)))
 		}
 		return bytes.Join(all, []byte{' '})
 	case verb == 'E' && m.HasExpiry:

@@ -15,19 +15,19 @@ import (
 // only the first word as the value of -D and leaves the others among the arguments, where Rest finds them. The words may also be
 // quoted as one value.
 type Properties struct {
-	flags *pflag.FlagSet
-	begun []begun
-	wire  map[string][]byte // by packet
+	flags   *pflag.FlagSet
+	partial []partialProperty
+	wire    map[string][]byte // by packet
 }
 
-// begun is a -D flag whose remaining words are among the arguments.
-type begun struct {
+// partialProperty is a -D flag whose remaining words are among the arguments.
+type partialProperty struct {
 	packet string
 	at     int
 }
 
-// ours maps the properties that the client sets itself to the error for a user who tries to set them.
-var ours = map[string]string{
+// reservedProperties maps the properties that the client sets itself to the error for a user who tries to set them.
+var reservedProperties = map[string]string{
 	"connect session-expiry-interval": "the session's expiry is a flag, --session-expiry",
 	"connect receive-maximum":         "the client sets the receive maximum itself",
 	"connect topic-alias-maximum":     "the client takes no topic aliases",
@@ -42,7 +42,7 @@ func (p *Properties) bind(flags *pflag.FlagSet) {
 func (p *Properties) Set(s string) error {
 	packet, rest, whole := strings.Cut(s, " ")
 	if !whole {
-		p.begun = append(p.begun, begun{packet, p.flags.NArg()})
+		p.partial = append(p.partial, partialProperty{packet, p.flags.NArg()})
 		return nil
 	}
 	name, value, _ := strings.Cut(rest, " ")
@@ -57,7 +57,7 @@ func (p *Properties) Type() string { return "packet name value" }
 
 func (p *Properties) add(words []string) (err error) {
 	words[0] = strings.ToLower(words[0])
-	if other := ours[words[0]+" "+words[min(1, len(words)-1)]]; other != "" {
+	if other := reservedProperties[words[0]+" "+words[min(1, len(words)-1)]]; other != "" {
 		return errors.New(other)
 	}
 	p.wire[words[0]], err = mqtt.AppendProperty(p.wire[words[0]], words...)
@@ -68,7 +68,7 @@ func (p *Properties) add(words []string) (err error) {
 func (p *Properties) Rest(args []string) ([]string, error) {
 	var rest []string
 	done := 0
-	for _, b := range p.begun {
+	for _, b := range p.partial {
 		at := max(b.at, done)
 		rest = append(rest, args[done:at]...)
 		done = len(args)

@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// adminCommand receives the result of a command that an operator has submitted.
+type adminCommand struct {
+	ordered chan struct{} // closed when the command is applied; the other fields are constant from then on
+	outcome replica.Outcome
+	ban     *replica.BanEntry // the ban that the command made or lifted; nil if it was refused
+}
+
+// command submits a command and waits until it is applied, or ctx ends.
+func (b *Broker) command(ctx context.Context, cmd replica.Command) (*adminCommand, error) {
+	d := &adminCommand{ordered: make(chan struct{})}
+	if err := b.config.Stream.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: d}); err != nil {
+		return nil, err
+	}
+	select {
+	case <-d.ordered:
+		return d, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-b.quit.Done():
+		return nil, b.quit.Err()
+	}
+}
+
+// Errors of Disconnect and EndSession. Put returns ErrLevel, too.
+var (
+	ErrNotConnected = errors.New("the client is not connected")
+	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
+)
+
+// Disconnect closes a client's connection, on whichever node it is (0x98). It returns when that is ordered and has happened
+// here; after the error of ctx it may still happen.
+func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
+	if err := b.requireLevel(level.Queues); err != nil {
+		return err
+	}
+	d, err := b.command(ctx, &replica.Disconnect{ClientID: clientID})
+	if err == nil && d.outcome != replica.Applied {
+		return ErrNotConnected
+	}
+	return err
+}
+
+// EndSession disconnects a client if it is connected, and deletes its session.
+func (b *Broker) EndSession(ctx context.Context, clientID string) error {
+	absent := b.Disconnect(ctx, clientID) // once that is applied, this node's state includes everything before this call
+	if absent != nil && !errors.Is(absent, ErrNotConnected) {
+		return absent
+	}
+	stored := false
+	if err := b.config.State.Do(func(m *replica.Machine) { stored = m.Stored(clientID) }); err != nil || !stored {
+		return cmp.Or(err, absent)
+	}
+	// End the session as its client would: connect with a clean start, then disconnect. The End command must follow even if the
+	// caller has given up.
+	number := b.numbers.Add(1)
+	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true, Operator: b.hasShares()}
+	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})
+	if err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() {
+		_, err := b.command(b.quit, &replica.End{Connection: number})
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// requireLevel returns ErrLevel if the state machine's level is lower than the given one.
+func (b *Broker) requireLevel(least uint64) error {
+	supported := false
+	err := b.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= least })
+	if err == nil && !supported {
+		return ErrLevel
+	}
+	return err
+}
+
+// Put changes a key-value entry in the cluster's state. It returns the outcome when the change is ordered and was passed to
+// Config.Entries. After an error of ctx the change may still happen.
+func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
+	if err := b.requireLevel(level.Queues); err != nil {
+		return 0, err
+	}
+	d, err := b.command(ctx, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return d.outcome, nil
+}
+
+// Order submits commands that have no connection, and returns their outcomes when all have been applied. After an error, the first
+// ones may still take effect. It works as long as the node does, also after Run has returned.
+func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
+	if len(commands) == 0 {
+		return nil, nil
+	}
+	s := &commandBatch{outcomes: make([]replica.Outcome, 0, len(commands)), ordered: make(chan struct{})}
+	for _, cmd := range commands {
+		if err := b.config.Stream.Submit(ctx, from, cmd, replica.Token{Owner: s}); err != nil {
+			return nil, err
+		}
+	}
+	select {
+	case <-s.ordered:
+		return s.outcomes, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// commandBatch collects the outcomes of the commands of one Order.
+type commandBatch struct {
+	outcomes []replica.Outcome // its capacity is the number of commands
+	ordered  chan struct{}     // closed after the last one
+}
+
+func (s *commandBatch) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	if s.outcomes = append(s.outcomes, r.Outcome); len(s.outcomes) == cap(s.outcomes) {
+		close(s.ordered)
+	}
+}
+
+// Check returns an error if a message is not valid in MQTT, or exceeds the limits for clients.
+func (b *Broker) Check(m *replica.Message) error {
+	switch size := len(m.Topic) + len(m.Properties) + len(m.Payload); {
+	case !topic.ValidName(m.Topic) || !b.topicWithinLimits(m.Topic):
+		return errors.New("the topic is empty, too long, not UTF-8, or has a wildcard")
+	case m.QoS > 2 || !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload):
+		return errors.New("the QoS or the properties are not valid")
+	case size > b.limits.Load().MaxPacketSize:
+		return fmt.Errorf("its %d bytes exceed max-packet-size", size)
+	}
+	return nil
+}

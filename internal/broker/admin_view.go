@@ -1,0 +1,126 @@
+package broker
+
+import (
+	"iter"
+	"net/netip"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// View gives operators read access to a client of this node. Views are made and used on the apply goroutine, in functions given to
+// State.Do. An iteration may be continued in a later call of State.Do.
+type View struct{ c *client }
+
+// Views returns the connected clients, in no order.
+func (b *Broker) Views() iter.Seq[View] {
+	return func(yield func(View) bool) {
+		for _, c := range b.byID {
+			if !c.endedInStream.Load() && !yield(View{c}) {
+				return
+			}
+		}
+	}
+}
+
+// Subscribers returns the client id of each local subscription that matches a topic. An id may appear several times.
+func (b *Broker) Subscribers(topic string) (ids []string) {
+	b.trie.Match(topic, func(c *client, _ subscription) { ids = append(ids, c.id) })
+	return ids
+}
+
+// View returns a client, if it is connected to this node.
+func (b *Broker) View(id string) (View, bool) {
+	c := b.byID[id]
+	return View{c}, c != nil && !c.endedInStream.Load()
+}
+
+// ID returns the client id.
+func (v View) ID() string { return v.c.id }
+
+// User returns the user's name, "" for an anonymous client.
+func (v View) User() string { return v.c.shownUser() }
+
+// Address returns the client's IP address, or zero if it has none.
+func (v View) Address() netip.Addr { return v.c.address }
+
+// Port returns the client's port, or 0 if it has none.
+func (v View) Port() uint16 {
+	at, _ := netip.ParseAddrPort(v.c.conn.RemoteAddr().String())
+	return at.Port()
+}
+
+// Version returns the client's version of MQTT.
+func (v View) Version() mqtt.Version { return v.c.version }
+
+// CleanStart reports whether the client has started clean.
+func (v View) CleanStart() bool { return v.c.handshake.clean }
+
+// Bridge reports whether the client is another broker.
+func (v View) Bridge() bool { return v.c.bridge }
+
+// KeepAlive returns the keep alive in seconds, as granted.
+func (v View) KeepAlive() uint16 { return v.c.keepAlive }
+
+// Since returns when the client has connected.
+func (v View) Since() time.Time { return v.c.broker.started.Add(time.Duration(v.c.since)).UTC() }
+
+// Received returns what the client has sent.
+func (v View) Received() Traffic { return v.c.received.read(v.c.since, v.c.broker.elapsed()) }
+
+// Sent returns what the client was sent.
+func (v View) Sent() Traffic { return v.c.sent.read(v.c.since, v.c.broker.elapsed()) }
+
+// Dropped returns for how many messages at QoS 0 the client's queue had no room.
+func (v View) Dropped() uint64 { return v.c.dropped.Load() }
+
+// Load returns how many messages wait in the client's queue, and how many for its acknowledgement.
+func (v View) Load() (queued, inFlight int) {
+	o := &v.c.outbox
+	o.whileConnected(func() { queued, inFlight = o.session.Load() })
+	return queued, inFlight
+}
+
+// Messages returns the first queued messages and the first unacknowledged ones, up to the given number of each.
+func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.Flight) {
+	o := &v.c.outbox
+	o.whileConnected(func() {
+		for e := range o.session.Queue() {
+			if queued = append(queued, replica.Delivery{Message: e.Message.message, QoS: e.QoS, Retain: e.Retain}); len(queued) == most {
+				break
+			}
+		}
+		for f := range o.session.Flights() {
+			if inFlight = append(inFlight, f); len(inFlight) == most {
+				break
+			}
+		}
+	})
+	return queued, inFlight
+}
+
+// SubscriptionCount returns the number of Subscriptions.
+func (v View) SubscriptionCount() int { return len(v.c.routes.subscriptions) }
+
+// Subscriptions returns the subscriptions that are not in the replicated state, in no order.
+func (v View) Subscriptions() iter.Seq[replica.Subscription] {
+	return func(yield func(replica.Subscription) bool) {
+		for filter, s := range v.c.routes.subscriptions {
+			if !yield(s.view(filter)) {
+				return
+			}
+		}
+	}
+}
+
+// Subscription returns one of Subscriptions, if there is one with that filter.
+func (v View) Subscription(filter string) (replica.Subscription, bool) {
+	s, ok := v.c.routes.subscriptions[filter]
+	return s.view(filter), ok
+}
+
+func (s *subscription) view(filter string) replica.Subscription {
+	return replica.Subscription{Filter: filter, QoS: s.qos, NoLocal: s.noLocal, RetainAsPublished: s.retainAsPublished, Order: s.order}
+}

@@ -1,0 +1,71 @@
+// Package alias assigns the topic aliases that the broker sends to a client.
+package alias
+
+import "github.com/foxmq/foxmq/internal/mqtt"
+
+// minTopicLength is the length in bytes from which a topic gets an alias: the alias property itself takes three.
+const minTopicLength = 4
+
+// Table assigns the topic aliases that are sent to one client. It is not safe for concurrent use. The zero value assigns none.
+//
+// A new topic gets the next free alias. When none is free, the clock algorithm picks one to reuse: each new topic examines one
+// alias, round robin, and takes it over if it was not used since it was last examined. Otherwise the topic is sent in full. So
+// busy topics keep their aliases, and finding an alias takes constant time.
+type Table struct {
+	Max   int // the lower of the client's Topic Alias Maximum and the broker's limit
+	known map[string]uint16
+	cells []cell // by alias - 1
+	hand  int    // the cell that is examined next
+}
+
+type cell struct {
+	topic string
+	used  bool // since the cell was last examined
+}
+
+// Apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an
+// alias makes the packet three bytes longer; if that does not fit, it is sent without one.
+func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
+	if a.Max == 0 || len(p.Topic) < minTopicLength {
+		return
+	}
+	if alias, ok := a.known[p.Topic]; ok {
+		a.cells[alias-1].used = true
+		p.Topic, p.TopicAlias = "", alias
+		return
+	}
+	cell, ok := a.free()
+	if !ok {
+		return
+	}
+	p.TopicAlias = uint16(cell + 1)
+	if !fits(p.Size(mqtt.V5)) {
+		p.TopicAlias = 0
+		return
+	}
+	a.assign(cell, p.Topic)
+}
+
+// free returns a cell for a new topic. The index may be len(a.cells), which means a new cell.
+func (a *Table) free() (cell int, ok bool) {
+	if len(a.cells) < a.Max {
+		return len(a.cells), true
+	}
+	cell = a.hand
+	a.hand = (a.hand + 1) % len(a.cells)
+	used := a.cells[cell].used
+	a.cells[cell].used = false
+	return cell, !used
+}
+
+func (a *Table) assign(cell int, topic string) {
+	if a.known == nil {
+		a.known = map[string]uint16{}
+	}
+	if cell == len(a.cells) {
+		a.cells = append(a.cells, cell{})
+	}
+	delete(a.known, a.cells[cell].topic)
+	a.cells[cell] = cell{topic: topic}
+	a.known[topic] = uint16(cell + 1)
+}

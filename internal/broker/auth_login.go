@@ -1,0 +1,240 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// Authenticator checks passwords.
+type Authenticator interface {
+	// Authenticate returns the login of the user with this password, for a client at that address, which is zero if
+	// unknown. It may block until ctx ends. ErrBusy means that the password was not checked; any other error means
+	// that it is wrong.
+	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
+}
+
+// ErrBusy is returned by an Authenticator when too many clients log in at once.
+var ErrBusy = errors.New("too many clients log in at once")
+
+// Login is a successful login. Its methods may be called from any goroutine and must not block.
+type Login interface {
+	// Stands reports whether the login is still valid.
+	Stands() bool
+	// Leave is called when the connection has ended.
+	Leave()
+}
+
+// anonymous is the Login of a client without a user.
+type anonymous struct{ allowed func() bool }
+
+func (a anonymous) Stands() bool { return a.allowed() }
+func (anonymous) Leave()         {}
+
+// loginTimeouts is how many connect time-outs a login may wait for its password check: two minutes by default. Refusing sooner
+// would not help, since the client would come back and cost another handshake.
+const loginTimeouts = 12
+
+// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is
+// ignored. One with a client certificate is the user that the certificate names, whatever CONNECT says.
+func (h *handshake) logIn(p *mqtt.Connect) error {
+	c := h.client
+	if c.program != nil {
+		return nil
+	}
+	proven, config := provenName(c.conn), &c.broker.config
+	if err := h.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
+		return err
+	}
+	stop := c.source.WatchHangUp(func() { c.close(0) })
+	err := h.checkUser(p, proven)
+	stop() // not deferred: a reader that was abandoned must not touch the source
+	return err
+}
+
+// checkUser is the part of logIn that may wait for a password check.
+func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
+	c := h.client
+	config := &c.broker.config
+	patience := loginTimeouts * config.ConnectTimeout
+	if err := h.callLoginHook(config.Accounts, patience, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
+		return err
+	}
+	if c.user = proven; c.user != "" {
+		return nil
+	}
+	allowed := c.broker.config.AllowAnonymous
+	if p.Username != "" {
+		allowed = c.broker.config.IgnoreNames
+	}
+	if allowed() {
+		c.login = anonymous{allowed}
+		return nil
+	}
+	if p.Username == "" {
+		c.broker.counters.badLogins.Add(1)
+		return &mqtt.Error{Code: mqtt.NotAuthorized}
+	}
+	var login Login
+	err := c.newCall(patience).RunBlocking(func(ctx context.Context) (err error) {
+		login, err = c.broker.config.Users.Authenticate(ctx, c.address, p.Username, p.Password)
+		return err
+	})
+	switch {
+	case errors.Is(err, errHook):
+		return err
+	case errors.Is(err, ErrBusy):
+		return &mqtt.Error{Code: mqtt.QuotaExceeded}
+	case err != nil:
+		c.broker.counters.badLogins.Add(1)
+		return &mqtt.Error{Code: mqtt.BadUserNameOrPassword}
+	}
+	c.user, c.login = p.Username, login
+	return nil
+}
+
+// provenName returns the name in the client's certificate, "" if there is none.
+func provenName(conn net.Conn) string {
+	if named, ok := conn.(interface{ ClientName() string }); ok {
+		return named.ClientName()
+	}
+	return ""
+}
+
+// addressOf returns a connection's remote address, zero if unknown.
+func addressOf(conn net.Conn) netip.Addr {
+	remote := conn.RemoteAddr()
+	if known, ok := remote.(interface{ AddrPort() netip.AddrPort }); ok {
+		return known.AddrPort().Addr().Unmap().WithZone("")
+	}
+	if remote == nil {
+		return netip.Addr{}
+	}
+	parsed, err := netip.ParseAddrPort(remote.String())
+	if err != nil {
+		return netip.Addr{}
+	}
+	return parsed.Addr().Unmap().WithZone("")
+}
+
+// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next source of logins.
+var ErrPass = errors.New("the login is for others to decide")
+
+// Attempt describes an attempt to log in.
+type Attempt struct {
+	ClientInfo        // User is as named by the client or its certificate
+	Certified  bool   // User comes from a client certificate
+	Password   []byte // read-only
+}
+
+// Grant is what a client may do after its login. It holds until the connection ends, unless Account changes it.
+type Grant struct {
+	User string // replaces Attempt.User; "" keeps it
+	// NameIsToken says that the user name was checked as a token, so that it must not be shown.
+	NameIsToken bool
+	// Rules are the client's permissions. Open allows whatever no rule matches; see users.NewRules. If neither is set,
+	// Config.Permissions decides.
+	Rules []users.Rule
+	Open  bool
+	// Account replaces Rules for a client whose permissions may change while it is connected; nil for others.
+	Account Account
+	// Limits replace the user's limits from this login on. Where one is zero, that of Config holds.
+	Limits UserLimits
+	// Expires is when the client is disconnected (0xA0); zero means never.
+	Expires time.Time
+}
+
+// Account is a login that may be revoked, and whose permissions may change. Call Broker.UsersChanged after a change.
+type Account interface {
+	Login
+	Authorizer
+}
+
+// connectRefusals are the reason codes that Hooks.Authenticate may refuse with.
+var connectRefusals = map[mqtt.ReasonCode]bool{
+	mqtt.UnspecifiedError: true, mqtt.BadUserNameOrPassword: true, mqtt.NotAuthorized: true, mqtt.ServerUnavailable: true,
+	mqtt.ServerBusy: true, mqtt.Banned: true, mqtt.QuotaExceeded: true, mqtt.ConnectionRateExceeded: true,
+}
+
+// attempt returns what hooks are told about a login; proven is the name in the client's certificate, if any.
+func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
+	return &Attempt{
+		ClientInfo: ClientInfo{ID: c.id, User: cmp.Or(proven, p.Username), Address: c.address, Version: byte(c.version)},
+		Certified:  proven != "", Password: p.Password,
+	}
+}
+
+// callLoginHook calls a login hook. It returns ErrPass if the hook is nil or leaves the decision to others.
+func (h *handshake) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) error {
+	c := h.client
+	if hook == nil {
+		return ErrPass
+	}
+	var grant *Grant
+	err := c.newCall(timeout).RunBlocking(func(ctx context.Context) (err error) {
+		grant, err = hook(ctx, a)
+		return err
+	})
+	var refusal *mqtt.Error
+	switch {
+	case err == nil:
+		c.user = a.User
+		return h.applyGrant(grant)
+	case errors.Is(err, ErrPass), errors.Is(err, errHook):
+		return err
+	case errors.Is(err, ErrBusy):
+		return &mqtt.Error{Code: mqtt.QuotaExceeded}
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return &mqtt.Error{Code: mqtt.ServerUnavailable}
+	case errors.As(err, &refusal) && connectRefusals[refusal.Code]:
+	default:
+		refusal = &mqtt.Error{Code: mqtt.BadUserNameOrPassword}
+	}
+	if offences[refusal.Code] {
+		c.broker.counters.badLogins.Add(1)
+	}
+	return refusal
+}
+
+// applyGrant applies a grant to the client; nil changes nothing.
+func (h *handshake) applyGrant(g *Grant) error {
+	c := h.client
+	if g == nil {
+		return nil
+	}
+	h.nameIsToken = g.NameIsToken
+	if g.User != "" {
+		c.user = g.User
+	}
+	if g.Rules != nil || g.Open {
+		rules, err := users.NewRules(g.Rules, g.Open)
+		if err != nil {
+			c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook granted invalid rules; client refused", zap.Error(err))
+			return errHook
+		}
+		c.rights = rules
+	}
+	if g.Account != nil {
+		c.login, c.rights = g.Account, g.Account
+	}
+	h.granted = g.Limits
+	if !g.Expires.IsZero() {
+		c.expires = time.AfterFunc(time.Until(g.Expires), c.expire)
+	}
+	return nil
+}
+
+// expire disconnects a client whose login has expired.
+func (c *client) expire() {
+	if c.close(mqtt.MaximumConnectTime) {
+		c.broker.counters.expelled.Add(1)
+	}
+}

@@ -1,0 +1,74 @@
+package broker
+
+import (
+	"crypto/tls"
+	"errors"
+	"net/netip"
+	"os"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Watch blocks addresses that send what no correct client sends. Its methods must not block.
+type Watch interface {
+	// Offend records an offence of the address, which may be zero, and reports whether the address is blocked now.
+	Offend(from netip.Addr) bool
+	// Banned reports whether an address is blocked.
+	Banned(from netip.Addr) bool
+}
+
+type noWatch struct{}
+
+func (noWatch) Offend(netip.Addr) bool { return false }
+func (noWatch) Banned(netip.Addr) bool { return false }
+
+// reportOffence reports an offence to Config.Watch. If the address is blocked as a result, its other connections that have not
+// logged in are closed.
+func (c *client) reportOffence(offence bool) {
+	if !offence || !c.broker.config.Watch.Offend(c.address) {
+		return
+	}
+	for _, other := range c.broker.allClients() {
+		if !other.outbox.isConnected() && c.broker.config.Watch.Banned(other.address) && other.close(0) {
+			c.broker.counters.bannedConnections.Add(1)
+		}
+	}
+}
+
+// isOffence reports whether an error shows that the client is not a correct MQTT client: an invalid packet, another
+// protocol, a wrong password, or no CONNECT in time. Exceeding a limit is no offence. Call it before the connection
+// is closed for the error.
+func (c *client) isOffence(err error) bool {
+	var answer *mqtt.Error
+	var plain tls.RecordHeaderError
+	var mishap benignError
+	switch {
+	case errors.As(err, &mishap):
+		return false
+	case errors.As(err, &answer):
+		return offences[answer.Code]
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return !c.announced.Load() && c.ctx.Err() == nil
+	}
+	return errors.Is(err, errNoConnect) || errors.As(err, &plain)
+}
+
+// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its code is in offences.
+type benignError struct{ refusal *mqtt.Error }
+
+func (e benignError) Error() string { return e.refusal.Error() }
+func (e benignError) Unwrap() error { return e.refusal }
+
+// offences are the reason codes of errors that correct clients do not cause.
+var offences = map[mqtt.ReasonCode]bool{
+	mqtt.MalformedPacket:            true,
+	mqtt.ProtocolError:              true,
+	mqtt.UnsupportedProtocolVersion: true,
+	mqtt.BadUserNameOrPassword:      true,
+	mqtt.NotAuthorized:              true,
+	mqtt.BadAuthenticationMethod:    true,
+	mqtt.TopicNameInvalid:           true,
+	mqtt.ReceiveMaximumExceeded:     true,
+	mqtt.TopicAliasInvalid:          true,
+	mqtt.PacketTooLarge:             true,
+}

@@ -1,0 +1,166 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// Authorizer knows permissions by user and client id.
+type Authorizer = users.Rights
+
+// everythingAllowed is the default Authorizer.
+type everythingAllowed struct{}
+
+func (everythingAllowed) MayPublish(_, _, _ string, _ byte, _ bool) bool { return true }
+func (everythingAllowed) MayAddress(_, _, _ string, _ byte, _ bool) bool { return true }
+func (everythingAllowed) MayRead(_, _, _ string, _ byte) (bool, bool)    { return true, true }
+func (everythingAllowed) MayReceive(_, _, _ string) bool                 { return true }
+func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { return true, true }
+func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
+func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
+
+// decide checks a permission of the client, with the same function that `foxmq user may` uses.
+func (c *client) decide(q users.Question) users.Verdict {
+	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
+	return q.Decide(c.rights)
+}
+
+// mayPublish reports whether the client may publish a message. Empty says that the message has no payload.
+func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
+	plain := isReserved(name) && !c.broker.hasQueues()
+	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
+}
+
+// mayJoin reports whether the client may subscribe to $queue/name/filter.
+func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
+	return c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
+}
+
+// mayGet reports whether the client may be sent a message. Queue is the work queue that the message comes from, or "".
+func (c *client) mayGet(m *replica.Message, queue string) bool {
+	if queue == "" {
+		return m.Direct || c.mayReceive(m.Topic, m.Properties)
+	}
+	if (!c.checkDeliveries.Load() || c.rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
+		return true
+	}
+	c.broker.counters.deniedDeliveries.Add(1)
+	return false
+}
+
+// UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to what
+// Config.AllowAnonymous, IgnoreNames and UserLimits return. Clients that could not log in again are disconnected (0x87). Publishes
+// and new subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If
+// it is called on the apply goroutine, it takes effect at the same stream position on all nodes.
+func (b *Broker) UsersChanged() {
+	b.userQuotas.Refresh()
+	for _, c := range b.allClients() {
+		if c.outbox.isConnected() { // otherwise the handshake checks the login
+			c.checkDeliveries.Store(true)
+			c.recheckLogin()
+		}
+	}
+	b.usersChanged.Raise()
+}
+
+// followUsers removes clients from the shared subscriptions that they may no longer have, after each UsersChanged, until ctx ends.
+func (b *Broker) followUsers(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.usersChanged:
+		}
+		for _, c := range b.allClients() {
+			if c.outbox.isConnected() {
+				c.leaveGroups()
+			}
+		}
+	}
+}
+
+// recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, or
+// anonymous clients are no longer allowed. Logins by certificate stay valid, and so do those by hook without an Account.
+func (c *client) recheckLogin() {
+	if c.login != nil && !c.login.Stands() && c.close(mqtt.NotAuthorized) {
+		c.broker.counters.expelled.Add(1)
+	}
+}
+
+// refuseRevoked refuses CONNECT if the client could no longer log in, and reports whether it does.
+func (c *client) refuseRevoked() bool {
+	if c.login == nil || c.login.Stands() {
+		return false
+	}
+	c.broker.counters.expelled.Add(1)
+	c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
+	return true
+}
+
+// leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to
+// other members instead of being lost.
+func (c *client) leaveGroups() {
+	var denied []string
+	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
+	})
+	c.unsubscribe(denied)
+}
+
+// recheck removes shared subscriptions that were permitted when they were requested but are not any more.
+func (q *request) recheck() {
+	c := q.client
+	if q.isUnsubscribe || !c.checkDeliveries.Load() {
+		return
+	}
+	denied := slices.DeleteFunc(q.shared, c.mayShare)
+	c.unsubscribe(denied)
+}
+
+// mayShare reports whether the client may join a shared subscription or a work queue at any QoS.
+func (c *client) mayShare(filter string) bool {
+	if topic.IsQueue(filter) {
+		return c.mayJoin(filter, 0, true) || c.mayJoin(filter, 1, true) || c.mayJoin(filter, 2, true)
+	}
+	return c.maySubscribe(filter, 0) || c.maySubscribe(filter, 1) || c.maySubscribe(filter, 2)
+}
+
+// unsubscribe removes replicated subscriptions.
+func (c *client) unsubscribe(filters []string) {
+	if len(filters) == 0 {
+		return
+	}
+	c.outbox.whileConnected(func() {
+		c.backlog.add(postponed{cmd: &replica.Unsubscribe{Connection: c.number, Filters: filters}})
+	})
+}
+
+// mayReceive reports whether the client may be sent a message on the topic. The topic needs checking only if a
+// subscription is wider than the permissions, or permissions have changed.
+func (c *client) mayReceive(name string, properties []byte) bool {
+	if (!c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
+		return true
+	}
+	c.broker.counters.deniedDeliveries.Add(1)
+	return false
+}
+
+// mayReceiveOriginal checks the topics that bridges use for undeliverable messages. A message that a bridge has set aside is only
+// for clients that may read its original topic. A message that is being sent back to its bridge is for no client.
+func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if !strings.HasPrefix(name, replica.RefusedPrefix) {
+		return !strings.HasPrefix(name, replica.ResendPrefix)
+	}
+	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's user properties come before all other properties
+		if key == replica.RefusedFrom {
+			return c.rights.MayReceive(c.user, c.id, original)
+		}
+	}
+	return true
+}

@@ -1,0 +1,83 @@
+// Package ban is the table in which a node looks up whether a client, a user or an address is banned.
+package ban
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Table holds the bans in force. It is safe for concurrent use.
+type Table struct {
+	mu        sync.RWMutex
+	entries   map[replica.BanTarget]*replica.BanEntry // guarded by mu
+	addresses map[netip.Prefix]struct{}               // the banned address ranges; guarded by mu
+}
+
+// NewTable returns an empty Table.
+func NewTable() *Table {
+	return &Table{entries: map[replica.BanTarget]*replica.BanEntry{}, addresses: map[netip.Prefix]struct{}{}}
+}
+
+// Put adds or replaces a ban.
+func (t *Table) Put(e *replica.BanEntry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries[e.BanTarget] = e
+	if e.Kind == replica.BanAddress {
+		t.addresses[netip.MustParsePrefix(e.Value)] = struct{}{}
+	}
+}
+
+// Remove lifts a ban.
+func (t *Table) Remove(target replica.BanTarget) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.entries, target)
+	if target.Kind == replica.BanAddress {
+		delete(t.addresses, netip.MustParsePrefix(target.Value))
+	}
+}
+
+// Matches reports whether the client id, the user or the address is banned. Arguments that are not known yet are left empty.
+func (t *Table) Matches(client, user string, from netip.Addr) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if len(t.entries) == 0 {
+		return false
+	}
+	return t.entries[replica.BanTarget{Kind: replica.BanClient, Value: client}] != nil ||
+		t.entries[replica.BanTarget{Kind: replica.BanUser, Value: user}] != nil || t.covers(from)
+}
+
+// covers reports whether a prefix of the address is banned, in at most 129 lookups. The caller holds mu.
+func (t *Table) covers(addr netip.Addr) bool {
+	if len(t.addresses) == 0 {
+		return false
+	}
+	for bits := addr.BitLen(); bits >= 0; bits-- {
+		if prefix, err := addr.Prefix(bits); err == nil {
+			if _, banned := t.addresses[prefix]; banned {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// List returns the bans, by kind and value.
+func (t *Table) List() []replica.BanEntry {
+	t.mu.RLock()
+	all := make([]replica.BanEntry, 0, len(t.entries))
+	for _, e := range t.entries {
+		all = append(all, *e)
+	}
+	t.mu.RUnlock()
+	slices.SortFunc(all, func(a, b replica.BanEntry) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Value, b.Value))
+	})
+	return all
+}

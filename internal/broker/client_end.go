@@ -1,0 +1,180 @@
+package broker
+
+import (
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+const (
+	// closeTimeout is how long writing the last packets may take.
+	closeTimeout = 2 * time.Second
+	// linger is how long the broker keeps reading after its last packet. Closing a socket with unread input resets the connection,
+	// and the client might never see that packet.
+	linger = time.Second
+	// lingerBytes limits how much is read during that time.
+	lingerBytes = 1 << 20
+)
+
+// How a client can end the connection.
+var (
+	errDisconnect = errors.New("client disconnected")
+	errKeepWill   = errors.New("client disconnected and wants its will published")
+)
+
+// close starts to close the connection and does not block. A connected MQTT 5 client is sent a DISCONNECT with the
+// reason code, unless that is 0. Only the first call has an effect and returns true.
+func (c *client) close(reason mqtt.ReasonCode) bool {
+	return c.outbox.disconnect(mqtt.Disconnect{Code: reason})
+}
+
+func (o *outbox) disconnect(last mqtt.Disconnect) bool {
+	return o.finish(func(dst []byte, p phase) []byte {
+		o.closedFor = last.Code
+		if p != connected || o.client.version != mqtt.V5 || last.Code == 0 {
+			return dst
+		}
+		if last.ServerReference != "" && !o.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.1.2-24]
+			last.ServerReference = ""
+		}
+		return last.Append(dst, mqtt.V5)
+	})
+}
+
+// finish starts to close the connection; last appends the last packet.
+func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase == closing {
+		return false
+	}
+	o.control = last(o.control, o.phase)
+	if o.phase == connected {
+		o.report()
+		o.unsent = o.session.Unsent()
+		o.abandon(o.session)
+	}
+	o.phase = closing
+	o.session = nil
+	c.cancel()
+	c.source.Deadlines.Finish(closeTimeout)
+	o.wakeWriter()
+	o.change.Broadcast()
+	return true
+}
+
+// end closes the connection and returns when no other goroutine uses the client. It submits the End command before anything that
+// may take time, so that a client which reconnects at once is not taken over and its will is not sent [MQTT-3.14.4-3]. The socket
+// is closed on another goroutine, because submitting blocks while the stream is full.
+func (c *client) end(err error) {
+	c.close(c.reason(err))
+	saidSo := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
+	c.helpers.Go(func() { c.hangUp(saidSo) })
+	if !c.submitEnd(sendsWill(err)) && c.endMatters {
+		close(c.endWaiter.ordered)
+	}
+	close(c.ended)
+	c.broker.removeClient(c)
+	c.helpers.Wait()
+}
+
+// sendsWill reports whether the will is sent after this error. A client that was refused has none.
+func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !errors.Is(err, errRefused) }
+
+// hangUp closes the socket when the last packets have been sent.
+func (c *client) hangUp(saidSo bool) {
+	c.outbox.awaitWriter()
+	if saidSo {
+		c.awaitOrder()
+	}
+	c.drainInput()
+	c.broker.arrivals.Leave(&c.source)
+	c.conn.Close()
+}
+
+// reason counts the error that ended the connection, and returns the reason code to send.
+func (c *client) reason(err error) mqtt.ReasonCode {
+	counters := &c.broker.counters
+	var protocol *mqtt.Error
+	switch {
+	case errors.Is(err, errUnavailable):
+		return mqtt.ServerBusy
+	case errors.Is(err, errTooFast):
+		counters.tooFast.Add(1)
+		return mqtt.MessageRateTooHigh
+	case errors.As(err, &protocol):
+		counters.protocol.Add(1)
+		return protocol.Code
+	case errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil:
+		counters.keepAlive.Add(1)
+		return mqtt.KeepAliveTimeout
+	default:
+		return 0
+	}
+}
+
+// submitEnd submits the connection's End command after all its other commands, and reports whether it did. If the CONNECT has
+// not reached other nodes yet and nothing followed it, the CONNECT is withdrawn instead.
+func (c *client) submitEnd(publishWill bool) bool {
+	c.awaitBacklog(0)
+	if !c.announced.Load() || c.endedInStream.Load() {
+		return false
+	}
+	stream := c.broker.config.Stream
+	if !c.input.submitted && stream.Withdraw(c.handshake.connectKey, c.handshake.connectToken()) {
+		return false
+	}
+	cmd, token := c.endCommand(publishWill), replica.Token{}
+	if c.endMatters {
+		token = replica.Token{Owner: c.endWaiter}
+	}
+	// Submit fails only if the node or the broker stops. Then the node's next start tells the cluster that its connections have
+	// ended.
+	return stream.TrySubmit(c.streamKey, cmd, token) == nil || stream.Submit(c.broker.quit, c.streamKey, cmd, token) == nil
+}
+
+// endCommand builds the End command of the connection.
+func (c *client) endCommand(publishWill bool) *replica.End {
+	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient()}
+	if expiry := c.input.lastExpiry; expiry != nil {
+		cmd.HasExpiry, cmd.Expiry = true, *expiry
+	}
+	cmd.HasUnsent, cmd.Unsent = c.persistent || cmd.Failed, c.outbox.firstUnsent()
+	return cmd
+}
+
+// drainInput gives the client time to read the last packet before the socket is closed.
+func (c *client) drainInput() {
+	half, ok := c.conn.(interface{ CloseWrite() error })
+	if !ok || half.CloseWrite() != nil {
+		return
+	}
+	c.conn.SetReadDeadline(time.Now().Add(linger))
+	_, _ = io.Copy(io.Discard, io.LimitReader(c.conn, lingerBytes))
+}
+
+// orderTimeout is how long the end of a connection may take to be ordered before the socket is closed anyway.
+const orderTimeout = 5 * time.Second
+
+// endWaiter learns when the End command of a connection has been ordered.
+type endWaiter struct{ ordered chan struct{} }
+
+// awaitOrder waits until the End of the connection has been ordered, if it has any effect. So a client that waits for
+// the broker to close the connection finds its session up to date on any other node.
+func (c *client) awaitOrder() {
+	if !c.endMatters {
+		return
+	}
+	timeout := time.NewTimer(orderTimeout)
+	defer timeout.Stop()
+	select {
+	case <-c.endWaiter.ordered:
+	case <-timeout.C:
+	case <-c.broker.quit.Done():
+	}
+}

@@ -1,0 +1,98 @@
+package broker
+
+import (
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// secrecy says where a name must be replaced by an alias, because some clients send their token or password as the user name or in
+// the client id. Permissions and hooks always get the real names, and the API needs the real client id as the key of the session.
+type secrecy uint8
+
+const (
+	public     secrecy = iota
+	suspect            // the name may be a credential: the log gets an alias
+	credential         // the name is a credential: operators, receipts and bridges get an alias, too
+)
+
+// noteSecrets finds out whether the user name and the client id contain credentials. Admitted says that the login has succeeded.
+func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
+	c, user, certified := h.client, p.Username, provenName(h.client.conn) != ""
+	if admitted {
+		user = c.user
+	}
+	// A name that came with a password or a certificate is not a secret. Otherwise it may be the client's only credential.
+	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
+	rate := func(name string) secrecy {
+		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }
+		// Short secrets all get the same alias, so treating them as credentials would merge their users.
+		switch password := string(p.Password); {
+		case logging.HasWebToken(name), !certified && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
+			return credential
+		case has(password, logging.ShortestSecret), !proven && has(p.Username, 1) && (h.nameIsToken || logging.LooksRandom(p.Username)):
+			return suspect
+		}
+		return public
+	}
+	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
+}
+
+// show returns the name, or an alias if s is least or higher.
+func (s secrecy) show(name string, least secrecy) string {
+	if s >= least {
+		return logging.Alias(name)
+	}
+	return name
+}
+
+// shownUser returns the user name, or an alias if that is a credential.
+func (c *client) shownUser() string { return c.handshake.userSecrecy.show(c.user, credential) }
+
+// logTo writes a log line about the client, with secret names replaced. All lines about clients must go through it, since topics
+// and errors may repeat those names.
+func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fields ...zap.Field) {
+	entry := log.Check(level, message)
+	if entry == nil {
+		return
+	}
+	h := &c.handshake
+	var secrets []string
+	if h.idSecrecy != public {
+		secrets = append(secrets, c.id)
+	}
+	if h.userSecrecy != public {
+		secrets = append(secrets, c.user)
+	}
+	all := []zap.Field{
+		zap.String("client_id", h.idSecrecy.show(c.id, suspect)), zap.String("user", h.userSecrecy.show(c.user, suspect)),
+		zap.Stringer("remote_addr", c.conn.RemoteAddr()),
+	}
+	for _, f := range fields {
+		all = append(all, logging.RedactField(f, secrets...))
+	}
+	entry.Write(all...)
+}
+
+// logRefusal logs a refusal with the client's identity. The log has a rate limit.
+func (c *client) logRefusal(what string, why zap.Field) {
+	c.logTo(c.broker.refusals, zap.InfoLevel, what, why)
+}
+
+// hasGone reports whether the client has simply closed the connection, as the health checks of load balancers do.
+func hasGone(err error) bool {
+	for _, gone := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, gone) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,177 @@
+package broker
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// programIDs is the prefix of client ids that are reserved for programs that embed a node.
+const programIDs = topic.ProgramPrefix
+
+// program represents the program that embeds the broker, as the owner of a client. A client belongs to it if its connection has a
+// method
+//
+//	Program() string
+//
+// that returns a name. Such a client needs no login and no permissions; limits on connections, rates and keep alives do not apply
+// to it.
+//
+// The connection may also have a method
+//
+//	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
+//
+// which is called on the apply goroutine once for each PUBLISH, in the order of the publishes, and must not block. For an ordered
+// message, code is that of its PUBACK, and index and time are the same on all nodes. For a refused message, which will never be
+// ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS 2 gets Success, also with zero index and
+// time. If the node stops first, Ordered is not called.
+type program struct {
+	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil: the program does not want results
+
+	mu       sync.Mutex
+	underway []*trackedPublish // publishes whose results were not reported yet, oldest first; guarded by mu
+}
+
+// programOf returns the program that a connection belongs to, or nil.
+func programOf(conn net.Conn) *program {
+	named, ok := conn.(interface{ Program() string })
+	if !ok || named.Program() == "" {
+		return nil
+	}
+	p := &program{}
+	if asks, ok := conn.(interface {
+		Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
+	}); ok {
+		p.ordered = asks.Ordered
+	}
+	return p
+}
+
+// allowsID reports whether the client may use the client id: programs must use the reserved prefix, and others must
+// not.
+func (p *program) allowsID(id string) bool { return strings.HasPrefix(id, programIDs) == (p != nil) }
+
+type publishResult struct {
+	code   mqtt.ReasonCode
+	index  uint64 // index, number and at are set only if the publish was ordered
+	number uint32
+	at     time.Time
+}
+
+// track starts to track a publish of the program's client.
+func (p *program) track(c *client) *trackedPublish {
+	f := &trackedPublish{client: c}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.underway = append(p.underway, f)
+	return f
+}
+
+// setResult records the result of a publish, unless it already has one. It reports whether this is the oldest publish, so that the
+// result can be reported now.
+func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f.hasResult {
+		return false
+	}
+	f.hasResult, f.result = true, to
+	return p.underway[0] == f
+}
+
+// reportResults reports the results of the oldest publishes to the program. It runs on the apply goroutine.
+func (p *program) reportResults() {
+	for f := p.next(); f != nil; f = p.next() {
+		p.ordered(f.result.code, f.result.index, f.result.number, f.result.at)
+	}
+}
+
+func (p *program) next() (f *trackedPublish) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.underway) == 0 || !p.underway[0].hasResult {
+		return nil
+	}
+	f, p.underway[0] = p.underway[0], nil
+	p.underway = p.underway[1:]
+	return f
+}
+
+// trackedBy returns the publish of a token and the program that wants its result, or nil if no program does.
+func trackedBy(token replica.Token) (*trackedPublish, *program) {
+	if f, ok := token.Owner.(*trackedPublish); ok && f.client.program != nil && f.client.program.ordered != nil {
+		return f, f.client.program
+	}
+	return nil, nil
+}
+
+// reportOrdered passes the result of an ordered publish to the program that wants it, if any.
+func reportOrdered(f *trackedPublish, r *replica.Result) {
+	_, p := trackedBy(r.Token)
+	if p == nil {
+		return
+	}
+	to := publishResult{code: codeOfOutcome(r.Outcome)}
+	if r.Outcome == replica.Applied {
+		at := positionOfPublish(r)
+		to.code, to.index, to.number, to.at = successCode(r), at.index, at.number, orderTime(at.time)
+	}
+	if p.setResult(f, to) {
+		p.reportResults()
+	}
+}
+
+// codeOfOutcome returns the reason code for the outcome of a publish.
+func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
+	switch outcome {
+	case replica.Applied, replica.Repeated:
+		return mqtt.Success
+	case replica.Stale:
+		return mqtt.SessionTakenOver
+	default:
+		return mqtt.QuotaExceeded
+	}
+}
+
+// orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
+func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
+
+// notOrdered tells traces and the program that a publish was refused, or repeats an earlier one. Only the reader calls it.
+func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
+	c := u.client
+	traceRefused(token, code)
+	if _, p := trackedBy(token); p != nil {
+		c.source.Pause()
+		u.reportRefusal(token, code)
+	}
+}
+
+// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not call
+// it.
+func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
+	c := u.client
+	if f, p := trackedBy(token); p != nil && p.setResult(f, publishResult{code: code}) {
+		_ = c.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
+	}
+}
+
+// codeOf returns the reason code of an error that refused a publish and ends the connection.
+func codeOf(err error) mqtt.ReasonCode {
+	var refusal *mqtt.Error
+	switch {
+	case errors.As(err, &refusal):
+		return refusal.Code
+	case errors.Is(err, errTooFast):
+		return mqtt.MessageRateTooHigh
+	case errors.Is(err, errDenied):
+		return mqtt.NotAuthorized
+	default:
+		return mqtt.ServerUnavailable
+	}
+}

@@ -1,0 +1,129 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// orderConnect submits the CONNECT and waits until it is applied. Only then do all nodes count the client as connected.
+func (h *handshake) orderConnect(p *mqtt.Connect) error {
+	c := h.client
+	h.awaitOldConnection()
+	if alone := c.broker.config.Alone; p.ClientID != "" && (alone == nil || !alone()) {
+		h.awaitElsewhere()
+	}
+	cmd := &replica.Connect{Connection: c.number, ClientID: c.id, Clean: h.clean, Expiry: c.expiry}
+	if names := c.broker.config.NamesUsers; names != nil && names() && len(c.shownUser()) <= replica.MaxUser {
+		cmd.User = c.shownUser()
+	}
+	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
+	if p.Will != nil {
+		cmd.Will, cmd.WillDelay = h.will, p.Will.Delay
+		h.will = nil
+	}
+	h.submitConnect(cmd)
+	return h.awaitAdmission(cmd)
+}
+
+func (b *Broker) hasShares() bool {
+	return b.config.Level != nil && b.config.Level() >= level.Shares
+}
+
+// errIDBound refuses a client because of Config.BindClientIDs.
+var errIDBound = &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "the client id belongs to another user's session"}
+
+func (h *handshake) submitConnect(cmd *replica.Connect) {
+	c := h.client
+	c.announced.Store(true)
+	if c.broker.config.Stream.TrySubmit(h.connectKey, cmd, h.connectToken()) != nil {
+		c.backlog.add(postponed{cmd: cmd, token: h.connectToken()})
+	}
+}
+
+// willMessage converts the will in CONNECT to a message.
+func willMessage(w *mqtt.Will) *replica.Message {
+	return &replica.Message{
+		Topic:      w.Topic,
+		Payload:    w.Payload,
+		Properties: w.Forward,
+		Expiry:     w.Expiry,
+		HasExpiry:  w.HasExpiry,
+		QoS:        w.QoS,
+		Retain:     w.Retain,
+	}
+}
+
+// awaitAdmission waits until the CONNECT is applied, for the connect time-out at most. Without a quorum, clients with
+// local sessions connect at once (docs/semantics.md, "Losing the quorum").
+func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
+	c := h.client
+	timeout := time.NewTimer(c.broker.config.ConnectTimeout)
+	defer timeout.Stop()
+	poll := time.NewTicker(quorumPoll)
+	defer poll.Stop()
+	for {
+		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
+			c.broker.admitUnordered(c, cmd)
+		}
+		select {
+		case <-h.admitted:
+			return nil
+		case <-c.ctx.Done():
+			return errRefused
+		case <-timeout.C:
+			c.broker.counters.connectTimeouts.Add(1)
+			c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
+			return errRefused
+		case <-poll.C:
+		}
+	}
+}
+
+// startClean makes the CONNECT a clean start if nothing is stored for the client, and reports whether it is one. Such
+// a client is told before the CONNECT is ordered that no session is present, and that must still be true afterwards.
+func (h *handshake) startClean(cmd *replica.Connect) bool {
+	c := h.client
+	if cmd.Clean {
+		return true
+	}
+	stored := true
+	err := c.broker.config.State.Do(func(m *replica.Machine) { stored = m.Stored(c.id) })
+	if err != nil || stored || !c.broker.config.Stream.Withdraw(h.connectKey, h.connectToken()) {
+		return false
+	}
+	cmd.Clean = true
+	h.submitConnect(cmd)
+	return true
+}
+
+// admit connects the client, with the stored state of a persistent session, or nil for a local one. It runs on the apply
+// goroutine.
+func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase != connecting {
+		return false
+	}
+	o.phase = connected
+	o.session = session.New[outgoing](c.limits)
+	if stored != nil {
+		c.persistent, c.handshake.connack.SessionPresent = true, stored.Present
+		o.session = session.NewPersistent[outgoing](c.limits, stored.Offered)
+		for _, e := range resumed {
+			o.session.Push(e)
+		}
+		if len(stored.Unreleased) > 0 {
+			c.publisher.unreleased = &unreleasedIDs{stored.Unreleased}
+		}
+	}
+	o.control = c.handshake.connack.Append(o.control, c.version)
+	c.handshake.connack = nil
+	o.wakeWriter()
+	close(c.handshake.admitted)
+	return true
+}

@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Redirect decides whether a client should use another server for now (0x9C). It returns that server's name, or "". V5 says
+// whether the client uses MQTT 5 and so can be given the name. It must not block.
+type Redirect func(v5 bool) (reference string, leave bool)
+
+// redirect returns the error that sends a new client elsewhere, or nil.
+func (h *handshake) redirect() error {
+	c, redirect := h.client, h.client.broker.config.Redirect
+	if redirect == nil || c.program != nil {
+		return nil
+	}
+	reference, leave := redirect(c.version == mqtt.V5)
+	if !leave {
+		return nil
+	}
+	c.broker.counters.redirected.Add(1)
+	if c.outbox.fits(len((&mqtt.Connack{ServerReference: reference}).Append(nil, c.version))) {
+		h.reference = reference
+	}
+	return &mqtt.Error{Code: mqtt.UseAnotherServer}
+}
+
+// Shed disconnects the clients that redirect picks, up to the given number, and returns how many clients stay. It ignores the
+// clients of an embedding program.
+func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
+	for _, c := range b.allClients() {
+		if c.program != nil || !c.outbox.isConnected() {
+			continue
+		}
+		if most > 0 {
+			if reference, leave := redirect(c.version == mqtt.V5); leave {
+				c.outbox.disconnect(mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: reference})
+				b.counters.redirected.Add(1)
+				most--
+				continue
+			}
+		}
+		stay++
+	}
+	return stay
+}
+
+// checkAvailable returns the error that refuses a new client while the node accepts none, or nil.
+func (h *handshake) checkAvailable() error {
+	c := h.client
+	if admits := c.broker.config.Admits; admits == nil || admits(c.program != nil) {
+		return nil
+	}
+	return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}
+}
+
+// Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if
+// embedded is true. It does not block, and works while the apply goroutine hangs.
+func (b *Broker) Dismiss(embedded bool) {
+	for _, c := range b.allClients() {
+		if (embedded || c.program == nil) && c.close(mqtt.ServerShuttingDown) {
+			// Normally the reader closes the socket, but it may be waiting for the apply goroutine.
+			time.AfterFunc(closeTimeout+linger, func() { c.conn.Close() })
+		}
+	}
+}

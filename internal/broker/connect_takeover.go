@@ -1,0 +1,106 @@
+package broker
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host that
+// connection's reader may take so long to handle its DISCONNECT.
+const oldConnectionGrace = 250 * time.Millisecond
+
+// awaitOldConnection waits for an older connection with this client id on this node to end. A client that disconnects and reconnects at
+// once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first, messages that the
+// client published at QoS 0 would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and the session expiry
+// in DISCONNECT and the last acknowledgements would be ignored. An older connection without unread input is assumed to be alive,
+// and is taken over at once.
+func (h *handshake) awaitOldConnection() {
+	c := h.client
+	old := c.broker.replaceNewest(c)
+	if old == nil {
+		return
+	}
+	h.connectKey = old.streamKey
+	grace, look := time.NewTimer(oldConnectionGrace), time.NewTicker(time.Millisecond)
+	defer grace.Stop()
+	defer look.Stop()
+	for !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
+		select {
+		case <-old.ended:
+			return
+		case <-grace.C:
+			return
+		case <-c.ctx.Done():
+			return
+		case <-look.C:
+		}
+	}
+}
+
+// streamKey returns the key under which the stream schedules the client's commands. All connections with the same
+// user, client id and address share it, so their commands stay in order.
+func streamKey(c *client) fair.Key {
+	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
+	if c.user != "" {
+		key.User = maphash.String(idSeed, c.user)
+	}
+	return key
+}
+
+var idSeed = maphash.MakeSeed()
+
+// replaceNewest records c as the newest connection with its client id, and returns the previous one, if any.
+func (b *Broker) replaceNewest(c *client) (old *client) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old = b.newest[c.id]
+	b.newest[c.id] = c
+	return old
+}
+
+// elsewhereGrace is how long a CONNECT waits for the same client's connection to another node to end.
+const elsewhereGrace = 500 * time.Millisecond
+
+// awaitElsewhere waits briefly for this client's connection to another node to end. A client that disconnects there and connects
+// here may be faster than ordering. If its CONNECT were ordered first, its last publishes at QoS 0 on the old connection would be
+// lost. The End of the old connection is ordered after those. It does not come if that connection is alive or its node is down, so
+// the wait is limited.
+func (h *handshake) awaitElsewhere() {
+	c := h.client
+	var ended <-chan struct{}
+	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil || ended == nil {
+		return
+	}
+	grace := time.NewTimer(elsewhereGrace)
+	defer grace.Stop()
+	select {
+	case <-ended:
+	case <-grace.C:
+	case <-c.ctx.Done():
+	}
+}
+
+// endElsewhere returns a channel that is closed when the client's connection to another node ends, or nil if there is no such
+// connection.
+func (d *dispatcher) endElsewhere(m *replica.Machine, client string) <-chan struct{} {
+	if d.byID[client] != nil || !m.Connected(client) {
+		return nil
+	}
+	ended := d.leaving[client]
+	if ended == nil {
+		ended = make(chan struct{})
+		d.leaving[client] = ended
+	}
+	return ended
+}
+
+// notifyLeft wakes the handshakes that wait for the end of a client's connection.
+func (d *dispatcher) notifyLeft(client string) {
+	if ended := d.leaving[client]; ended != nil {
+		close(ended)
+		delete(d.leaving, client)
+	}
+}

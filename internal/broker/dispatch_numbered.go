@@ -1,0 +1,85 @@
+package broker
+
+import (
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// sendTo queues a delivery that the state machine has addressed to one connection, if that is on this node.
+func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
+	c := d.clientOf(effect)
+	if c == nil {
+		return
+	}
+	if d.lazy != nil && effect.Delivery.QoS == 0 {
+		d.skipped = true
+		return
+	}
+	e := d.deliveryEntry(effect.Delivery, now)
+	e.Free = e.Numbered || d.replay
+	if !d.replay {
+		e.Message.applied = now
+	}
+	if c.shouldQueue(&e, effect.Delivery.Place.Index) {
+		if !e.Free {
+			e.Message.body = d.broker.queued.shareLarge(e.Message.message)
+		}
+		c.outbox.push(&e)
+		d.broker.queued.unref(e.Message.body)
+		d.work++
+		d.wakeLater(c)
+	}
+}
+
+// resume returns the initial queue of a persistent session, or nil for a local session.
+func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[outgoing] {
+	if stored == nil {
+		return nil
+	}
+	c.checkDeliveries.Store(stored.Present)
+	now := d.broker.elapsed()
+	entries := make([]session.Entry[outgoing], 0, len(stored.Unfinished))
+	paused := stored.Paused
+	for _, u := range stored.Unfinished {
+		for ; len(paused) > 0 && paused[0].Number <= u.Number; paused = paused[1:] {
+			entries = append(entries, pausedMark(paused[0].Index))
+		}
+		e := d.deliveryEntry(u.Delivery, now)
+		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
+		if c.shouldQueue(&e, u.Place.Index) {
+			traceQueued(&e)
+			entries = append(entries, e)
+		}
+	}
+	for _, p := range paused {
+		entries = append(entries, pausedMark(p.Index))
+	}
+	return entries
+}
+
+// deliveryEntry makes the queue entry of a delivery.
+func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) session.Entry[outgoing] {
+	m := delivery.Message
+	var expires int64
+	if m.HasExpiry {
+		expires = now + int64(m.Expiry)*second - d.clock.age(delivery.Time, now)
+	}
+	var properties []byte
+	if delivery.Order {
+		properties = positionOfDelivery(delivery).properties(m)
+	}
+	e := entry(outgoing{message: m, extras: extras(delivery.IDs, properties)}, delivery.QoS, expires)
+	e.Retain = delivery.Retain
+	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
+	return e
+}
+
+// shouldQueue reports whether the entry is to be queued. A numbered entry always is: if the client must not get it, it is marked as
+// withheld, and reported as done when it reaches the head of the queue.
+func (c *client) shouldQueue(e *session.Entry[outgoing], index uint64) bool {
+	if e.Received || c.outbox.accepts(e, index) {
+		return true
+	}
+	e.Withheld = e.Numbered
+	return e.Withheld
+}

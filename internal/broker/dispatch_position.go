@@ -1,0 +1,121 @@
+package broker
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// A client may ask in SUBSCRIBE for each message's position in the stream, which is the same on all nodes. The messages then have
+// these user properties. The publisher's own properties with these names are removed.
+const (
+	indexProperty  = "foxmq-index"
+	timeProperty   = "foxmq-time"
+	numberProperty = "foxmq-number" // within the index; left out if it is 0
+)
+
+// timeFormat is RFC 3339 with all nanoseconds, so that text order is time order.
+const timeFormat = "2006-01-02T15:04:05.000000000Z"
+
+// orderWanted is the user property that asks for positions, in wire form. It can be searched for: no name or value
+// contains a zero byte, so nothing else in user properties looks like it.
+var orderWanted = mqtt.UserProperties(nil).Add("foxmq-order", "1")
+
+func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, orderWanted) }
+
+// position locates a message in the stream. It is zero for a message that was not ordered.
+type position struct {
+	index  uint64
+	time   int64 // consensus time
+	number uint32
+}
+
+func positionOf(r *replica.Result, deliver *replica.Effect) position {
+	return position{r.Index, r.Time + r.Gaps, deliver.Number}
+}
+
+func positionOfDelivery(d *replica.Delivery) position {
+	return position{d.Place.Index, d.Time + d.Place.Gaps, d.Place.Number}
+}
+
+// positionOfPublish returns the position of a Publish that was applied. It skips the effects of wills that were due at the same
+// index.
+func positionOfPublish(r *replica.Result) position {
+	if i := ownEffect(r); i < len(r.Effects) {
+		return positionOf(r, &r.Effects[i])
+	}
+	return positionOf(r, &replica.Effect{})
+}
+
+// properties returns the message's properties with its position, in wire form. The result is never nil.
+func (p position) properties(m *replica.Message) []byte {
+	all := mqtt.UserProperties(withoutPosition(m.Properties))
+	if p.index == 0 {
+		return all
+	}
+	if p.number > 0 {
+		all = all.Add(numberProperty, strconv.FormatUint(uint64(p.number), 10))
+	}
+	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty, orderTime(p.time).Format(timeFormat))
+}
+
+// withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time and foxmq-number.
+func withoutPosition(properties []byte) []byte {
+	const more = 3 * (5 + len(timeFormat)) // room for the position that the caller adds
+	if !bytes.Contains(properties, []byte("foxmq-")) {
+		return append(make([]byte, 0, len(properties)+more), properties...)
+	}
+	f, err := mqtt.ParseForward(properties)
+	if err != nil {
+		return slices.Clone(properties) // unreachable: the packet decoder has checked them
+	}
+	var kept mqtt.UserProperties
+	for name, value := range f.UserProperties.All() {
+		if name != indexProperty && name != timeProperty && name != numberProperty {
+			kept = kept.Add(name, value)
+		}
+	}
+	f.UserProperties = kept
+	return f.Append(make([]byte, 0, len(properties)+more))
+}
+
+// refuseWithoutPositions refuses the replicated subscriptions of a request with foxmq-order, if the state machine's level does not support
+// positions yet.
+func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
+	c.source.Pause()
+	var supported bool
+	if err := c.broker.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= level.Queues }); err != nil || supported {
+		return err
+	}
+	for _, i := range q.ordered {
+		q.codes[i] = mqtt.ImplementationSpecificError
+	}
+	c.broker.counters.refusedFilters.Add(uint64(len(q.ordered)))
+	c.logRefusal("subscription refused: foxmq-order needs a higher machine level", zap.String("filter", p.Subscriptions[q.ordered[0]].Filter))
+	q.ordered = nil
+	return nil
+}
+
+// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs them
+// for receipts.
+func wantsOwnPositions(p *mqtt.Connect) bool {
+	return !p.NoProblemInfo && bytes.Contains(p.UserProperties, orderWanted) // [MQTT-3.1.2-29]
+}
+
+// ackPosition returns the user properties for the acknowledgement of a publish, or nil.
+func (c *client) ackPosition(r *replica.Result) mqtt.UserProperties {
+	if !c.ownPositions || r.Outcome != replica.Applied {
+		return nil
+	}
+	ack := mqtt.Puback{PacketID: r.Token.PacketID, UserProperties: positionOfPublish(r).properties(&replica.Message{})}
+	if !c.outbox.fits(len(ack.Append(nil, c.version))) { // [MQTT-3.4.2-3]
+		return nil
+	}
+	return ack.UserProperties
+}

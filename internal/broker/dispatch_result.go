@@ -1,0 +1,158 @@
+package broker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// submitter is the Owner of a token: the part of the broker that has submitted the transaction and takes its result.
+type submitter interface {
+	// applied is called on the apply goroutine, in the order of submission. It must pass all effects to d.effects.
+	applied(d *dispatcher, r *replica.Result)
+}
+
+func (h *handshake) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	if r.Outcome == replica.Stale {
+		return
+	}
+	c := h.client
+	if r.Outcome == replica.Refused {
+		c.refuse(errIDBound)
+		return
+	}
+	if r.Outcome != replica.Applied {
+		c.refuse(&mqtt.Error{Code: mqtt.QuotaExceeded})
+		return
+	}
+	made := r.Effects[indexOf(r.Effects, replica.Connected)]
+	c.routes.name, c.routes.stored = made.Conn, made.Session
+	d.admit(c)
+}
+
+func (u *publisher) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	u.done(d, r)
+}
+
+// done answers a publish, unless its connection has been superseded.
+func (u *publisher) done(d *dispatcher, r *replica.Result) {
+	c := u.client
+	u.countResult()
+	switch {
+	case r.Outcome == replica.Stale:
+	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
+		d.refused(c, r)
+	case r.Token.Kind > 0:
+		c.outbox.acknowledgeWith(r.Token, successCode(r), c.ackPosition(r))
+		d.wakeLater(c)
+	}
+}
+
+func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
+	f.ordered = true
+	own := ownEffect(r)
+	d.effects(r, r.Effects[:own]) // effects of timers, such as wills; these were not delivered early
+	d.earlySerial, d.tracked = f.serial, f
+	d.effects(r, r.Effects[own:])
+	d.earlySerial, d.tracked = 0, nil
+	f.traceResult(r)
+	reportOrdered(f, r)
+	f.client.publisher.done(d, r)
+}
+
+// releaser receives the results of a client's Release commands (PUBREL).
+type releaser struct{ client *client }
+
+func (s *releaser) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	if r.Outcome != replica.Stale {
+		s.client.released(r.Token.PacketID, r.Outcome)
+	}
+}
+
+// applied handles the result of one chunk, and answers after the last one. The effects that follow Subscribed are the retained
+// messages for the chunk's subscriptions.
+func (q *request) applied(d *dispatcher, r *replica.Result) {
+	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
+	if decided < 0 {
+		d.effects(r, r.Effects)
+	} else {
+		d.effects(r, r.Effects[:decided])
+		codes := r.Effects[decided].Codes
+		q.decided(codes)
+		d.replay, d.lazy = true, q.lazyReplay(codes, r.Index)
+		paused := indexOf(r.Effects, replica.Paused) >= 0
+		if paused {
+			d.lazy = nil
+		}
+		d.effects(r, r.Effects[decided+1:])
+		if paused {
+			q.client.outbox.push(new(pausedMark(r.Index)))
+			d.wakeLater(q.client)
+		}
+	}
+	if r.Outcome != replica.Stale && q.isLast() {
+		q.answer()
+		d.replaySystemAll(q)
+		q.recheck()
+		if q.from != nil {
+			q.client.startHistoryReader()
+		}
+	}
+	if d.skipped {
+		q.client.outbox.push(new(d.lazy.mark()))
+		d.wakeLater(q.client)
+	}
+	d.replay, d.lazy, d.skipped = false, nil, false
+}
+
+func (s *ackReport) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	if r.Outcome != replica.Stale {
+		s.sent()
+	}
+}
+
+func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	close(g.ordered)
+}
+
+// applied passes the result to the waiting caller. The command's own effect is the last one.
+func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
+		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
+	}
+	close(o.ordered)
+}
+
+func indexOf(effects []replica.Effect, kind replica.Kind) int {
+	return slices.IndexFunc(effects, func(e replica.Effect) bool { return e.Kind == kind })
+}
+
+// ownEffect returns the index of the first effect that the publish itself has caused. Earlier effects come from timers, such as
+// those of wills.
+func ownEffect(r *replica.Result) int {
+	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied; i-- {
+		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
+			return i
+		}
+	}
+	return len(r.Effects)
+}
+
+// successCode returns the reason code for a publish that was applied or repeated.
+func successCode(r *replica.Result) mqtt.ReasonCode {
+	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied {
+		return mqtt.NoMatchingSubscribers
+	}
+	return mqtt.Success
+}
+
+// maxThrottled is how long a client may exceed its rate without a pause before it is disconnected.
+const maxThrottled = time.Minute

@@ -1,0 +1,204 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// User properties for reading the history (docs/history.md).
+const (
+	fromProperty  = "foxmq-from"  // in SUBSCRIBE: where to begin. SUBACK repeats it
+	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history
+)
+
+// startCheckTimeout is how long SUBACK waits to learn whether other members have the first index that the client wants.
+const startCheckTimeout = 2 * time.Second
+
+// Why a client cannot read the history.
+var (
+	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
+	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
+	errNoHistory = errors.New("foxmq-from is not for shared subscriptions, queues and $SYS topics")
+	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
+	errLagging   = errors.New("this node has not reached that place yet; try again, or try another node")
+	errReaders   = errors.New("too many clients read the history of this node")
+)
+
+// parseStart reads the value of fromProperty.
+func parseStart(text string) (*replica.Start, error) {
+	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+		return new(startAt(at)), nil
+	}
+	p, ok := history.ParsePlace(text)
+	if !ok {
+		return nil, errStart
+	}
+	return &replica.Start{Index: p.Index, Number: p.Number}, nil
+}
+
+func startAt(at time.Time) replica.Start {
+	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub saturates
+}
+
+// wantHistory handles the fromProperty of a SUBSCRIBE, if it has one. It may refuse subscriptions that were granted so far.
+func (q *request) wantHistory(p *mqtt.Subscribe) {
+	text, seen, found := "", "", false
+	for name, value := range p.UserProperties.All() {
+		switch name {
+		case fromProperty:
+			text, found = value, true
+		case timeProperty:
+			seen = value
+		}
+	}
+	if !found {
+		return
+	}
+	c := q.client
+	c.source.Pause()
+	from, failure := parseStart(text)
+	known := make([]bool, len(p.Subscriptions))
+	if failure == nil {
+		if failure = c.findKnown(p.Subscriptions, known); failure == nil && slices.Contains(known, false) {
+			failure = c.checkHistoryStart(from, seen)
+		}
+	}
+	q.from, q.explanation.properties = from, q.explanation.properties.Add(fromProperty, text)
+	q.progress = wantsProgress(p) && c.broker.config.History != nil
+	for i := range p.Subscriptions {
+		s, err := &p.Subscriptions[i], failure
+		if s.RetainHandling = 2; isShared(s.Filter) || topic.IsSystem(s.Filter) {
+			err = errNoHistory
+		} else if known[i] {
+			err = nil
+		}
+		if q.codes[i].Failed() {
+			continue
+		}
+		if err != nil {
+			q.codes[i], q.explanation = mqtt.ImplementationSpecificError, explain(err)
+			c.broker.counters.refusedFilters.Add(1)
+			c.logRefusal("subscription to the history refused", zap.Error(err))
+		} else {
+			c.gapless.Store(true)
+		}
+	}
+}
+
+// findKnown marks the subscriptions that the session already has. They continue from their current position, whatever foxmq-from
+// says.
+func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
+	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
+		err := c.broker.config.State.Do(func(m *replica.Machine) {
+			if c.persistent && m.Level() < level.Queues {
+				failure = errNoRecalls
+				return
+			}
+			for i := done; i < min(len(wanted), done+chunkFilters); i++ {
+				_, live := c.routes.subscriptions[wanted[i].Filter]
+				known[i] = live || c.routes.reading.Find(wanted[i].Filter) >= 0 || m.Subscribed(c.id, wanted[i].Filter)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return failure
+}
+
+// checkHistoryStart returns an error if the client cannot begin to read at from, as far as that is known within startCheckTimeout. Seen is
+// the timeProperty that came with the position, or "".
+func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
+	store := c.broker.config.History
+	switch {
+	case store == nil || !store.Keeps():
+		return errNotKept
+	case !c.account().HasRoom(PoolReaders, 1):
+		c.recordShareRefusal(PoolReaders)
+		return errReaders
+	}
+	if err := followRestore(store, from, seen); err != nil {
+		return err
+	}
+	index := max(from.Index, store.Before(from.Time))
+	if from.Index == 0 || index > store.Last() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, startCheckTimeout)
+	defer cancel()
+	if gap := (*history.GapError)(nil); errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
+		return gap
+	}
+	return nil
+}
+
+// followRestore replaces a start position by a start time if the cluster has reused that index since the client learned it, as
+// happens after a restore. Otherwise the client would miss the new messages below that index.
+func followRestore(store *history.Store, from *replica.Start, seen string) error {
+	at, err := time.Parse(time.RFC3339Nano, seen)
+	if err != nil || from.Index < 2 {
+		return nil
+	}
+	last := store.Last()
+	switch before, err := store.Entry(min(from.Index-1, last)); {
+	case err == nil && orderTime(before.Time).After(at):
+		*from = startAt(at.Add(time.Nanosecond))
+	case from.Index-1 > last: // the node has no quorum, and cannot tell whether it lags or was restored
+		return errLagging
+	}
+	return nil
+}
+
+// explanation is the reason string and the user properties for a SUBACK or DISCONNECT.
+type explanation struct {
+	reason     string
+	properties mqtt.UserProperties
+}
+
+func explain(err error) explanation {
+	e := explanation{reason: err.Error()}
+	if gap := (*history.GapError)(nil); errors.As(err, &gap) {
+		e.properties = e.properties.Add(firstProperty, strconv.FormatUint(gap.Next, 10))
+	}
+	return e
+}
+
+// suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it [MQTT-3.1.2-29] [MQTT-3.9.2-1].
+func (q *request) suback() *mqtt.Suback {
+	p := &mqtt.Suback{PacketID: q.packetID, Codes: q.codes, ReasonString: q.explanation.reason, UserProperties: q.explanation.properties}
+	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
+		p.ReasonString, p.UserProperties = "", nil
+	}
+	return p
+}
+
+// subscribeHistory makes or replaces a local subscription that reads the history. It returns false, and does nothing, for a
+// subscription to live messages.
+func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) bool {
+	c, s := q.client, &p.Subscriptions[index]
+	r, b := &c.routes, replica.Behind{Subscription: toReplica(s, q.order), ID: p.SubscriptionID}
+	switch _, live := r.subscriptions[s.Filter]; {
+	case r.reading.Find(s.Filter) >= 0:
+	case live || q.from == nil:
+		return false
+	case len(r.reading) == replica.MaxBehind || len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
+		d.broker.counters.refusedFilters.Add(1)
+		q.codes[index] = mqtt.QuotaExceeded
+		return true
+	default:
+		b.From = *q.from
+	}
+	r.reading = r.reading.With(b)
+	return true
+}

@@ -1,0 +1,230 @@
+// Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only its own client.
+//
+// A hook runs on the reader goroutine of its client, in the reader's turn, because most hooks return at once and should cost next
+// to nothing. The reader registers each call in a cell. A watcher checks the cells, and ends the turn of a reader that it finds in
+// a call twice, a millisecond apart. A reader whose hook does not return in time is abandoned: another goroutine ends the
+// connection, and the reader's goroutine exits if the hook ever returns.
+package hookcall
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+const (
+	// watchInterval is the time between two checks of the cells, while there is a call or one was slow recently.
+	watchInterval = time.Millisecond
+	// calmInterval is the time between two checks otherwise. It is longer because waking the watcher costs as much as the fast
+	// hook calls themselves.
+	calmInterval = 5 * time.Millisecond
+	// watchClosely is the number of checks for which a slow call counts as recent.
+	watchClosely = 1000
+	// watchIdle is the number of checks without a call after which the watcher sleeps until the next call.
+	watchIdle = 20
+	// Grace is how long a hook may take to return after its context has ended.
+	Grace = time.Second
+	// cellsPerReader is the number of cells for each reader that may have a turn.
+	cellsPerReader = 4
+)
+
+// ErrFailed ends the connection of a client whose hook failed.
+var ErrFailed = fmt.Errorf("hook failed: %w", &mqtt.Error{Code: mqtt.ImplementationSpecificError})
+
+// Client is told when its hook fails.
+type Client interface {
+	HookPanicked(cause any)
+	HookStuck()
+	EndWithoutReader() // the reader goroutine is stuck in the hook, or the hook has ended it
+}
+
+// Watcher tracks the hook calls in progress. It is safe for concurrent use.
+type Watcher struct {
+	cells  []cell
+	asleep atomic.Bool // the watcher sleeps
+	wake   pace.Signal // wakes the sleeping watcher
+
+	mu sync.Mutex // guards the fields of calls without a turn
+}
+
+// NewWatcher returns a Watcher for the given number of turns.
+func NewWatcher(turns int) *Watcher {
+	return &Watcher{cells: make([]cell, cellsPerReader*turns), wake: pace.NewSignal()}
+}
+
+// cell holds a call whose reader has its turn. It fills a cache line to avoid false sharing.
+type cell struct {
+	call atomic.Pointer[Call]
+	_    [56]byte
+}
+
+// Call is a reader's call of a hook. It may be run again unless it is Used.
+type Call struct {
+	LazyContext // the context that the hook gets
+	watcher     *Watcher
+	client      Client
+	source      *netio.Source
+	number      uint64 // chooses the first cell to try
+	cell        *cell  // nil if the call began without a turn
+	finished    bool   // the hook has returned normally
+
+	blocking bool        // the call is in progress without a turn; guarded by Watcher.mu
+	stop     func() bool // cancels the timer that abandons the reader; guarded by Watcher.mu
+}
+
+// NewCall returns a Call for the reader of a source. Number identifies the connection.
+func (w *Watcher) NewCall(ctx context.Context, timeout time.Duration, client Client, source *netio.Source, number uint64) *Call {
+	return &Call{LazyContext: LazyContext{Parent: ctx, Timeout: timeout}, watcher: w, client: client, source: source, number: number}
+}
+
+// Run calls a hook in the reader's turn. It returns the hook's error, or ErrFailed after a panic. If the reader was abandoned
+// meanwhile, Run does not return.
+func (k *Call) Run(f func(context.Context) error) error {
+	if !k.watcher.register(k) {
+		return k.RunBlocking(f)
+	}
+	return k.run(f)
+}
+
+// RunBlocking ends the reader's turn, and then calls a hook that is expected to block. It returns as Run does.
+func (k *Call) RunBlocking(f func(context.Context) error) error {
+	k.watcher.registerBlocking(k)
+	return k.run(f)
+}
+
+func (k *Call) run(f func(context.Context) error) (err error) {
+	defer k.returned(&err)
+	k.finished = false
+	err = f(k)
+	k.finished = true
+	return err
+}
+
+// returned is deferred, so that it also runs after a panic or runtime.Goexit in the hook.
+func (k *Call) returned(err *error) {
+	cause := recover()
+	if cause != nil {
+		k.client.HookPanicked(cause)
+		*err = ErrFailed
+	}
+	if k.cell == nil || !k.cell.call.CompareAndSwap(k, nil) {
+		k.watcher.end(k)
+		k.source.TakeTurn()
+	}
+	k.Cancel()
+	if cause == nil && !k.finished {
+		go k.client.EndWithoutReader()
+	}
+}
+
+// register puts a call into a free cell, or returns false if there is none.
+func (w *Watcher) register(k *Call) bool {
+	first := int(k.number % uint64(len(w.cells)))
+	for i := range w.cells {
+		k.cell = &w.cells[(first+i)%len(w.cells)]
+		if k.cell.call.CompareAndSwap(nil, k) {
+			if w.asleep.Load() {
+				w.wake.Raise()
+			}
+			return true
+		}
+	}
+	k.cell = nil
+	return false
+}
+
+// Watch checks the cells until ctx ends.
+func (w *Watcher) Watch(ctx context.Context) {
+	seen := make([]*Call, len(w.cells))
+	for idle, closely := 0, 0; ctx.Err() == nil; idle, closely = idle+1, max(0, closely-1) {
+		w.asleep.Store(idle >= watchIdle) // set before the check, so a call that the check misses wakes the watcher
+		some, slow := w.check(seen)
+		if slow {
+			closely = watchClosely
+		}
+		switch {
+		case some:
+			idle = 0
+			time.Sleep(watchInterval)
+		case idle >= watchIdle:
+			idle = 0
+			select {
+			case <-ctx.Done():
+			case <-w.wake:
+			}
+		case closely > 0:
+			time.Sleep(watchInterval)
+		default:
+			time.Sleep(calmInterval)
+		}
+	}
+}
+
+// check ends the turn of each reader that was also in a call at the previous check. It reports whether there is any call, and
+// whether any is slow. Two fast calls of one reader may be taken for a slow one; that is rare and harmless.
+func (w *Watcher) check(seen []*Call) (some, slow bool) {
+	for i := range w.cells {
+		k := w.cells[i].call.Load()
+		if some = some || k != nil; k != nil && k == seen[i] {
+			w.evict(&w.cells[i], k)
+			slow = true
+		}
+		seen[i] = k
+	}
+	return some, slow
+}
+
+func (w *Watcher) evict(c *cell, k *Call) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.call.CompareAndSwap(k, nil) { // the reader now blocks on mu in end
+		w.begin(k)
+	}
+}
+
+// registerBlocking registers a call outside the cells, without a turn.
+func (w *Watcher) registerBlocking(k *Call) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.begin(k)
+}
+
+// begin ends the reader's turn and limits the duration of the call. The caller holds mu.
+func (w *Watcher) begin(k *Call) {
+	k.source.Pause()
+	k.blocking = true
+	k.stop = context.AfterFunc(k.get(), func() { time.AfterFunc(Grace, func() { w.abandon(k) }) })
+}
+
+// end ends a call without a turn. If its reader was abandoned, it ends the goroutine.
+func (w *Watcher) end(k *Call) {
+	if !w.finish(k) {
+		runtime.Goexit()
+	}
+	k.stop()
+}
+
+// finish marks a call without a turn as over, and reports whether it was still in progress. That decides the race between the
+// hook's return and its time-out.
+func (w *Watcher) finish(k *Call) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	first := k.blocking
+	k.blocking = false
+	return first
+}
+
+// abandon abandons a reader whose hook did not return in time.
+func (w *Watcher) abandon(k *Call) {
+	if w.finish(k) {
+		k.client.HookStuck()
+		k.client.EndWithoutReader()
+	}
+}

@@ -1,0 +1,171 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/hookcall"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// maxPendingEvents is how far the Delivered hook may fall behind before sending to its client pauses.
+const maxPendingEvents = 1024
+
+// event calls a hook that only observes.
+type event func(ctx context.Context, h *Hooks, c *ClientInfo)
+
+// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. Only the
+// writer of the same client ever waits for it. A nil observer does nothing.
+//
+// Concurrency: safe for use by many goroutines.
+type observer struct {
+	hooks   *Hooks
+	client  *ClientInfo
+	running *atomic.Int64   // counts running observers that are not stuck
+	failed  func(cause any) // disconnects the client
+	room    pace.Signal     // raised when pending events were taken
+
+	mu      sync.Mutex
+	waiting []event // guarded by mu
+	runs    bool    // the goroutine is running; guarded by mu
+	stuck   bool    // a hook did not return; guarded by mu
+}
+
+func (c *client) newObserver() *observer {
+	return &observer{
+		hooks: &c.broker.config.Hooks, client: c.info, running: &c.broker.observers, failed: c.hookFailed, room: pace.NewSignal(),
+	}
+}
+
+// hookFailed disconnects a client after an observing hook has panicked. Cause is nil if the hook did not return in time.
+func (c *client) hookFailed(cause any) {
+	if cause == nil {
+		c.HookStuck()
+	} else {
+		c.HookPanicked(cause)
+	}
+	c.close(mqtt.ImplementationSpecificError)
+}
+
+func (o *observer) connected() {
+	if o != nil && o.hooks.Connected != nil {
+		o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Connected(ctx, c) })
+	}
+}
+
+// disconnected reports the end of the connection: the error of its reader, or the reason code if the broker closed
+// it.
+func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
+	if o == nil || o.hooks.Disconnected == nil {
+		return
+	}
+	switch {
+	case errors.Is(why, errDisconnect), errors.Is(why, errKeepWill):
+		why = nil
+	case code != 0:
+		why = &mqtt.Error{Code: code}
+	}
+	o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Disconnected(ctx, c, why) })
+}
+
+// delivered reports what the writer has sent. It blocks while too many events are pending, until ctx ends.
+func (o *observer) delivered(ctx context.Context, out *output) {
+	if o == nil || o.hooks.Delivered == nil {
+		return
+	}
+	var sent []event
+	for i := range out.batch {
+		if s := &out.batch[i]; !s.Expired && !s.Withheld && !s.Received && s.Message.message.Topic != progressTopic {
+			m := Delivered{s.Message.message, s.QoS, s.Retain}
+			sent = append(sent, func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Delivered(ctx, c, m) })
+		}
+	}
+	for full := o.add(sent...); full; full = o.add() {
+		select {
+		case <-o.room:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// add adds events, and reports whether too many are pending.
+func (o *observer) add(events ...event) (full bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.stuck {
+		return false
+	}
+	o.waiting = append(o.waiting, events...)
+	if !o.runs && len(o.waiting) > 0 {
+		o.runs = true
+		o.running.Add(1)
+		go o.run()
+	}
+	return len(o.waiting) > maxPendingEvents
+}
+
+// run calls the hooks for pending events until none is left.
+func (o *observer) run() {
+	timeout := o.hooks.Timeout + hookcall.Grace
+	late := time.AfterFunc(timeout, o.giveUp)
+	defer late.Stop()
+	for events := o.next(); len(events) > 0; events = o.next() {
+		for _, s := range events {
+			late.Reset(timeout)
+			o.call(s)
+		}
+	}
+}
+
+// next returns the pending events, or ends the observer if there are none.
+func (o *observer) next() []event {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.stuck {
+		return nil
+	}
+	events := o.waiting
+	o.waiting = nil
+	if o.runs = len(events) > 0; !o.runs {
+		o.running.Add(-1)
+	}
+	o.room.Raise()
+	return events
+}
+
+func (o *observer) call(s event) {
+	ctx := &hookcall.LazyContext{Parent: context.Background(), Timeout: o.hooks.Timeout}
+	defer func() {
+		ctx.Cancel()
+		if cause := recover(); cause != nil {
+			o.failed(cause)
+		}
+	}()
+	s(ctx, o.hooks, o.client)
+}
+
+// cancel stops an observer whose hook did not return in time.
+func (o *observer) giveUp() {
+	o.mu.Lock()
+	lost := o.runs && !o.stuck
+	if lost {
+		o.waiting, o.stuck = nil, true
+		o.running.Add(-1)
+	}
+	o.mu.Unlock()
+	if lost {
+		o.failed(nil)
+	}
+}
+
+// awaitObservers waits for the last events to be observed, but not for hooks that take long.
+func (b *Broker) awaitObservers() {
+	for end := time.Now().Add(hookcall.Grace); b.observers.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+}

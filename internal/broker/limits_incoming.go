@@ -1,0 +1,78 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// PoolIncomingBytes counts the long packets that are being received or handled, and the commands in backlogs.
+
+// incomingWait is how long a packet waits for room. It is limited because a waiting reader does not notice that its client has
+// gone.
+const incomingWait = 30 * time.Second
+
+var errNoRoomToReceive = benignError{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of the memory for long packets"}}
+
+// CountPacket charges the user for a packet that is being received and has grown to the given size.
+//
+// While less than a quarter of the pool is used, a packet takes only its size so far; otherwise a client could reserve much memory
+// by sending a few bytes. Beyond that, it waits for room for a packet of the maximum size; otherwise partly received packets could
+// all wait for each other.
+func (c *client) CountPacket(bytes int) error {
+	b, held := c.broker, int(c.input.packet)
+	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
+		return nil
+	}
+	if !c.account().TakeBelow(PoolIncomingBytes, bytes-held, b.PoolSize(PoolIncomingBytes)/4) {
+		bytes = c.initialLimits.MaxPacketSize
+		if err := c.awaitIncoming(bytes - held); err != nil {
+			return err
+		}
+	}
+	c.input.packet = int32(bytes)
+	return nil
+}
+
+// awaitIncoming takes the given number of bytes as soon as the user's share allows it. That time does not count for the keep alive.
+func (c *client) awaitIncoming(bytes int) error {
+	c.source.Pause()
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(c.ctx, incomingWait)
+	defer cancel()
+	switch {
+	case c.await(ctx, PoolIncomingBytes, bytes):
+		c.source.ExtendDeadline(time.Since(began))
+		return nil
+	case c.ctx.Err() != nil:
+		return errClosing
+	}
+	return errNoRoomToReceive
+}
+
+// ReleasePacket returns to the pool what CountPacket has taken, except for keep bytes.
+func (c *client) ReleasePacket(keep int32) {
+	if c.input.packet > keep {
+		c.account().Charge(PoolIncomingBytes, int(keep-c.input.packet))
+		c.input.packet = keep
+	}
+}
+
+// resize changes the size of the backlog, and charges the user in steps of netio.FreeBytes. The first step is free, since
+// backlogLimit always allows it. The caller holds mu.
+func (b *backlog) resize(more int) {
+	if steps := max(1, (b.bytes+more)/netio.FreeBytes) - max(1, b.bytes/netio.FreeBytes); steps != 0 {
+		b.client.account().Charge(PoolIncomingBytes, steps*netio.FreeBytes)
+	}
+	b.bytes += more
+}
+
+// backlogLimit returns the size of the backlog above which the reader pauses.
+func (c *client) backlogLimit() int {
+	if c.backlog.exceeds(netio.FreeBytes) && !c.account().HasRoom(PoolIncomingBytes, netio.FreeBytes) {
+		return min(netio.FreeBytes, c.initialLimits.MaxPacketSize)
+	}
+	return c.initialLimits.MaxPacketSize
+}

@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/share"
+)
+
+// Types of package quota that are part of the broker's API.
+type (
+	Pool       = quota.Pool
+	UserLimits = quota.Limits
+)
+
+// The pools (docs/limits.md, "Shares of one node").
+const (
+	PoolConnections       = quota.PoolConnections
+	PoolSubscriptionBytes = quota.PoolSubscriptionBytes
+	PoolQueuedBytes       = quota.PoolQueuedBytes
+	PoolReaders           = quota.PoolReaders
+	PoolHistoryBytes      = quota.PoolHistoryBytes
+	PoolReceipts          = quota.PoolReceipts
+	PoolIncomingBytes     = quota.PoolIncomingBytes
+	Pools                 = quota.Pools
+)
+
+const (
+	// maxHistoryReaders lets one user have 1,024 clients that read the history; the rest is reserved for other users.
+	maxHistoryReaders = 1170
+	// maxReceipts is how many receipts are issued at a time.
+	maxReceipts = 32
+)
+
+// PoolSize returns the limit of a pool.
+func (b *Broker) PoolSize(p Pool) int64 {
+	l := b.limits.Load()
+	return int64([Pools]int{
+		l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, maxHistoryReaders, l.MaxQueuedBytesTotal / 2, maxReceipts, l.MaxIncomingBytes,
+	}[p])
+}
+
+// account returns the account that the client is charged to.
+func (c *client) account() *quota.Account {
+	if c.userQuota == nil {
+		return &c.broker.shares.NoUser
+	}
+	return &c.userQuota.Account
+}
+
+// poolState returns the size and reserve of a pool of which so much is used.
+func (b *Broker) poolState(p Pool, used int64) share.Pool {
+	state := share.Of(b.PoolSize(p), used)
+	if p == PoolConnections {
+		state.Reserve = b.reservedConnections(state.Size)
+	}
+	return state
+}
+
+// reservedConnections returns how many connections are kept free for other users. They are few, because operators size a node by
+// its limit and expect one user to reach it.
+func (b *Broker) reservedConnections(limit int64) int64 {
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // in the second case all clients are one user
+		return 0
+	}
+	return (limit + 63) / 64
+}
+
+// await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it records a refusal and returns false.
+func (c *client) await(ctx context.Context, p Pool, n int) bool {
+	ok := c.account().Await(ctx, p, n)
+	if !ok && c.ctx.Err() == nil {
+		c.recordShareRefusal(p)
+	}
+	return ok
+}
+
+// recordShareRefusal records that the client is refused something because its user has its whole share of a pool.
+func (c *client) recordShareRefusal(p Pool) {
+	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.account().Holder.String()}
+	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
+}
+
+// Holding says how much of each pool a user holds on this node.
+type Holding struct {
+	replica.Holder
+	Held    [Pools]int64
+	fullest float64 // the largest fraction that it holds of any pool
+}
+
+// Holdings returns the holdings of the users that have clients on this node. Those with the largest fraction of a pool come first.
+func (b *Broker) Holdings() ([]Holding, error) {
+	accounts := b.userQuotas.All()
+	list := make([]Holding, len(accounts))
+	err := b.config.State.Do(func(*replica.Machine) {
+		for i, a := range accounts {
+			list[i].Held[PoolQueuedBytes] = a.Queued()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, a := range accounts {
+		h := &list[i]
+		h.Holder = a.Holder
+		for p := range Pools {
+			h.Held[p] += a.Held[p].Load()
+			h.fullest = max(h.fullest, float64(h.Held[p])/float64(b.PoolSize(p)))
+		}
+	}
+	slices.SortFunc(list, func(a, b Holding) int { return cmp.Or(cmp.Compare(b.fullest, a.fullest), cmp.Compare(a.Name, b.Name)) })
+	return list, nil
+}

@@ -1,0 +1,146 @@
+package netio
+
+import (
+	"net"
+	"runtime"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old
+// packets first, and a client that has just subscribed expects what another one publishes next. But each connection has its own
+// reader, and if two sockets become readable at about the same time, either reader may run first. So after a wait, a reader lets
+// other readers with unread input go first, if they are few. Among many connections nobody could observe an order.
+
+const (
+	// fewArrivals is the number of other readers that a reader waits for at most.
+	fewArrivals = 2
+	// arrivalGrace is how long a reader waits for the others at most.
+	arrivalGrace = 2 * time.Millisecond
+)
+
+// Arrivals tracks which connections have unread input. It is safe for concurrent use.
+type Arrivals struct {
+	poll poll
+
+	mu      sync.Mutex
+	sources []*Source // by file descriptor; guarded by mu
+}
+
+// NewArrivals returns an Arrivals that watches no socket yet. The caller must close it.
+func NewArrivals() *Arrivals { return &Arrivals{poll: newPoll()} }
+
+// Close releases the system's poller.
+func (a *Arrivals) Close() { a.poll.close() }
+
+// Watch starts to watch the socket of a source, if it has one.
+func (a *Arrivals) Watch(s *Source) {
+	a.each(s, func(fd int) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for len(a.sources) <= fd {
+			a.sources = append(a.sources, nil)
+		}
+		a.sources[fd] = s
+		a.poll.add(fd)
+	})
+}
+
+// Leave stops watching the socket. Call it before the socket is closed and its descriptor reused.
+func (a *Arrivals) Leave(s *Source) {
+	a.each(s, func(fd int) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.sources[fd] = nil
+		a.poll.remove(fd)
+	})
+}
+
+func (a *Arrivals) each(s *Source, f func(fd int)) {
+	if s.socket != nil && a.poll.works() {
+		_ = s.socket.Control(func(fd uintptr) { f(int(fd)) }) // fails if the socket is closed
+	}
+}
+
+// arrival is a source with unread input.
+type arrival struct {
+	source  *Source
+	handled uint32 // its count of handled packets when the input was noticed
+}
+
+// unread returns the other sources that have input while their readers are still parked. It returns none if there are many.
+func (a *Arrivals) unread(s *Source) (others []arrival) {
+	var ready [fewArrivals + 2]int
+	n := a.poll.ready(ready[:])
+	if n == 0 || n == len(ready) {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, fd := range ready[:n] {
+		if other := a.sources[fd]; other != nil && other != s && other.parked.Load() {
+			others = append(others, arrival{other, other.Handled.Load()})
+		}
+	}
+	return others
+}
+
+// LetOthersGo waits until other readers have handled their older input. It is called for the first packet after a wait.
+func (a *Arrivals) LetOthersGo(s *Source) {
+	others := a.unread(s)
+	if len(others) > fewArrivals {
+		return
+	}
+	if others = slices.DeleteFunc(others, arrival.harmless); len(others) == 0 {
+		return
+	}
+	s.Pause()
+	defer s.TakeTurn()
+	end := time.Now().Add(arrivalGrace)
+	for _, other := range others {
+		for other.source.Handled.Load() == other.handled && time.Now().Before(end) {
+			runtime.Gosched()
+		}
+	}
+}
+
+// harmless reports whether the input may be overtaken: it has been handled meanwhile, or consists only of PUBACKs.
+func (a arrival) harmless() bool {
+	const pubackSize = 4 // without a reason code
+	var buf [128 * pubackSize]byte
+	input, ok := peek(a.source.socket, buf[:])
+	for len(input) >= pubackSize && mqtt.Type(input[0]>>4) == mqtt.TypePuback && input[1] == pubackSize-2 {
+		input = input[pubackSize:]
+	}
+	return ok && len(input) == 0 && a.source.parked.Load()
+}
+
+// Silent reports whether the reader is known to have handled all input. Any goroutine may call it.
+func (s *Source) Silent() bool {
+	if !s.parked.Load() || s.socket == nil {
+		return false
+	}
+	_, all := peek(s.socket, make([]byte, 1))
+	return all
+}
+
+// Pollable reports whether the connection has a socket. Without one, Silent is always false.
+func (s *Source) Pollable() bool { return s.socket != nil }
+
+// socketOf returns the socket under a connection, or nil if there is none or the system cannot watch it.
+func socketOf(conn net.Conn) syscall.RawConn {
+	for {
+		if raw := rawSocket(conn); raw != nil {
+			return raw
+		}
+		over, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			return nil
+		}
+		conn = over.NetConn()
+	}
+}

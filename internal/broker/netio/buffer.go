@@ -1,0 +1,259 @@
+package netio
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// BufferSize is how much is read from a socket at once.
+const BufferSize = 8 << 10
+
+// readBuffers holds the unused read buffers.
+var readBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, BufferSize) }}
+
+// Recycle returns an unused buffer to the pool. Tests replace it to overwrite the buffer, which exposes messages that still point
+// into it.
+var Recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
+
+// readBuffer is the buffer through which a client is read. Most clients are silent most of the time, so a client has
+// one only while there is input to handle.
+type readBuffer struct {
+	in *bufio.Reader // nil while there is no input
+
+	// For a plain socket, which can be waited for without a buffer.
+	raw  syscall.RawConn // nil for other connections
+	fill func(fd uintptr) (done bool)
+	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
+	err  error   // the error of the last call of fill or more
+
+	// For a plain socket in the middle of a packet.
+	more func(fd uintptr) (done bool)
+	into []byte
+	n    int // bytes read into that slice
+
+	now bool // fd is valid; the field is here to share a word with the next ones
+
+	// For other connections, where the first byte of a packet is read on its own.
+	first    [1]byte
+	hasFirst bool           // Read has not returned first yet
+	ahead    chan firstRead // set while WatchHangUp reads the first byte, on any kind of connection
+}
+
+// errNothingYet is returned by a read without waiting when there is no input.
+var errNothingYet = errors.New("nothing has come yet")
+
+// rawSocket returns direct access to the socket of a connection, or nil if the connection is not a plain socket or
+// the system does not support it.
+func rawSocket(conn net.Conn) syscall.RawConn {
+	var raw syscall.RawConn
+	var err error
+	switch conn := conn.(type) {
+	case *net.TCPConn:
+		raw, err = conn.SyscallConn()
+	case *net.UnixConn:
+		raw, err = conn.SyscallConn()
+	}
+	if err != nil || !canReadNow {
+		return nil
+	}
+	return raw
+}
+
+// awaitInput waits for the next packet to begin, without holding a buffer, and then provides one. It returns the same
+// errors as mqtt.Reader between two packets.
+func (s *Source) awaitInput() error {
+	b := &s.buffer
+	s.yieldTurn()
+	if b.in != nil && b.in.Buffered() > 0 {
+		s.TakeTurn()
+		return nil
+	}
+	s.beginWait()
+	var err error
+	if b.raw == nil || b.ahead != nil {
+		err = s.awaitByte()
+	} else if err = b.raw.Read(b.fill); err == nil {
+		err = b.err
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		return err
+	}
+	return fmt.Errorf("read packet: %w", err)
+}
+
+// fillBuffer reads the available input, in the reader's turn. If there is none it returns false, and the runtime calls it again
+// when there is some. So waiting needs no more system calls than net.Conn.Read.
+func (s *Source) fillBuffer(fd uintptr) (done bool) {
+	b := &s.buffer
+	s.TakeTurn()
+	s.parked.Store(false)
+	s.takeBuffer()
+	b.fd, b.now = fd, true
+	_, b.err = b.in.Peek(1)
+	b.now = false
+	if errors.Is(b.err, errNothingYet) {
+		s.releaseBuffer()
+		s.park()
+		s.Turn.End()
+		return false
+	}
+	return true
+}
+
+// park notes that the reader waits for a packet to begin.
+func (s *Source) park() {
+	s.Woken = true
+	s.parked.Store(true)
+}
+
+// readOn waits for more bytes of a packet. It reads at most TurnWork bytes at a time.
+func (s *Source) readOn(p []byte) (n int, err error) {
+	b := &s.buffer
+	s.yieldTurn()
+	s.beginWait()
+	p = p[:min(len(p), TurnWork)]
+	if b.raw == nil {
+		s.Turn.End()
+		n, err = s.conn.Read(p)
+		s.TakeTurn()
+		return n, err
+	}
+	b.into = p
+	err = b.raw.Read(b.more)
+	b.into = nil
+	if err == nil {
+		n, err = b.n, b.err
+	}
+	return n, err
+}
+
+// readMore reads the available input into b.into, in the reader's turn. It returns false if there is none.
+func (s *Source) readMore(fd uintptr) (done bool) {
+	b := &s.buffer
+	s.TakeTurn()
+	b.n, b.err = readNow(fd, b.into)
+	if errors.Is(b.err, errNothingYet) {
+		s.Turn.End()
+		return false
+	}
+	return true
+}
+
+// awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra
+// system call on most of them, since they are buffered.
+func (s *Source) awaitByte() error {
+	b := &s.buffer
+	s.releaseBuffer()
+	s.park()
+	s.Turn.End()
+	n, err := s.readFirst()
+	s.TakeTurn()
+	s.parked.Store(false)
+	if n == 0 && err != nil {
+		return err
+	}
+	b.hasFirst = n > 0
+	s.takeBuffer()
+	return nil
+}
+
+// takeBuffer gives the client a buffer if it has none.
+func (s *Source) takeBuffer() {
+	b := &s.buffer
+	if b.in == nil {
+		b.in = readBuffers.Get().(*bufio.Reader)
+		b.in.Reset(s)
+		s.reader.SetSource(b.in)
+	}
+}
+
+// ReleaseEmptyBuffer releases the buffer if it is empty.
+func (s *Source) ReleaseEmptyBuffer() {
+	if b := &s.buffer; b.in != nil && b.in.Buffered() == 0 {
+		s.releaseBuffer()
+	}
+}
+
+// releaseBuffer returns the buffer to the pool and drops the last message. What is left in the buffer is lost.
+func (s *Source) releaseBuffer() {
+	b := &s.buffer
+	if b.in == nil {
+		return
+	}
+	s.reader.SetSource(nil)
+	s.owner.ForgetMessage()
+	b.in.Reset(nil)
+	Recycle(b.in)
+	b.in = nil
+}
+
+// watchAfter is how long a login runs before its connection is watched. Most logins finish much sooner, and so need no extra
+// goroutine.
+const watchAfter = time.Second
+
+// firstRead is the result of reading into readBuffer.first.
+type firstRead struct {
+	n   int
+	err error
+}
+
+// WatchHangUp calls gone if the client closes its connection before stop is called. A client that has given up on its login must
+// leave the queue of password checks. Otherwise its late login would take the client id from its own next connection.
+//
+// It reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
+func (s *Source) WatchHangUp(gone func()) (stop func()) {
+	b := &s.buffer
+	if b.in != nil && b.in.Buffered() > 0 {
+		return func() {}
+	}
+	s.Deadlines.setRead(time.Time{}) // clears the deadline for CONNECT
+	var stopped atomic.Bool
+	ahead := make(chan firstRead, 1)
+	timer := time.AfterFunc(watchAfter, func() {
+		n, err := s.conn.Read(b.first[:])
+		if n == 0 && err != nil && !stopped.Load() {
+			gone()
+		}
+		ahead <- firstRead{n, err}
+	})
+	return func() {
+		if stopped.Store(true); !timer.Stop() {
+			b.ahead = ahead
+		}
+	}
+}
+
+// readFirst reads the first byte of a packet, or waits for the read that WatchHangUp has begun.
+func (s *Source) readFirst() (int, error) {
+	b := &s.buffer
+	if b.ahead == nil {
+		return s.conn.Read(b.first[:])
+	}
+	read := <-b.ahead
+	b.ahead = nil
+	return read.n, read.err
+}
+
+// EndWatch ends the read that WatchHangUp has begun, if the connection ends before it was needed.
+func (s *Source) EndWatch() {
+	if s.buffer.ahead != nil {
+		s.Deadlines.setRead(time.Unix(0, 1))
+		_, _ = s.readFirst()
+	}
+}
+
+// WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine
+// may call it. It ignores errors: the caller meets them again when it writes the rest.
+func (s *Source) WriteNow(p []byte) (n int) {
+	if raw := s.buffer.raw; raw != nil {
+		_ = raw.Control(func(fd uintptr) { n = writeNow(fd, p) })
+	}
+	return n
+}

@@ -1,0 +1,13 @@
+//go:build !linux
+
+package netio
+
+// poll is a stub: only Linux reports the order of arrival.
+type poll struct{}
+
+func newPoll() poll          { return poll{} }
+func (poll) works() bool     { return false }
+func (poll) close()          {}
+func (poll) add(int)         {}
+func (poll) remove(int)      {}
+func (poll) ready([]int) int { return 0 }

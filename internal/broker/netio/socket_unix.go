@@ -1,0 +1,49 @@
+//go:build unix
+
+package netio
+
+import (
+	"errors"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/foxmq/foxmq/internal/util/socket"
+)
+
+// canReadNow says whether readNow works.
+const canReadNow = true
+
+// peek returns the unread input of a socket without consuming it. All is false if the input fills buf, or the connection has
+// ended.
+func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
+	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
+		n, _, err := syscall.Recvfrom(int(fd), buf, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+		input, all = buf[:max(n, 0)], n > 0 && n < len(buf) || errors.Is(err, syscall.EAGAIN)
+	})
+	return input, all
+}
+
+// readNow reads from a non-blocking socket. It returns at least one byte, or errNothingYet, or another error.
+func readNow(fd uintptr, p []byte) (int, error) {
+	for {
+		n, err := socket.Read(fd, p)
+		switch {
+		case n > 0:
+			return n, nil
+		case err == nil:
+			return 0, io.EOF
+		case errors.Is(err, syscall.EAGAIN):
+			return 0, errNothingYet
+		case !errors.Is(err, syscall.EINTR):
+			return 0, os.NewSyscallError("read", err)
+		}
+	}
+}
+
+// writeNow writes as much as a socket accepts without blocking. It ignores errors: the caller meets them again when it writes the
+// rest.
+func writeNow(fd uintptr, p []byte) int {
+	n, _ := socket.Write(fd, p)
+	return max(n, 0)
+}

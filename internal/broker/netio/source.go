@@ -1,0 +1,213 @@
+// Package netio reads packets from a client's connection. It enforces the keep alive, schedules the readers of all connections,
+// and uses sockets directly where that saves memory or system calls.
+//
+// A reader handles packets only in its turn, and all clients share a few turns. A turn ends when the reader has to wait, or after
+// a certain amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be
+// handled, and a client with few packets waits for one or two turns only. No mutex is held while a reader waits for its turn.
+package netio
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets never wait for memory.
+const FreeBytes = 64 << 10
+
+// deadlineSlack is how much later than due a silent client may be disconnected. It saves setting a new deadline for
+// most reads.
+const deadlineSlack = 250 * time.Millisecond
+
+// Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
+// unless a method says otherwise.
+type Source struct {
+	conn      net.Conn
+	Deadlines Deadlines       // safe for use by any goroutine
+	socket    syscall.RawConn // the socket under conn; nil if it cannot be polled
+	Handled   atomic.Uint32   // the owner counts the packets that it has handled here
+	owner     Owner
+	parked    atomic.Bool // the reader waits for a packet to begin
+
+	reader      *mqtt.Reader
+	Turn        fair.Turn
+	idleTimeout time.Duration // how long the client may be silent; 0 means no limit
+	deadline    time.Time     // the socket's read deadline; zero means none
+	Woken       bool          // no packet was handled since the last wait
+	waiting     bool          // deadline has been set for the packet that is awaited
+	part        int32         // bytes of that packet that Read has waited for
+	late        time.Duration // an extension of deadline that was not applied yet
+	buffer      readBuffer
+}
+
+// Owner is the client that a Source reads for.
+type Owner interface {
+	CountRead(bytes int)
+	CountPacket(bytes int) error
+	ReleasePacket(keep int32)
+	WakeAcked()     // called before waiting for input
+	WakeReplied()   // called before any wait
+	ForgetMessage() // called when the read buffer is released
+}
+
+// Init prepares a Source, which must not be copied afterwards. Its reader takes turns under the key.
+func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
+	s.conn, s.Deadlines.conn, s.owner = conn, conn, owner
+	s.reader, s.Turn = mqtt.NewReader(nil, 0, maxPacket).Lending(), turns.Turn(key)
+	s.socket, s.buffer.raw = socketOf(conn), rawSocket(conn)
+	s.buffer.fill, s.buffer.more = s.fillBuffer, s.readMore
+}
+
+// Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. That time
+// only runs while the broker waits for input, not while it delays reading (docs/semantics.md, "Publishing"), and only
+// a complete packet restarts it [MQTT-3.1.2-22].
+func (s *Source) Read(p []byte) (n int, err error) {
+	b := &s.buffer
+	switch {
+	case b.now:
+		n, err = readNow(b.fd, p)
+	case b.hasFirst:
+		b.hasFirst = false
+		n = copy(p, b.first[:])
+	default:
+		if size := int(s.part) + len(p); size > FreeBytes { // p is the unfilled part of the memory allocated for the packet so far
+			if err = s.owner.CountPacket(size); err != nil {
+				return 0, err
+			}
+		}
+		n, err = s.readOn(p)
+		s.part += int32(n)
+	}
+	s.owner.CountRead(n)
+	s.Turn.Spend(readWork + n)
+	return n, err
+}
+
+// beginWait wakes the writer for pending answers and starts the keep alive. It is called before each wait for input.
+func (s *Source) beginWait() {
+	s.owner.WakeAcked()
+	s.owner.WakeReplied()
+	if !s.waiting {
+		s.waiting, s.late = true, 0
+		s.setDeadline(time.Now())
+	}
+}
+
+// setDeadline sets the read deadline to the idle time-out from now, unless the current deadline is late enough.
+func (s *Source) setDeadline(now time.Time) {
+	switch {
+	case s.idleTimeout == 0 && s.deadline.IsZero(), s.idleTimeout > 0 && s.deadline.After(now.Add(s.idleTimeout)):
+		return
+	case s.idleTimeout == 0:
+		s.deadline = time.Time{}
+	default:
+		s.deadline = now.Add(s.idleTimeout + deadlineSlack)
+	}
+	s.Deadlines.setRead(s.deadline)
+}
+
+// ExtendDeadline extends the deadline for the packet that is awaited.
+func (s *Source) ExtendDeadline(d time.Duration) {
+	if !s.waiting || s.deadline.IsZero() {
+		return
+	}
+	if s.late += d; s.late > deadlineSlack {
+		s.deadline, s.late = s.deadline.Add(s.late), 0
+		s.Deadlines.setRead(s.deadline)
+	}
+}
+
+// SetIdleTimeout sets how long the client may be silent, from the next packet on.
+func (s *Source) SetIdleTimeout(d time.Duration) {
+	s.idleTimeout, s.deadline = d, time.Now()
+}
+
+// Next reads a packet. It is valid until the next call.
+func (s *Source) Next() (mqtt.Packet, error) {
+	if s.part != 0 {
+		s.part = 0
+		s.owner.ReleasePacket(0)
+	}
+	if err := s.awaitInput(); err != nil {
+		return nil, err
+	}
+	packet, err := s.reader.Next()
+	if s.waiting = false; s.part != 0 {
+		s.owner.ReleasePacket(s.part)
+	}
+	s.Turn.Spend(packetWork)
+	if err == nil {
+		err = mqtt.FromClient(packet)
+	}
+	return packet, err
+}
+
+// Work is counted in bytes read, plus a surcharge for what costs more than its bytes.
+const (
+	// TurnWork is the work after which a turn ends if others wait: tens to hundreds of microseconds.
+	TurnWork = 64 << 10
+	// packetWork is the surcharge for a packet.
+	packetWork = 512
+	// readWork is the surcharge for a read, which may return a single byte, such as one fragment of a WebSocket
+	// message.
+	readWork = 512
+)
+
+// yieldTurn ends the reader's turn if it has been long enough and others wait, and then waits for the next turn.
+func (s *Source) yieldTurn() {
+	if s.Turn.Due() {
+		s.Pause()
+		s.TakeTurn()
+	}
+}
+
+// TakeTurn waits for the reader's turn, unless the reader already has it. The wait does not count for the keep alive.
+func (s *Source) TakeTurn() {
+	if s.Turn.TryTake() {
+		return
+	}
+	begun := time.Now()
+	s.Turn.Take()
+	s.ExtendDeadline(time.Since(begun))
+}
+
+// Pause ends the reader's turn. Call it, with no mutex held, before the reader blocks.
+func (s *Source) Pause() {
+	s.owner.WakeReplied()
+	s.Turn.End()
+}
+
+// Deadlines sets the deadlines of a connection. After Finish, they no longer change.
+type Deadlines struct {
+	conn net.Conn
+
+	mu   sync.Mutex
+	last bool // guarded by mu
+}
+
+func (d *Deadlines) setRead(at time.Time) { d.set(at, d.conn.SetReadDeadline) }
+
+// SetWrite sets the write deadline.
+func (d *Deadlines) SetWrite(at time.Time) { d.set(at, d.conn.SetWriteDeadline) }
+
+func (d *Deadlines) set(at time.Time, how func(time.Time) error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.last {
+		_ = how(at) // fails only if the connection is closed, which the next read or write reports
+	}
+}
+
+// Finish makes all reads fail at once, and all writes after the given time.
+func (d *Deadlines) Finish(writing time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.last = true
+	d.conn.SetReadDeadline(time.Unix(0, 1))
+	d.conn.SetWriteDeadline(time.Now().Add(writing))
+}

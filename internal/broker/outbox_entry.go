@@ -1,0 +1,154 @@
+package broker
+
+import (
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/trace"
+)
+
+// outgoing is a message in a client's queue. All queues share the message itself.
+type outgoing struct {
+	message *replica.Message
+	body    *sharedBody  // nil: the message's bytes count for this client alone
+	extras  *entryExtras // nil for most entries
+	applied int64        // when the message was applied, on the broker's clock; 0 if that was before the client connected or subscribed
+}
+
+// entryExtras holds fields that few queue entries need, which keeps the other entries small.
+type entryExtras struct {
+	ids        []uint32 // subscription identifiers
+	properties []byte   // if not nil, sent instead of the message's properties
+	replay     *replay  // set only in an entry that marks a replay
+	trace      *trace.Delivery
+}
+
+// extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.
+func extras(ids []uint32, properties []byte) *entryExtras {
+	if len(ids) == 0 && properties == nil {
+		return nil
+	}
+	return &entryExtras{ids: ids, properties: properties}
+}
+
+// extras returns the entryExtras of a message for this subscription, or nil.
+func (s *subscription) extras(m *replica.Message, at position) *entryExtras {
+	var properties []byte
+	if s.order {
+		properties = at.properties(m)
+	}
+	if s.id == 0 {
+		return extras(nil, properties)
+	}
+	return extras([]uint32{s.id}, properties)
+}
+
+// entryOverhead, in bytes, is added to a queued message's size for its bookkeeping.
+const entryOverhead = 128
+
+// push queues a message and does not block. If the queue is full, a message at QoS 0 is dropped, and any other
+// disconnects the client.
+func (o *outbox) push(e *session.Entry[outgoing]) {
+	c := o.client
+	o.mu.Lock()
+	verdict := session.Queued
+	if o.phase == connected {
+		verdict = o.enter(e)
+	} else {
+		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
+	}
+	o.mu.Unlock()
+	if verdict == session.Dropped && c.gapless.Load() {
+		verdict = session.Overflow
+	}
+	switch verdict {
+	case session.Dropped:
+		c.broker.counters.queueDropped.Add(1)
+		c.dropped.Add(1)
+		c.recordLostEntry(loss.ClientSlow, e)
+		e.Message.trace().Mark(trace.Dropped, "the queue is full")
+	case session.Overflow:
+		c.recordLostEntry(loss.ClientSlow, e)
+		e.Message.trace().Mark(trace.Dropped, "the queue is full; the client is disconnected")
+		c.closeSlow(mqtt.QuotaExceeded)
+	}
+}
+
+// entry makes a queue entry.
+func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
+	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
+}
+
+// size returns how much the message counts in one client's queue. It counts in full even if it is shared.
+func (o *outgoing) size() int {
+	size := messageSize(o.message) + entryOverhead
+	if o.extras != nil {
+		size += 4*len(o.extras.ids) + len(o.extras.properties)
+	}
+	return size
+}
+
+// messageSize returns the size of a message in bytes.
+func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
+
+// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message that
+// is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
+func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
+	why, withheld := o.withholds(e, index, "")
+	// A subscription may be wider than the permissions. A message that they filter out counts as lost only if the state machine
+	// had queued it.
+	if withheld && (why != loss.ReadDenied || e.Numbered) {
+		o.client.recordLostEntry(why, e)
+	}
+	return !withheld
+}
+
+// withholds reports whether the message must not be sent to the client, and why. It records no loss. Queue is the work queue that
+// the message comes from, or "".
+func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue string) (why loss.Reason, withheld bool) {
+	c := o.client
+	if c.broker.config.Tracer.On() {
+		c.broker.traceDelivery(c, &e.Message, index)
+	}
+	if !c.mayGet(e.Message.message, queue) {
+		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
+		return loss.ReadDenied, true
+	}
+	if c.maxPacket == 0 {
+		return 0, false
+	}
+	var p mqtt.Publish
+	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
+	if o.fits(p.Size(c.version)) {
+		return 0, false
+	}
+	c.broker.counters.oversized.Add(1)
+	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
+	return loss.TooLarge, true
+}
+
+// fits reports whether the client accepts packets of this size.
+func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <= o.client.maxPacket }
+
+// packet fills p, which is reused, for a message to this client.
+func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
+	c := o.client
+	m := s.Message.message
+	*p = mqtt.Publish{}
+	p.Topic, p.Payload, p.QoS, p.Retain, p.Dup, p.PacketID = m.Topic, m.Payload, s.QoS, s.Retain, s.Again, s.PacketID
+	if c.version != mqtt.V5 {
+		return
+	}
+	p.Forward = m.Properties
+	if r := s.Message.extras; r != nil {
+		if p.SubscriptionIDs = r.ids; r.properties != nil {
+			p.Forward = r.properties
+		}
+	}
+	if s.Expires != 0 { // the remaining lifetime [MQTT-3.3.2-6]
+		p.HasExpiry, p.Expiry = true, uint32(max(0, s.Expires-now+second-1)/second)
+	}
+}
+
+const second = int64(1e9)

@@ -1,0 +1,261 @@
+package broker
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/share"
+)
+
+const (
+	// shortQueue is the size up to which a queue counts as short. A short queue always accepts a message that is not large.
+	shortQueue = 64 << 10
+	// largeMessage is the size in bytes above which a message counts as large.
+	largeMessage = 64 << 10
+	// sharedFrom, in bytes, is the size from which a message counts once for all clients. Tracking smaller ones would
+	// cost more than it gains.
+	sharedFrom = 256
+)
+
+// queueTotal limits the bytes that are queued for all clients together, including what writers are sending.
+//
+// Users share the total by the rule of package share. Two rules protect the clients of one user from each other, each for one half
+// of the total. In the first half, a queue may hold as much as the user has left free, so n clients that never read leave 1/(n+1)
+// of it to the others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998). The second
+// half is for queues that hold no more than an equal share of it. So a client that reads still has room if stalled clients came
+// one by one, and the first took more than is now fair.
+//
+// Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are an
+// overdraft, which is left out when other users' shares are computed.
+//
+// Concurrency: any goroutine may call unref and release; only the apply goroutine calls the rest.
+type queueTotal struct {
+	limit       int64
+	taken       atomic.Int64
+	overdraft   atomic.Int64 // the part of taken that is an overdraft
+	unpublished int64        // taken since the last publish, and not included in taken yet
+	seen        int64        // the value of taken at the last publish; it can only have fallen since
+
+	mu    sync.Mutex
+	large map[*replica.Message]*sharedBody // see shareLarge; guarded by mu
+}
+
+// plenty is the fast path of admit: it reports whether the queue is short and half of the total stays free.
+func (t *queueTotal) plenty(held, more int) bool {
+	return held <= shortQueue && t.seen+t.unpublished+int64(more) <= t.limit/2
+}
+
+// admit reports whether the client's queue, which holds the given number of bytes, may take the entry, and whether that is an overdraft.
+func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok, overdraft bool) {
+	half, more, short := t.limit/2, int64(e.Size), held <= shortQueue
+	a, size, taken := &c.userQuota.Account, int64(held)+more, t.taken.Load()+t.unpublished
+	if size <= half-taken {
+		return true, false
+	}
+	own := a.Queued()
+	if !short && size > half-min(own, taken) && size > half/max(1, a.Held[PoolConnections].Load()) {
+		return false, false
+	}
+	wants := ownCost(e)
+	if a.Admits(share.Of(t.limit, taken-t.overdraft.Load()), own+more-wants, wants) {
+		return true, false
+	}
+	if short {
+		return more <= largeMessage || taken <= t.limit, true
+	}
+	return size <= half/max(1, c.broker.counters.clients.Load()) && taken+more <= t.limit, true
+}
+
+// take counts an entry that has been queued for the client.
+func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
+	t.unpublished += ownCost(e)
+	c.userQuota.Enqueued += int64(e.Size)
+	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only the body of an overdraft starts without a holder
+		t.unpublished += b.size
+		t.overdraft.Add(b.size)
+	}
+}
+
+// overdrawn returns the entry with a body of its own, which counts all of it as an overdraft.
+func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
+	e.Message.body = &sharedBody{size: int64(e.Size), overdraft: true}
+	return &e
+}
+
+// enter queues an entry if the client's limits and the total allow it. The caller holds mu.
+func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
+	c := o.client
+	total := &c.broker.queued
+	if held := o.session.Bytes() + o.leaving; !e.Free && !total.plenty(held, e.Size) {
+		switch ok, overdraft := total.admit(c, held, e); {
+		case !ok:
+			c.broker.counters.queueTotalFull.Add(1)
+			return e.Refusal()
+		case overdraft:
+			e = overdrawn(*e)
+		}
+	}
+	verdict := o.session.Push(*e)
+	if verdict == session.Queued {
+		if !e.Free {
+			total.take(c, e)
+		}
+		traceQueued(e)
+	}
+	return verdict
+}
+
+// countRetained counts a large retained message that is about to be put in front of the client's queue, and reports whether
+// there is room. The message may be replaced meanwhile, and is then in memory for this queue alone.
+func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
+	b := t.shareLarge(e.Message.message)
+	if b == nil {
+		return true
+	}
+	defer t.unref(b)
+	e.Message.body = b
+	ok, overdraft := t.admit(c, 0, e)
+	if !ok {
+		c.broker.counters.queueTotalFull.Add(1)
+		return false
+	}
+	if overdraft {
+		*e = *overdrawn(*e)
+	}
+	t.take(c, e)
+	return true
+}
+
+// publish makes what has been taken visible to other goroutines.
+func (t *queueTotal) publish() {
+	if t.unpublished != 0 {
+		t.seen = t.taken.Add(t.unpublished)
+		t.unpublished = 0
+	}
+}
+
+// sharedBody counts the bytes of a message that is queued for several clients until none of them needs it.
+type sharedBody struct {
+	size      int64
+	holders   atomic.Int64
+	message   *replica.Message // its key in queueTotal.large; nil if it is not in that map
+	overdraft bool
+}
+
+// share returns the sharedBody of a message for the given number of clients, or nil if it is not worth tracking. The caller must
+// unref it.
+func (t *queueTotal) share(m *replica.Message, clients int) *sharedBody {
+	size := messageSize(m)
+	if clients < 2 || size < sharedFrom {
+		return nil
+	}
+	b := &sharedBody{size: int64(size)}
+	b.holders.Store(1)
+	t.unpublished += b.size
+	return b
+}
+
+// shareLarge returns the sharedBody of a large message that is queued for one client at a time, or nil if the message is not
+// large. The caller must unref it.
+func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
+	size := messageSize(m)
+	if size <= largeMessage {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b := t.large[m]; b != nil && b.holders.Add(1) > 1 { // otherwise its last holder has just released it
+		return b
+	}
+	b := &sharedBody{size: int64(size), message: m}
+	b.holders.Store(1)
+	t.unpublished += b.size
+	t.large[m] = b
+	return b
+}
+
+// unref releases one reference to a sharedBody, which may be nil.
+func (t *queueTotal) unref(b *sharedBody) {
+	if b == nil || b.holders.Add(-1) > 0 {
+		return
+	}
+	if t.taken.Add(-b.size); b.overdraft {
+		t.overdraft.Add(-b.size)
+	}
+	if b.message != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.large[b.message] == b {
+			delete(t.large, b.message)
+		}
+	}
+}
+
+// ownCost, in bytes, is the cost of an entry without its body.
+func ownCost(e *session.Entry[outgoing]) int64 {
+	if b := e.Message.body; b != nil {
+		return int64(e.Size) - b.size
+	}
+	return int64(e.Size)
+}
+
+// queueCost adds up what entries that have left a queue had counted.
+type queueCost struct {
+	bytes  int // their size in the client's queue
+	own    int64
+	bodies []*sharedBody
+}
+
+func (c *queueCost) add(e *session.Entry[outgoing]) {
+	if e.Free && e.Message.body == nil { // a free entry with a body was counted by countRetained
+		return
+	}
+	c.bytes += e.Size
+	c.own += ownCost(e)
+	if b := e.Message.body; b != nil {
+		c.bodies = append(c.bodies, b)
+	}
+}
+
+// release subtracts the cost of a user's entries and resets c.
+func (t *queueTotal) release(user *quota.User, c *queueCost) {
+	if c.bytes == 0 {
+		return
+	}
+	user.Dequeued.Add(int64(c.bytes))
+	if c.own != 0 {
+		t.taken.Add(-c.own)
+	}
+	for _, b := range c.bodies {
+		t.unref(b)
+	}
+	clear(c.bodies)
+	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
+}
+
+// abandon records the loss of a queue that will not be sent, and releases its cost. The caller holds mu. Another goroutine does
+// the work, since the queue may be long.
+func (o *outbox) abandon(s *session.Session[outgoing]) {
+	c, slow := o.client, o.slow
+	if queued, inFlight := s.Load(); queued+inFlight == 0 {
+		return
+	}
+	c.helpers.Go(func() {
+		c.recordLostSession(s, slow)
+		var left queueCost
+		for e := range s.Counted() {
+			left.add(e)
+			e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
+		}
+		for e := range s.Queue() {
+			if e.Free {
+				left.add(e)
+			}
+		}
+		c.broker.queued.release(c.userQuota, &left)
+	})
+}

@@ -1,0 +1,241 @@
+package broker
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/trace"
+)
+
+const (
+	// writeBuffer is the size of one write.
+	writeBuffer = 64 << 10
+	// writeBatch is the number of messages taken from the queue at once.
+	writeBatch = 256
+	// keptControl is the largest buffer for control packets that an idle client keeps.
+	keptControl = 4 << 10
+)
+
+// output is a writer goroutine's working memory.
+type output struct {
+	buf    []byte
+	batch  []session.Sending[outgoing]
+	replay *replay
+	packet mqtt.Publish
+	now    int64     // when batch was taken
+	cost   queueCost // what batch had counted in the queue
+}
+
+var outputs = sync.Pool{New: func() any { return &output{} }}
+
+// release returns an output to the pool, without large buffers and references to messages.
+func (o *output) release() {
+	if cap(o.buf) > 2*writeBuffer {
+		o.buf = nil
+	}
+	o.packet, o.replay = mqtt.Publish{}, nil
+	outputs.Put(o)
+}
+
+// wake starts the writer if there is something to write.
+func (o *outbox) wake() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.wakeWriter()
+}
+
+// wakeWriter starts the writer if there is something to write. The caller holds mu.
+func (o *outbox) wakeWriter() {
+	c := o.client
+	if !o.writing && o.hasOutput() {
+		o.writing = true
+		c.helpers.Go(o.write)
+	}
+}
+
+// hasOutput reports whether there is something to send. The caller holds mu.
+func (o *outbox) hasOutput() bool {
+	c := o.client
+	return len(o.control) > 0 || o.phase == connected && o.session.Ready(c.broker.elapsed())
+}
+
+// write is the writer goroutine. It ends when there is nothing left to send.
+func (o *outbox) write() {
+	c := o.client
+	out := outputs.Get().(*output)
+	defer out.release()
+	for o.gather(out) {
+		err := o.send(out)
+		if err != nil {
+			traceUnsent(out.batch)
+		}
+		clear(out.batch)
+		c.broker.queued.release(c.userQuota, &out.cost)
+		if err != nil {
+			o.closeAfterError(err)
+		}
+	}
+}
+
+// gather takes the next packets: control packets first, then messages. If there are none it ends the writer and
+// returns false.
+func (o *outbox) gather(out *output) bool {
+	c := o.client
+	out.now = c.broker.elapsed()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	out.buf = append(out.buf[:0], o.control...)
+	if o.control = o.control[:0]; cap(o.control) > keptControl {
+		o.control = nil
+	}
+	out.batch, out.replay = out.batch[:0], nil
+	for o.phase == connected && len(out.batch) < writeBatch && out.replay == nil {
+		out.batch = slices.Grow(out.batch, 1)
+		sending := &out.batch[:len(out.batch)+1][len(out.batch)]
+		if !o.session.Pop(out.now, sending) {
+			break
+		}
+		out.cost.add(&sending.Entry)
+		if sending.Message.trace() != nil {
+			o.traceSending(sending)
+		}
+		if sending.Mark {
+			out.replay, sending.Message = sending.Message.extras.replay, outgoing{}
+		} else {
+			out.batch = out.batch[:len(out.batch)+1]
+		}
+	}
+	if o.phase == connected {
+		o.reportDue() // reports messages that have expired
+	}
+	o.leaving = out.cost.bytes
+	o.writing = len(out.buf) > 0 || len(out.batch) > 0 || out.replay != nil
+	o.change.Broadcast()
+	return o.writing
+}
+
+// send writes what was gathered in as few system calls as possible.
+func (o *outbox) send(out *output) error {
+	c := o.client
+	sent := uint64(0)
+	for i := range out.batch {
+		s := &out.batch[i]
+		switch {
+		case s.Expired:
+			c.broker.counters.expired.Add(1)
+			if !s.Withheld {
+				c.recordLostEntry(loss.MessageExpired, &s.Entry)
+			}
+			continue
+		case s.Withheld:
+			continue
+		case s.Received:
+			out.buf = (&mqtt.Pubrel{PacketID: s.PacketID}).Append(out.buf, c.version)
+			continue
+		}
+		o.packet(&out.packet, s, out.now)
+		o.aliases.Apply(&out.packet, o.fits)
+		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a
+		// message that is counted only once.
+		out.buf = out.packet.AppendHead(out.buf, c.version)
+		if properties := out.packet.Forward; len(properties) > writeBuffer { // they are the last part of the head
+			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])
+			if err := o.flush(out, properties); err != nil {
+				return err
+			}
+		}
+		payload := out.packet.Payload
+		copied := min(len(payload), writeBuffer)
+		out.buf = append(out.buf, payload[:copied]...)
+		sent++
+		if len(out.buf) >= writeBuffer {
+			if err := o.flush(out, payload[copied:]); err != nil {
+				return err
+			}
+		}
+	}
+	c.broker.counters.delivered.Add(sent)
+	c.sent.add(sent, out.now)
+	if err := o.flush(out, nil); err != nil {
+		return err
+	}
+	o.written(out.batch)
+	c.observer.delivered(c.ctx, out)
+	if out.replay == nil {
+		return nil
+	}
+	return o.continueReplay(out.replay)
+}
+
+// written records that a batch was written, and how long its messages have waited.
+func (o *outbox) written(batch []session.Sending[outgoing]) {
+	if len(batch) == 0 {
+		return
+	}
+	b := o.client.broker
+	now, waits := b.elapsed(), b.counters.deliveryLatency.Batch()
+	for i := range batch {
+		s := &batch[i]
+		s.Message.trace().Mark(trace.Written, "")
+		if s.Message.applied != 0 && !s.Expired && !s.Withheld {
+			waits.Observe(time.Duration(now - s.Message.applied))
+		}
+	}
+	waits.Flush()
+}
+
+// flush writes the buffer and then the rest of its last packet, and empties the buffer.
+func (o *outbox) flush(out *output, rest []byte) error {
+	if err := o.writeAll(out.buf); err != nil {
+		return err
+	}
+	out.buf = out.buf[:0]
+	return o.writeAll(rest)
+}
+
+// writeAll writes in pieces. Each piece that the network accepts restarts the write time-out.
+func (o *outbox) writeAll(rest []byte) error {
+	c := o.client
+	for len(rest) > 0 {
+		piece := rest[:min(len(rest), 4*writeBuffer)]
+		n, err := o.writePiece(piece)
+		c.broker.counters.bytesSent.Add(uint64(n))
+		c.sent.bytes.Add(uint64(n))
+		if err != nil {
+			return err
+		}
+		rest = rest[len(piece):]
+	}
+	return nil
+}
+
+// writePiece writes to the connection. A plain socket usually accepts everything at once, and then needs no deadline.
+func (o *outbox) writePiece(piece []byte) (int, error) {
+	c := o.client
+	n := c.source.WriteNow(piece)
+	if n == len(piece) {
+		return n, nil
+	}
+	c.source.Deadlines.SetWrite(time.Now().Add(c.broker.config.WriteTimeout))
+	more, err := c.conn.Write(piece[n:])
+	return n + more, err
+}
+
+// closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
+func (o *outbox) closeAfterError(err error) {
+	c := o.client
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.closeSlow(0)
+	} else {
+		c.close(0)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.control = nil
+}

@@ -1,0 +1,141 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the
+// backlog is not empty. The Receive Maximum limits the number of publishes, and await limits everything else. Publishes of MQTT 3
+// clients and at QoS 0 do not wait here: their reader blocks instead. Reports of acknowledgements always go through the backlog.
+//
+// Concurrency: safe for use by many goroutines.
+type backlog struct {
+	client *client
+
+	mu      sync.Mutex
+	change  sync.Cond   // on mu: a command has left
+	waiting []postponed // guarded by mu
+	bytes   int         // size of waiting; guarded by mu
+}
+
+// postponed is a command in a backlog.
+type postponed struct {
+	cmd      replica.Command
+	token    replica.Token
+	size     int
+	deadline time.Time // when a publish is given up; zero for other commands
+}
+
+func (b *backlog) init(c *client) {
+	b.client = c
+	b.change.L = &b.mu
+}
+
+func (b *backlog) add(p postponed) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = append(b.waiting, p)
+	b.resize(p.size)
+	if len(b.waiting) == 1 {
+		b.client.helpers.Go(b.run)
+	}
+}
+
+// run submits the waiting commands until none is left.
+func (b *backlog) run() {
+	for head := b.head(); ; {
+		b.client.submitOne(head)
+		var more bool
+		if head, more = b.next(); !more {
+			return
+		}
+	}
+}
+
+func (b *backlog) head() postponed {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.waiting[0]
+}
+
+// next drops the head and returns the next one.
+func (b *backlog) next() (postponed, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.resize(-b.waiting[0].size)
+	b.waiting[0] = postponed{}
+	b.waiting = b.waiting[1:]
+	b.change.Broadcast()
+	if len(b.waiting) == 0 {
+		b.waiting = nil
+		return postponed{}, false
+	}
+	return b.waiting[0], true
+}
+
+// exceeds reports whether more than the given bytes wait. For 0 it reports whether any command waits.
+func (b *backlog) exceeds(bytes int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.over(bytes)
+}
+
+func (b *backlog) over(bytes int) bool { return b.bytes > bytes || bytes == 0 && len(b.waiting) > 0 }
+
+// await blocks while exceeds(bytes) is true.
+func (b *backlog) await(bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.over(bytes) {
+		b.change.Wait()
+	}
+}
+
+// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a publish after its deadline,
+// which is then answered with 0x97 (docs/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
+func (c *client) submitOne(p postponed) {
+	if !c.announced.Load() {
+		return // its CONNECT has been given up, so nothing else would have an effect
+	}
+	ctx, from := c.broker.quit, c.streamKey
+	switch {
+	case p.token.Owner == &c.handshake:
+		ctx, from = c.ctx, c.handshake.connectKey
+	case !p.deadline.IsZero():
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, p.deadline)
+		defer cancel()
+	}
+	if c.broker.config.Stream.Submit(ctx, from, p.cmd, p.token) != nil {
+		c.giveUpOn(p)
+	}
+}
+
+// giveUpOn handles a command that was not submitted.
+func (c *client) giveUpOn(p postponed) {
+	switch {
+	case p.token.Owner == &c.handshake:
+		c.announced.Store(false)
+	case !p.deadline.IsZero():
+		c.publisher.countResult()
+		c.broker.counters.refusedPublishes.Add(1)
+		traceRefused(p.token, mqtt.QuotaExceeded)
+		c.publisher.reportRefusal(p.token, mqtt.QuotaExceeded)
+		c.outbox.acknowledge(p.token, mqtt.QuotaExceeded)
+		c.outbox.wake()
+	}
+}
+
+// awaitBacklog blocks the reader until the backlog holds at most the given bytes. For 0 it waits until the backlog is empty.
+func (c *client) awaitBacklog(bytes int) {
+	if c.backlog.exceeds(bytes) {
+		c.outbox.wake()
+		c.source.Turn.End()
+		c.backlog.await(bytes)
+	}
+}

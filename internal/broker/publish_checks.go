@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// hasQueues reports whether the state machine's level supports $to/ and $queue/ (docs/queues.md).
+func (b *Broker) hasQueues() bool {
+	return b.config.Level != nil && b.config.Level() >= level.Queues
+}
+
+// isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message must
+// not become direct with the permission for an ordinary one.
+func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
+
+func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
+
+// warnReserved logs that the client uses a topic or filter whose meaning will change.
+func (c *client) warnReserved(s string) {
+	c.logTo(c.broker.refusals, zap.WarnLevel, "topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
+		zap.String("topic", s))
+}
+
+// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A message that clears a retained
+// one may use a reserved topic, since the retained one may date from before the topic was reserved.
+func (c *client) checkTopicName(name string, clears bool) bool {
+	switch {
+	case !isReserved(name):
+	case !c.broker.hasQueues():
+		c.warnReserved(name)
+	case clears:
+	case topic.IsQueue(name):
+		c.logRefusal("publish refused: to fill a queue, publish to a topic that its filter matches", zap.String("topic", name))
+		return false
+	case topic.Recipient(name) == "":
+		c.logRefusal("publish refused: want $to/<client id>, with / + # % written as %2F %2B %23 %25", zap.String("topic", name))
+		return false
+	}
+	return c.broker.topicWithinLimits(name)
+}
+
+// errTooFast disconnects a client that does not slow down.
+var errTooFast = errors.New("the client publishes too fast")
+
+// limitRate delays the reader of a client that exceeds its own rate or its user's. Nothing is lost, and the keep alive
+// does not run meanwhile. A client that never pauses is disconnected in the end.
+func (u *publisher) limitRate(p *mqtt.Publish) error {
+	c := u.client
+	config := c.broker.limits.Load()
+	if c.program != nil || config.MaxPublishRate == 0 && config.MaxPublishBytes == 0 && !c.userQuota.LimitsRate() {
+		u.throttledSince = 0
+		return nil
+	}
+	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
+	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
+	if wait = max(wait, c.userQuota.CountPublish(size, now)); wait == 0 {
+		u.throttledSince = 0
+		return nil
+	}
+	if u.throttledSince == 0 {
+		u.throttledSince = now
+		c.broker.counters.heldUp.Add(1)
+	}
+	if time.Duration(now-u.throttledSince)+wait > maxThrottled {
+		return errTooFast
+	}
+	c.source.Pause()
+	if !pace.Sleep(c.ctx, wait) {
+		return errClosing
+	}
+	return nil
+}
+
+// topicWithinLimits reports whether a topic name or filter is within the limits.
+func (b *Broker) topicWithinLimits(s string) bool {
+	limits := b.limits.Load()
+	return len(s) <= limits.MaxTopicLength && // each level but the first takes a byte, so a short topic needs no count
+		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
+}

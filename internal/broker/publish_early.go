@@ -1,0 +1,78 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace"
+)
+
+// trackedPublish receives the result of a publish that is tracked individually: because a program or a trace wants the result, or
+// because the message is delivered early. Early delivery goes to local sessions during a stall, before the message is ordered
+// (docs/semantics.md, "Losing the quorum").
+type trackedPublish struct {
+	client *client
+	way    *trace.Way // nil: it is not traced
+
+	// Guarded by program.mu.
+	hasResult bool
+	result    publishResult // valid if hasResult
+
+	// Owned by the apply goroutine.
+	serial  uint64 // the message's number among those delivered early; 0 if it was not
+	ordered bool   // the message has been applied, so it is too late to deliver it early
+}
+
+// unorderedProperty marks a message that was delivered before it was ordered.
+var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
+
+// trackEarly returns the trackedPublish for a publish that is to be delivered early, and makes it the token's owner. It returns nil
+// for other publishes.
+func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
+	c := u.client
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {
+		return nil
+	}
+	f, ok := t.Owner.(*trackedPublish)
+	if !ok {
+		f = &trackedPublish{client: c}
+		t.Owner = f
+	}
+	return f
+}
+
+// deliverEarly delivers the submitted publish to this node's local sessions before it is ordered. It does nothing if f is nil.
+// Publishes that found no room in the stream are not delivered early, since they may still be refused.
+func (u *publisher) deliverEarly(f *trackedPublish) error {
+	c := u.client
+	if f == nil {
+		return nil
+	}
+	m := u.publish.Message
+	u.detach(&m)
+	m.QoS = 0
+	m.Properties = slices.Concat(m.Properties, unorderedProperty)
+	c.source.Pause()
+	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverUnordered(f, &m) })
+}
+
+// deliverUnordered queues a message that is not ordered yet for local sessions. Persistent sessions get it when it is ordered.
+func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
+	if f.ordered {
+		return
+	}
+	d.earlyCount++
+	f.serial = d.earlyCount
+	d.localOnly = true
+	d.traced = trace.Publication{Message: m, From: f.client.traced(), Way: f.way}
+	d.deliver(m, f.client.id, position{}, d.broker.elapsed())
+	d.localOnly = false
+	d.wakeAll()
+}
+
+// gotEarly reports whether a subscription already got the current message early. That is so if the subscription existed at the
+// time, so the receivers need not be remembered.
+func (d *dispatcher) gotEarly(c *client, s subscription) bool {
+	return s.earlyCount < d.earlySerial && !c.persistent
+}

@@ -1,0 +1,142 @@
+// Package quota divides the limited resources of one node among its users: each user's share of the pools, and the limits on a
+// user's connections and publish rates.
+package quota
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/internal/util/share"
+)
+
+// Pool is a limited resource of one node, which its users share by the rule of package share.
+type Pool uint8
+
+// The pools (docs/limits.md, "Shares of one node").
+const (
+	PoolConnections Pool = iota
+	PoolSubscriptionBytes
+	PoolQueuedBytes // counted by the broker's apply goroutine, without a lock; see Account.Queued
+	PoolReaders
+	PoolHistoryBytes
+	PoolReceipts
+	PoolIncomingBytes
+
+	Pools // the number of pools
+)
+
+var poolNames = [Pools]string{
+	"node_connections", "node_subscription_bytes", "node_queued_bytes", "node_history_readers", "node_history_bytes", "node_receipts",
+	"node_incoming_bytes",
+}
+
+// String returns the pool's name in metrics and in the API.
+func (p Pool) String() string { return poolNames[p] }
+
+// retryInterval is how often a client that waits for room in a pool tries again.
+const retryInterval = 2 * time.Millisecond
+
+// Ledger records how much of each pool all accounts hold together. It is safe for concurrent use.
+type Ledger struct {
+	state  func(p Pool, used int64) share.Pool
+	NoUser Account // for connections that have not logged in
+
+	mu   sync.Mutex
+	used [Pools]int64 // guarded by mu
+}
+
+// NewLedger returns an empty Ledger. State returns the size and reserve of a pool of which so much is used.
+func NewLedger(state func(p Pool, used int64) share.Pool) *Ledger {
+	l := &Ledger{state: state}
+	l.NoUser.ledger = l
+	return l
+}
+
+// Account records how much of each pool one user holds. All anonymous clients share one account, and so do all embedding programs.
+type Account struct {
+	ledger *Ledger
+	Holder replica.Holder
+	Held   [Pools]atomic.Int64 // changed under Ledger.mu; zero for PoolQueuedBytes, see Queued
+
+	Dequeued atomic.Int64 // total bytes that have left the queues of the user's clients
+
+	// A user's clients queue up here first, so that other users compete with one of them and not with all.
+	Scanning sync.Mutex           // held by the client that scans the history, or is the next to do so
+	waiting  [Pools]chan struct{} // capacity 1; held by the client that is first in Await; created under Ledger.mu
+
+	_        [64]byte // keeps Dequeued and Enqueued in different cache lines
+	Enqueued int64    // total bytes that have entered the queues of the user's clients; owned by the apply goroutine
+}
+
+// Queued returns the length in bytes of the user's queues together. Only the apply goroutine calls it.
+func (a *Account) Queued() int64 { return a.Enqueued - a.Dequeued.Load() }
+
+// Admits reports whether the user, who holds held units of the pool, may take wants more.
+func (a *Account) Admits(p share.Pool, held, wants int64) bool {
+	if a.Holder.Kind == replica.OperatorHolder {
+		return p.AdmitsOperator(held, wants)
+	}
+	return p.Admits(held, wants)
+}
+
+// fits reports whether n more units are within the user's share. The caller holds Ledger.mu.
+func (a *Account) fits(p Pool, n int) bool {
+	return a.Admits(a.ledger.state(p, a.ledger.used[p]), a.Held[p].Load(), int64(n))
+}
+
+// HasRoom reports whether Take would succeed now.
+func (a *Account) HasRoom(p Pool, n int) bool {
+	a.ledger.mu.Lock()
+	defer a.ledger.mu.Unlock()
+	return a.fits(p, n)
+}
+
+// Take charges the user for n units of a pool, unless that exceeds its share.
+func (a *Account) Take(p Pool, n int) bool {
+	return a.takeIf(p, n, func() bool { return a.fits(p, n) })
+}
+
+// TakeBelow charges the user regardless of its share, unless all users together would then hold more than the limit.
+func (a *Account) TakeBelow(p Pool, n int, limit int64) bool {
+	return a.takeIf(p, n, func() bool { return a.ledger.used[p]+int64(n) <= limit })
+}
+
+// Charge charges the user regardless of any limit. A negative n returns what was taken.
+func (a *Account) Charge(p Pool, n int) { a.takeIf(p, n, func() bool { return true }) }
+
+// takeIf calls allowed with Ledger.mu held.
+func (a *Account) takeIf(p Pool, n int, allowed func() bool) bool {
+	a.ledger.mu.Lock()
+	defer a.ledger.mu.Unlock()
+	if !allowed() {
+		return false
+	}
+	a.ledger.used[p] += int64(n)
+	a.Held[p].Add(int64(n))
+	return true
+}
+
+// Await takes n units of a pool as soon as the user's share allows it. It returns false if ctx ends first.
+func (a *Account) Await(ctx context.Context, p Pool, n int) bool {
+	next := &a.waiting[p]
+	a.ledger.mu.Lock()
+	if *next == nil {
+		*next = make(chan struct{}, 1)
+	}
+	a.ledger.mu.Unlock()
+	select {
+	case *next <- struct{}{}:
+		defer func() { <-*next }()
+	case <-ctx.Done():
+	}
+	for ; ctx.Err() == nil; pace.Sleep(ctx, retryInterval) {
+		if a.Take(p, n) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,182 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
+// requires no order among a server's acknowledgements.
+func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode) {
+	o.acknowledgeWith(token, code, nil)
+}
+
+func (o *outbox) acknowledgeWith(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase != connected {
+		return
+	}
+	o.session.Answer(token.PacketID, token.Kind, code >= 0x80)
+	if token.Kind == 1 {
+		o.control = (&mqtt.Puback{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+	} else {
+		o.control = (&mqtt.Pubrec{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+	}
+	o.change.Broadcast()
+}
+
+// applyAck passes a client's acknowledgement to the session. An unknown packet identifier is counted and returned as
+// session.ErrUnknownID. An acknowledgement of the wrong type ends the connection.
+func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase != connected {
+		return errClosing
+	}
+	err := take(o.session)
+	c.input.acked = true
+	switch {
+	case errors.Is(err, session.ErrUnknownID):
+		c.broker.counters.unknownAcks.Add(1)
+	case errors.Is(err, session.ErrWrongAck):
+		return &mqtt.Error{Code: mqtt.ProtocolError}
+	}
+	return err
+}
+
+// WakeAcked wakes the writer after acknowledgements have made room in the send window, and reports them to the stream. It does so
+// once for all acknowledgements that were read together.
+func (c *client) WakeAcked() {
+	if !c.input.acked {
+		return
+	}
+	c.input.acked = false
+	c.outbox.whileConnected(func() {
+		c.outbox.reportDue()
+		c.outbox.wakeWriter()
+	})
+}
+
+// ignoreUnknown drops session.ErrUnknownID. PUBACK and PUBCOMP have no answer that could report it.
+func ignoreUnknown(err error) error {
+	if errors.Is(err, session.ErrUnknownID) {
+		return nil
+	}
+	return err
+}
+
+func (c *client) onPuback(p *mqtt.Puback) error {
+	return ignoreUnknown(c.outbox.applyAck(func(s *session.Session[outgoing]) error {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		if !p.Code.Failed() {
+			return s.PubAck(p.PacketID)
+		}
+		err := s.Refuse(p.PacketID)
+		if err == nil && !c.isWorker.Load() { // a refused job is not lost: it goes back to its work queue
+			c.recordLoss(loss.ClientRefused, 1)
+		}
+		return err
+	}))
+}
+
+func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
+	return ignoreUnknown(c.outbox.applyAck(func(s *session.Session[outgoing]) error {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		return s.PubComp(p.PacketID)
+	}))
+}
+
+// onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4], or the stream must know of
+// the PUBREC first.
+func (c *client) onPubrec(p *mqtt.Pubrec) error {
+	var next session.Receipt
+	err := c.outbox.applyAck(func(s *session.Session[outgoing]) (err error) {
+		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
+		if next, err = s.PubRec(p.PacketID, p.Code.Failed()); err == nil && p.Code.Failed() {
+			c.recordLoss(loss.ClientRefused, 1)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, session.ErrUnknownID):
+		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID, Code: mqtt.PacketIdentifierNotFound})
+	case err == nil && next == session.Release:
+		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID})
+	default:
+		return err
+	}
+}
+
+// onPubrel answers with PUBCOMP: at once for a local session, and after the Release is ordered for a persistent one
+// (docs/semantics.md, "Publishing").
+func (c *client) onPubrel(p *mqtt.Pubrel) error {
+	if c.persistent {
+		c.publisher.unreleased.release(p.PacketID)
+		if err := c.outbox.awaitControl(); err != nil {
+			return err
+		}
+		token := replica.Token{Owner: &c.releaser, PacketID: p.PacketID}
+		return c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
+	}
+	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error { return s.Release(p.PacketID) })
+	answer := &mqtt.Pubcomp{PacketID: p.PacketID}
+	if errors.Is(err, session.ErrUnknownID) {
+		answer.Code = mqtt.PacketIdentifierNotFound
+	} else if err != nil {
+		return err
+	}
+	return c.reply(answer)
+}
+
+// released answers a PUBREL that was ordered.
+func (c *client) released(id uint16, outcome replica.Outcome) {
+	answer := &mqtt.Pubcomp{PacketID: id}
+	if outcome == replica.Unknown {
+		c.broker.counters.unknownAcks.Add(1)
+		answer.Code = mqtt.PacketIdentifierNotFound
+	}
+	c.outbox.release(id)
+	c.outbox.sendControl(answer)
+}
+
+// release frees the packet identifier of a PUBLISH at QoS 2.
+func (o *outbox) release(id uint16) {
+	o.whileConnected(func() { _ = o.session.Release(id) }) // fails if the PUBLISH came on an earlier connection
+}
+
+// isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It blocks while too
+// much is unacknowledged or unsent.
+func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
+	c := o.client
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.phase == connected && (len(o.control) > controlLimit || o.unannouncedMaximum()) {
+		o.awaitChange()
+	}
+	if o.phase != connected {
+		return false, errClosing
+	}
+	arrival, err := o.session.Receive(p.PacketID, p.QoS)
+	if err != nil {
+		return false, &mqtt.Error{Code: mqtt.ReceiveMaximumExceeded}
+	}
+	if arrival == session.Repeated {
+		o.control = (&mqtt.Pubrec{PacketID: p.PacketID}).Append(o.control, c.version)
+		o.wakeWriter()
+	}
+	return arrival == session.Fresh, nil
+}
+
+// unannouncedMaximum reports whether an MQTT 3 client has reached the Receive Maximum, which MQTT 3 cannot announce. The caller
+// holds mu.
+func (o *outbox) unannouncedMaximum() bool {
+	c := o.client
+	return c.version != mqtt.V5 && o.session.Unanswered() >= c.initialLimits.MaxInflight
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// Losses returns the node's record of acknowledged messages that were dropped.
+func (b *Broker) Losses() *loss.Ledger { return &b.counters.losses }
+
+// recordDrops records what the state machine has dropped. It uses the time of the transaction, so that a node that catches up does
+// not report old losses as new. It is not called for what a node replays from its own log.
+func (b *Broker) recordDrops(r *replica.Result) {
+	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
+	for _, d := range r.Drops {
+		b.Losses().Add(d, at)
+	}
+}
+
+// recordLoss records that acknowledged messages to or from the client were dropped.
+func (c *client) recordLoss(reason loss.Reason, count uint64) {
+	owner := loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
+	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
+}
+
+// recordLostEntry records that an entry is not sent, if its message was acknowledged.
+func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing]) {
+	if acknowledged(e) {
+		c.recordLoss(reason, 1)
+	}
+}
+
+// acknowledged reports whether the entry has a message that was published at QoS 1 or 2, at whatever QoS it is sent.
+func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
+
+// recordLostSession records what is dropped with the session of a connection that has ended: what was not sent, and what the client has
+// not confirmed. The state machine still has the numbered messages.
+func (c *client) recordLostSession(s *session.Session[outgoing], slow bool) {
+	count := uint64(s.Unconfirmed())
+	for e := range s.Counted() {
+		if acknowledged(e) {
+			count++
+		}
+	}
+	if slow {
+		c.recordLoss(loss.ClientSlow, count)
+	} else {
+		c.recordLoss(loss.SessionEnded, count)
+	}
+}
+
+// closeSlow closes the connection of a client that does not read fast enough.
+func (c *client) closeSlow(reason mqtt.ReasonCode) {
+	c.outbox.whileConnected(func() { c.outbox.slow = true })
+	if c.close(reason) {
+		c.broker.counters.slowReaders.Add(1)
+	}
+}
+
+// recordHistoryGap records a loss if err says that the history has a gap.
+func (c *client) recordHistoryGap(err error) {
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
+		c.recordLoss(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)
+	}
+}

@@ -1,0 +1,143 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/history/receipt"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
+
+// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt.
+func wantsReceipt(p *mqtt.Subscribe) bool {
+	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
+}
+
+// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. The reader waits meanwhile,
+// so a client has one request at a time.
+func (c *client) sendReceipt(p *mqtt.Subscribe) error {
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	message, code, err := c.receipt(p)
+	if errors.Is(err, errHook) {
+		return err
+	}
+	answer := &mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{code}}
+	if err != nil {
+		c.logRefusal("receipt refused", zap.Error(err))
+		if answer.ReasonString = err.Error(); c.terse || !c.outbox.fits(len(answer.Append(nil, c.version))) { // [MQTT-3.9.2-1]
+			answer.ReasonString = ""
+		}
+	}
+	c.outbox.sendControl(answer)
+	if err == nil {
+		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
+		return c.pushFromReader(entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil)}, 0, 0))
+	}
+	return nil
+}
+
+// receipt returns the message with the receipt, and the reason code for SUBACK.
+func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, error) {
+	message := &mqtt.Publish{Topic: p.Subscriptions[0].Filter}
+	if p.SubscriptionID != 0 {
+		message.SubscriptionIDs = []uint32{p.SubscriptionID}
+	}
+	q, err := receipt.ParseTopic(message.Topic)
+	if err != nil {
+		return nil, mqtt.TopicFilterInvalid, err
+	}
+	if !c.decide(users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
+		c.broker.counters.deniedSubscriptions.Add(1)
+		return nil, mqtt.NotAuthorized, errors.New("a rule denies this client the receipt")
+	}
+	issuer := c.broker.config.Receipts
+	if issuer == nil {
+		return nil, mqtt.ImplementationSpecificError, errors.New("this node keeps no history; receipts need --keep-stream")
+	}
+	c.source.Pause()
+	switch message.Payload, err = c.issueWithinShare(issuer, q); {
+	case errors.Is(err, errReceiptDenied):
+		c.broker.counters.deniedSubscriptions.Add(1)
+		return nil, mqtt.NotAuthorized, err
+	case errors.Is(err, receipt.ErrTimeout):
+		return nil, mqtt.UnspecifiedError, err
+	case err != nil:
+		return nil, mqtt.ImplementationSpecificError, err
+	case !c.outbox.fits(message.Size(c.version)):
+		return nil, mqtt.QuotaExceeded, errors.New("the receipt exceeds the client's Maximum Packet Size; ask for a detached one")
+	}
+	return message, mqtt.Success, nil
+}
+
+// permitReceipt returns nil if the client published the message, or may subscribe to its topic.
+func (c *client) permitReceipt(m *leaf.Item) error {
+	if c.program != nil || c.published(m) {
+		return nil
+	}
+	qos := slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
+		_, all := c.rights.MayRead(c.user, c.id, m.Topic, qos)
+		return all
+	})
+	if qos < 0 || !c.rights.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
+		topic.IsDirect(m.Topic) { // no subscription matches a direct message
+		return errReceiptDenied
+	}
+	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
+	c.source.TakeTurn() // hooks run in the reader's turn
+	err := c.callSubscribeHook(&s)
+	c.source.Pause()
+	if !errors.Is(err, errHook) && (err != nil || !topic.Match(s.Filter, m.Topic)) {
+		return errReceiptDenied
+	}
+	return err
+}
+
+// published reports whether the client counts as the publisher of a message. Anybody can choose a client id, so the user must be
+// the same. Devices that share a user may have different permissions, so a client with another id must also be allowed to publish
+// to the topic.
+func (c *client) published(m *leaf.Item) bool {
+	if m.User != c.user && m.User != c.shownUser() {
+		return false
+	}
+	if m.User == "" { // it may also come from a bridge, a program, or a user who connected before the stream recorded user names
+		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain, false)
+	}
+	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
+}
+
+// receiptWait is how long a request for a receipt waits while its user has used up its share of PoolReceipts.
+const receiptWait = 20 * time.Second
+
+// issueWithinShare issues a receipt as soon as the user's share allows it.
+func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, receiptWait)
+	defer cancel()
+	if !c.await(ctx, PoolReceipts, 1) {
+		return nil, receipt.ErrTimeout
+	}
+	defer c.account().Charge(PoolReceipts, -1)
+	return issuer.Issue(c.ctx, q, c.permitReceipt)
+}
+
+// pushFromReader queues an entry on the apply goroutine, because only that goroutine may add to the queueTotal.
+func (c *client) pushFromReader(e session.Entry[outgoing]) error {
+	return c.broker.config.State.Do(func(*replica.Machine) {
+		c.outbox.push(&e)
+		c.broker.queued.publish()
+		c.outbox.wake()
+	})
+}

@@ -1,0 +1,183 @@
+package broker
+
+import (
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet.
+type request struct {
+	client        *client
+	packetID      uint16
+	codes         []mqtt.ReasonCode // one for each filter
+	local         []int             // indexes of the filters with local subscriptions
+	ordered       []int             // indexes of those with replicated subscriptions
+	undecided     []int             // the part of ordered that has no result yet; owned by the apply goroutine
+	unapplied     int               // chunks of ordered that were not applied yet; owned by the apply goroutine
+	isUnsubscribe bool              // it is an UNSUBSCRIBE
+	order         bool              // foxmq-order: messages come with their position
+	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
+	from          *replica.Start    // foxmq-from; nil if it is absent
+	progress      bool              // foxmq-progress; only valid with foxmq-from
+	explanation   explanation
+	system        []systemRequest
+	replays       []*replay             // the retained messages to send for the current chunk
+	pending       []pendingSubscription // the replicated subscriptions; owned by the apply goroutine once the first chunk is submitted
+
+	queues   bool                // the machine level has work queues
+	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found
+	terms    *replica.QueueTerms // see readTerms
+	badTerms error
+}
+
+// systemRequest is a replicated subscription to $SYS topics, which gets their current values after SUBACK.
+type systemRequest struct {
+	index  int // of the filter in the packet
+	filter string
+	id     uint32
+}
+
+// decided takes the state machine's reason codes for the next chunk.
+func (q *request) decided(codes []mqtt.ReasonCode) {
+	for i, index := range q.undecided[:len(codes)] {
+		if q.codes[index] = codes[i]; codes[i] >= 0x80 {
+			q.client.broker.counters.refusedFilters.Add(1)
+		}
+	}
+	q.undecided = q.undecided[len(codes):]
+}
+
+// isLast counts a chunk that was applied, and reports whether it was the last one.
+func (q *request) isLast() bool {
+	q.unapplied--
+	return q.unapplied == 0
+}
+
+// answer queues SUBACK or UNSUBACK.
+func (q *request) answer() {
+	if q.isUnsubscribe {
+		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
+	} else {
+		q.client.outbox.sendControl(q.suback())
+		q.startProgress()
+	}
+}
+
+// classify classifies a filter that was not refused, and reports whether its subscription is replicated. Subscriptions of persistent
+// sessions and shared subscriptions are (docs/semantics.md, "Sessions").
+func (q *request) classify(index int, filter string) (ordered bool) {
+	shared := isShared(filter) || q.joins(filter)
+	if shared && !q.isUnsubscribe {
+		q.shared = append(q.shared, filter)
+	}
+	if !q.client.persistent && !shared {
+		q.local = append(q.local, index)
+		return false
+	}
+	q.ordered = append(q.ordered, index)
+	return true
+}
+
+func isShared(filter string) bool {
+	group, _, valid := topic.Parse(filter)
+	return valid && group != ""
+}
+
+// requestSteps has the steps in which SUBSCRIBE and UNSUBSCRIBE differ. The functions take indexes of filters in the packet.
+type requestSteps struct {
+	filter     func(index int) string
+	local      func(indexes []int, m *replica.Machine)   // changes local subscriptions, on the apply goroutine
+	replicated func(indexes []int) (cmd replica.Command) // builds the command for replicated subscriptions
+}
+
+// perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated
+// ones.
+func (c *client) perform(q *request, w requestSteps) error {
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	if len(q.local)+len(q.ordered) == 0 {
+		q.answer()
+		return nil
+	}
+	c.source.Pause()
+	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+		err := c.broker.config.State.Do(func(m *replica.Machine) {
+			w.local(left[0], m)
+			c.broker.localDone(q, len(left) == 1)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return c.submitReplicated(q, w)
+}
+
+func (c *client) submitReplicated(q *request, w requestSteps) error {
+	rest := filterChunks(q.ordered, w.filter)
+	q.undecided, q.unapplied = q.ordered, len(rest)
+	for _, indexes := range rest {
+		size := 0
+		for _, index := range indexes {
+			size += len(w.filter(index)) + entryOverhead
+		}
+		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// localDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are
+// replicated. It queues the chunk's retained messages now, so that they come before newer messages.
+func (d *dispatcher) localDone(q *request, last bool) {
+	if last && len(q.ordered) == 0 {
+		q.answer()
+	}
+	for _, r := range q.replays {
+		q.client.outbox.push(new(r.mark()))
+	}
+	q.replays = nil
+	if last && len(q.client.routes.reading) > 0 {
+		q.client.startHistoryReader()
+	}
+	q.client.outbox.wake()
+}
+
+// A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5]. Each chunk is one call on the
+// apply goroutine, or one transaction, so other clients wait for one chunk at most.
+const (
+	chunkFilters = 256
+	chunkBytes   = 64 << 10 // total length of the filters; the last filter may exceed it
+)
+
+// filterChunk counts the filters in a chunk.
+type filterChunk struct{ filters, bytes int }
+
+// add adds a filter, or reports false if the chunk is full.
+func (c *filterChunk) add(filter string) bool {
+	if c.filters == chunkFilters || c.bytes >= chunkBytes {
+		return false
+	}
+	c.filters++
+	c.bytes += len(filter)
+	return true
+}
+
+// filterChunks splits indexes of filters in a packet into chunks.
+func filterChunks(indexes []int, filter func(index int) string) (chunks [][]int) {
+	var chunk filterChunk
+	begin := 0
+	for i, index := range indexes {
+		if f := filter(index); !chunk.add(f) {
+			chunks = append(chunks, indexes[begin:i])
+			begin, chunk = i, filterChunk{}
+			chunk.add(f)
+		}
+	}
+	if begin < len(indexes) {
+		chunks = append(chunks, indexes[begin:])
+	}
+	return chunks
+}

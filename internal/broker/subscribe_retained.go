@@ -1,0 +1,214 @@
+package broker
+
+import (
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// Limits of one fetch of retained messages: messages, their bytes, and topics looked at.
+const (
+	replayBatch = 64
+	replayBytes = 128 << 10
+	replaySteps = 1024
+)
+
+// replay is a placeholder in a client's queue for the retained messages of new subscriptions, as of the index at which these
+// began. The writer fetches a few messages at a time, so that a subscription to everything copies nothing. If a retained message
+// has been replaced since that index, the replay skips it: the new one is already in the queue.
+type replay struct {
+	index uint64
+	rest  []replayed // the subscriptions that are not done yet
+	after string     // the last topic looked at for rest[0]
+
+	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
+	paused     bool // the state machine sends all the messages, in batches; see pausedMark
+}
+
+type replayed struct {
+	filter string
+	subscription
+}
+
+func (r *replay) add(filter string, s subscription) { r.rest = append(r.rest, replayed{filter, s}) }
+
+// mark returns the queue entry for the replay.
+func (r *replay) mark() session.Entry[outgoing] {
+	size := entryOverhead
+	for _, s := range r.rest {
+		size += len(s.filter) + entryOverhead
+	}
+	return session.Entry[outgoing]{Message: outgoing{extras: &entryExtras{replay: r}}, Size: size, Mark: true}
+}
+
+// continueReplay puts the next retained messages at the front of the queue, followed by the replay's mark if there may be more. It
+// runs on the writer goroutine.
+func (o *outbox) continueReplay(r *replay) error {
+	if r.paused {
+		o.requestReplay(r.index)
+		return nil
+	}
+	c := o.client
+	return c.broker.config.State.Do(func(m *replica.Machine) {
+		if refused := o.prependRetained(c.broker.fetch(c, r, m)); refused != nil {
+			c.recordLostEntry(loss.ClientSlow, refused)
+			c.closeSlow(mqtt.QuotaExceeded)
+		}
+		c.broker.queued.publish()
+	})
+}
+
+// prependRetained puts the batch at the front of the queue. It stops at the first entry for which there is no room, and returns
+// that entry, or nil.
+func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
+	c := o.client
+	o.whileConnected(func() {
+		for i := range batch {
+			if !batch[i].Mark && !c.broker.queued.countRetained(c, &batch[i]) {
+				batch, refused = batch[:i], &batch[i]
+				break
+			}
+		}
+		o.session.Prepend(batch)
+	})
+	return refused
+}
+
+// fetch returns the next messages of a replay.
+func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.Entry[outgoing] {
+	var batch []session.Entry[outgoing]
+	now, bytes, steps := d.broker.elapsed(), 0, replaySteps
+	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
+		s, more := r.rest[0], false
+		known := r.persistent && m.Subscribed(c.id, s.filter)
+		if !r.persistent {
+			_, known = c.routes.subscriptions[s.filter]
+		}
+		if known { // otherwise the client has unsubscribed meanwhile
+			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
+				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
+				if e := d.retained(s.subscription, kept, now); r.wants(s.subscription, &kept) && !own && c.outbox.accepts(&e, kept.Index) {
+					traceQueued(&e)
+					batch = append(batch, e)
+					bytes += e.Size
+				}
+				return len(batch) < replayBatch && bytes < replayBytes
+			})
+		}
+		if !more {
+			r.rest, r.after = r.rest[1:], ""
+		}
+	}
+	if len(r.rest) > 0 {
+		batch = append(batch, r.mark())
+	}
+	return batch
+}
+
+// retained makes the queue entry of a retained message. It has the RETAIN flag [MQTT-3.3.1-8].
+func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) session.Entry[outgoing] {
+	m := kept.Message
+	var expires int64
+	if m.HasExpiry {
+		expires = now + int64(m.Expiry)*second - d.clock.age(kept.Time, now)
+	}
+	e := entry(outgoing{message: m, extras: s.extras(m, position{kept.Index, kept.Time + kept.Gaps, kept.Number})}, min(s.qos, m.QoS), expires)
+	e.Retain = true
+	return e
+}
+
+// pendingSubscription is a replicated subscription that was requested and has no result yet.
+type pendingSubscription struct {
+	filter string
+	subscription
+	always bool // it gets retained messages even if it already exists
+}
+
+// addPending notes the next requested subscription. It must be called before the first chunk is submitted, because the apply
+// goroutine then reads the list.
+func (q *request) addPending(s *mqtt.Subscription, id uint32) {
+	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
+}
+
+// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk that was applied at the index. The state machine decides
+// which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as the
+// client reads. It returns nil if it is not known which subscriptions get retained messages.
+func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
+	if len(q.pending) < len(codes) {
+		return nil // it is an UNSUBSCRIBE
+	}
+	chunk := q.pending[:len(codes)]
+	q.pending = q.pending[len(codes):]
+	r := &replay{index: index, persistent: true}
+	for i := range chunk {
+		switch a := &chunk[i]; {
+		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter):
+		case !a.always:
+			return nil
+		default:
+			r.add(a.filter, a.subscription)
+		}
+	}
+	return r
+}
+
+// wants reports whether a retained message belongs to the replay.
+func (r *replay) wants(s subscription, kept *replica.Retained) bool {
+	return kept.Index <= r.index && (!r.persistent || min(s.qos, kept.Message.QoS) == 0)
+}
+
+// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was applied at the index. If a
+// persistent session subscribes to many retained messages, the state machine sends one batch and pauses. When the writer reaches
+// the placeholder, it asks for the next batch, so the client sets the pace.
+func pausedMark(index uint64) session.Entry[outgoing] {
+	e := (&replay{index: index, paused: true}).mark()
+	e.Free = true
+	return e
+}
+
+// replayRequest receives the result of a Replay command.
+type replayRequest struct {
+	client *client
+	index  uint64
+}
+
+// requestReplay asks for the next batch, and holds up the queue until that comes. Acknowledgements go first, so that few
+// retained messages are queued in the state at a time.
+func (o *outbox) requestReplay(index uint64) {
+	c := o.client
+	o.whileConnected(func() {
+		o.session.Pause()
+		o.report()
+		c.backlog.add(postponed{
+			cmd:   &replica.Replay{Connection: c.number, Index: index},
+			token: replica.Token{Owner: &replayRequest{c, index}},
+		})
+	})
+}
+
+// applied puts the batch at the front of the queue.
+func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
+	c, continued := q.client, false
+	batch := make([]session.Entry[outgoing], 0, len(r.Effects))
+	for i := range r.Effects {
+		switch effect := &r.Effects[i]; {
+		case effect.Kind == replica.Continued:
+			continued = true
+		case effect.Kind == replica.Paused:
+			batch = append(batch, pausedMark(q.index))
+		case effect.Kind == replica.Send && continued:
+			if e := d.deliveryEntry(effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Place.Index) {
+				traceQueued(&e)
+				batch = append(batch, e)
+			}
+		default:
+			d.effect(r, effect)
+		}
+	}
+	if continued {
+		c.outbox.whileConnected(func() { c.outbox.session.Prepend(batch) })
+		d.work += len(batch)
+		d.wakeLater(c)
+	}
+}

@@ -1,0 +1,117 @@
+package broker
+
+import (
+	"context"
+	"runtime/metrics"
+	"strconv"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// systemRoot is the prefix of the $SYS topics.
+const systemRoot = "$SYS/broker/"
+
+// SystemValue is the value of a topic below $SYS/broker/.
+type SystemValue struct {
+	Name  string // the topic without $SYS/broker/
+	Value string
+}
+
+// runSystemTopics sends the $SYS topics to their subscribers at every interval, until ctx ends. They bypass the stream:
+// each node reports its own values, and an idle cluster stays idle.
+func (b *Broker) runSystemTopics(ctx context.Context) {
+	if b.config.SysInterval == 0 {
+		return
+	}
+	tick := time.NewTicker(b.config.SysInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if b.config.State.Do(b.publishSystem) != nil {
+			return // the node has stopped
+		}
+	}
+}
+
+// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node that their client is connected
+// to. It runs on the apply goroutine.
+func (d *dispatcher) publishSystem(m *replica.Machine) {
+	now := d.broker.elapsed()
+	for _, v := range d.systemValues() {
+		message := v.message()
+		d.matchLocal(message.Topic, "")
+		m.Matching(message.Topic, func(client string, id uint32, s replica.Subscription) {
+			if c := d.byID[client]; c != nil && c.persistent {
+				d.match(c, subscription{id: id, qos: s.QoS, retainAsPublished: s.RetainAsPublished})
+			}
+		})
+		d.deliverToHits(message, position{}, now)
+	}
+	d.wakeAll()
+}
+
+// replaySystem sends the current $SYS values for a new subscription, as retained messages.
+func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
+	if d.broker.config.SysInterval == 0 || !topic.IsSystem(filter) {
+		return
+	}
+	for _, v := range d.systemValues() {
+		if !topic.Match(filter, systemRoot+v.Name) {
+			continue
+		}
+		m := v.message()
+		e := entry(outgoing{message: m, extras: s.extras(m, position{})}, 0, 0)
+		if e.Retain = true; c.outbox.accepts(&e, 0) {
+			c.outbox.push(&e)
+		}
+	}
+}
+
+// replaySystemAll sends the current $SYS values for the request's replicated subscriptions.
+func (d *dispatcher) replaySystemAll(q *request) {
+	for _, s := range q.system {
+		if q.codes[s.index] < 0x80 {
+			d.replaySystem(q.client, s.filter, subscription{id: s.id})
+			d.wakeLater(q.client)
+		}
+	}
+}
+
+func (v *SystemValue) message() *replica.Message {
+	return &replica.Message{Topic: systemRoot + v.Name, Payload: []byte(v.Value), Retain: true}
+}
+
+func (d *dispatcher) systemValues() []SystemValue {
+	b := d.broker
+	s := b.Stats()
+	values := []SystemValue{
+		{"uptime", decimal(b.elapsed() / second)},
+		{"clients/connected", decimal(s.Clients)},
+		{"messages/received", decimal(s.Received)},
+		{"messages/sent", decimal(s.Delivered)},
+		{"messages/dropped", decimal(s.QueueDropped)},
+		{"bytes/received", decimal(s.BytesReceived)},
+		{"bytes/sent", decimal(s.BytesSent)},
+		{"subscriptions/local", decimal(d.trie.Len())},
+		{"heap/current", decimal(heap())},
+	}
+	if b.config.System != nil {
+		values = append(values, b.config.System()...)
+	}
+	return values
+}
+
+// heap returns the size of the heap's objects in bytes. It does not stop the world.
+func heap() uint64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+func decimal[T int | int64 | uint64](n T) string { return strconv.FormatInt(int64(n), 10) }

@@ -1,0 +1,192 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// The state machine keeps the work queues and assigns their jobs. The broker checks who may join, sends the jobs, and reports
+// which of them have failed.
+
+// settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
+const settingPrefix = "foxmq-queue-"
+
+// Why a client cannot join a queue.
+var (
+	errQueueForm    = errors.New("want $queue/<name>/<filter> or $queue/<name>, without No Local")
+	errQueueUnknown = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
+	errQueueFilter  = errors.New("the queue has another filter; $queue/<name> joins it")
+	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
+)
+
+// joins reports whether one of the request's filters names a queue.
+func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
+
+// check checks a subscription, which may be to a work queue, and returns the reason code for SUBACK. If the subscription has only
+// a queue's name, it adds the queue's filter.
+func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+	c := q.client
+	if !q.queues && isReserved(s.Filter) {
+		c.warnReserved(s.Filter)
+	}
+	if !q.joins(s.Filter) {
+		return c.checkSubscription(s)
+	}
+	if q.readTerms(p); q.badTerms != nil {
+		return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
+	}
+	exists, err := q.complete(s)
+	if err != nil {
+		return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
+	}
+	_, filter, _ := topic.ParseQueue(s.Filter)
+	switch {
+	case len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
+		c.broker.counters.refusedFilters.Add(1)
+		return mqtt.TopicFilterInvalid, nil
+	case !c.mayJoin(s.Filter, s.QoS, exists):
+		c.broker.counters.deniedSubscriptions.Add(1)
+		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
+		return mqtt.NotAuthorized, nil
+	}
+	return mqtt.ReasonCode(s.QoS), nil
+}
+
+func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
+	q.client.broker.counters.refusedFilters.Add(1)
+	q.client.logRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))
+	q.explanation = explain(why)
+	return code
+}
+
+// complete checks a subscription against its queue, gives it the queue's filter, and reports whether the queue exists.
+func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
+	c := q.client
+	name, filter, ok := topic.ParseQueue(s.Filter)
+	if s.NoLocal = s.NoLocal && !c.bridge; !ok || s.NoLocal {
+		return false, errQueueForm
+	}
+	exists, err = c.matchQueue(s, name, filter)
+	missed := err != nil || !exists && !c.mayJoin(s.Filter, s.QoS, false) && c.mayJoin(s.Filter, s.QoS, true)
+	if missed && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
+		q.caughtUp = true
+		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
+		defer cancel()
+		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // without a quorum, the present state decides
+		return c.matchQueue(s, name, filter)
+	}
+	return exists, err
+}
+
+func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists bool, err error) {
+	c.source.Pause()
+	var queue replica.QueueView
+	switch err = c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	case err != nil:
+	case !exists && (filter == "" || !topic.ValidQueueName(name)):
+		err = errQueueUnknown
+	case filter == "":
+		s.Filter += "/" + queue.Filter
+	case exists && filter != queue.Filter:
+		err = errQueueFilter
+	}
+	return exists, err
+}
+
+// readTerms returns the settings with which the request joins or creates queues, and sets badTerms if a property is not valid.
+func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
+	if q.terms != nil {
+		return q.terms
+	}
+	q.terms = &replica.QueueTerms{Window: uint16(q.client.limits.Send)}
+	for name, value := range p.UserProperties.All() {
+		if name == fromProperty {
+			q.badTerms = errQueueHistory
+		} else if key, ok := strings.CutPrefix(name, settingPrefix); ok && q.badTerms == nil {
+			q.badTerms = q.client.setQueue(&q.terms.Settings, key, value)
+		}
+	}
+	return q.terms
+}
+
+// setQueue parses one queue setting from a user property. The expiry is limited to the maximum session expiry, or to the default
+// expiry of queues if that is longer.
+func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
+	limits := replica.MaxQueueSettings
+	var field *uint32
+	var most uint32
+	switch key {
+	case "max-messages":
+		field, most = &s.Messages, limits.Messages
+	case "max-bytes":
+		field, most = &s.Bytes, limits.Bytes
+	case "expiry":
+		field, most = &s.Expiry, max(replica.DefaultQueueSettings.Expiry, uint32(c.initialLimits.MaxSessionExpiry/time.Second))
+	case "max-attempts":
+		field, most = &s.Attempts, limits.Attempts
+	case "prefetch":
+		field, most = &s.Prefetch, limits.Prefetch
+	case "at-limit":
+		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
+	default:
+		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch", settingPrefix+key)
+	}
+	n, err := strconv.ParseUint(value, 10, 32)
+	if err != nil || n == 0 || n > uint64(most) {
+		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
+	}
+	*field = uint32(n)
+	return nil
+}
+
+// withoutJobs returns the effects of a result without the Assigns, which come last.
+func withoutJobs(effects []replica.Effect) []replica.Effect {
+	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
+		effects = effects[:len(effects)-1]
+	}
+	return effects
+}
+
+// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so that jobs follow CONNACK and
+// SUBACK.
+func (d *dispatcher) sendJobs(assigns []replica.Effect) {
+	for i := range assigns {
+		c, job := d.clientOf(&assigns[i]), assigns[i].Delivery
+		if c == nil {
+			continue
+		}
+		if !c.isWorker.Swap(true) {
+			c.outbox.whileConnected(func() { c.outbox.session.Work() })
+		}
+		e := d.deliveryEntry(job, d.now)
+		e.Numbered, e.Free, e.Message.applied = true, true, d.now
+		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
+			continue // a dead letter stays assigned until the connection ends: if refused, it would come back at once, for ever
+		}
+		c.outbox.push(&e)
+		d.work++
+		d.wakeLater(c)
+	}
+}
+
+// endedByClient reports whether a worker's connection has ended because of the client, and not because of its node or an operator.
+func (c *client) endedByClient() bool {
+	if !c.isWorker.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
+		return false
+	}
+	switch c.outbox.reason() {
+	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer, mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
+		return false
+	}
+	return true
+}

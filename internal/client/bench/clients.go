@@ -1,0 +1,176 @@
+package bench
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// headerSize is the size of a header in bytes.
+const headerSize = 20
+
+// header begins every payload.
+type header struct {
+	publisher int
+	seq       uint64 // number of the message, from 0 for each publisher
+	sent      int64  // time just before publishing, in ns of the run's clock
+}
+
+func (h header) put(payload []byte) {
+	binary.BigEndian.PutUint32(payload, uint32(h.publisher))
+	binary.BigEndian.PutUint64(payload[4:], h.seq)
+	binary.BigEndian.PutUint64(payload[12:], uint64(h.sent))
+}
+
+func parseHeader(payload []byte) (h header, ok bool) {
+	if len(payload) < headerSize {
+		return header{}, false
+	}
+	return header{
+		publisher: int(binary.BigEndian.Uint32(payload)),
+		seq:       binary.BigEndian.Uint64(payload[4:]),
+		sent:      int64(binary.BigEndian.Uint64(payload[12:])),
+	}, true
+}
+
+// publisher publishes until the run stops it or its burst is complete.
+type publisher struct {
+	run    *run
+	index  int
+	client *client.Client
+	topic  string
+	gate   *gate
+	sent   atomic.Uint64
+}
+
+func (p *publisher) publish() {
+	defer p.run.active.Add(-1)
+	w := p.run.workload
+	packet := &mqtt.Publish{Topic: p.topic, Payload: make([]byte, w.Size), QoS: w.QoS}
+	acknowledged := p.acknowledged // allocated once
+	start := time.Now()
+	for seq := uint64(0); (w.Burst == 0 || seq < uint64(w.Burst)) && p.gate.enter(seq, p.run.stop); seq++ {
+		if w.Rate > 0 {
+			p.keepPace(start, seq)
+		}
+		header{publisher: p.index, seq: seq, sent: p.run.now()}.put(packet.Payload)
+		p.sent.Store(seq + 1)
+		if p.client.Submit(context.Background(), packet, acknowledged) != nil {
+			return // the client reports the error to the run
+		}
+	}
+}
+
+// limitRate waits until message number seq is due. A late publisher does not wait, so the average rate is kept.
+func (p *publisher) keepPace(start time.Time, seq uint64) {
+	w := p.run.workload
+	due := time.Duration(seq) * time.Second * time.Duration(w.Publishers) / time.Duration(w.Rate)
+	time.Sleep(due - time.Since(start))
+}
+
+// acknowledged is called for each publish at QoS 1 and 2. The end of a connection is handled elsewhere.
+func (p *publisher) acknowledged(_ client.Place, err error) {
+	if err != nil && !errors.Is(err, client.ErrClosed) {
+		p.run.fail("publish: " + err.Error())
+	}
+}
+
+// subscriber counts received messages. All fields but received belong to its client's reading goroutine until the
+// client is closed.
+type subscriber struct {
+	run      *run
+	client   *client.Client
+	received atomic.Uint64
+	next     []uint64 // by publisher: the next expected sequence number
+	lost     uint64   // missing sequence numbers
+	repeated uint64   // repeated or late sequence numbers
+	counted  uint64   // received during the measurement
+	last     int64    // arrival of the last of these, by the run's clock
+	latency  histogram
+}
+
+// take is the client's callback for messages.
+func (s *subscriber) take(p *mqtt.Publish) {
+	h, ok := parseHeader(p.Payload)
+	if !ok || h.publisher >= len(s.next) {
+		s.run.fail("a message that nobody published")
+		return
+	}
+	next := &s.next[h.publisher]
+	if h.seq < *next {
+		s.repeated++
+		return
+	}
+	s.lost += h.seq - *next
+	*next = h.seq + 1
+	s.received.Add(1)
+	if s.run.measuring.Load() {
+		s.counted++
+		s.last = s.run.now()
+		s.latency.add(time.Duration(s.last - h.sent))
+	}
+	s.run.publishers[h.publisher].gate.leave(h.seq)
+}
+
+// gate keeps a publisher at most a window of messages ahead of its subscribers.
+type gate struct {
+	window  uint64
+	copies  int32          // subscribers that receive each message
+	arrived []atomic.Int32 // by sequence number modulo window: subscribers reached so far; nil if there is only one
+	done    atomic.Uint64  // messages that all subscribers have received
+	full    atomic.Bool    // the publisher is waiting
+	room    pace.Signal    // wakes the publisher
+}
+
+func newGate(window, copies int) *gate {
+	g := &gate{window: uint64(window), copies: int32(copies), room: pace.NewSignal()}
+	if copies > 1 {
+		g.arrived = make([]atomic.Int32, window)
+	}
+	return g
+}
+
+// enter waits until message number seq, counted from 0, may be published, or returns false if stop is closed. Only the
+// publisher calls it.
+func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
+	for seq-g.done.Load() >= g.window {
+		g.full.Store(true)
+		if seq-g.done.Load() < g.window {
+			break
+		}
+		select {
+		case <-g.room:
+		case <-stop:
+			return false
+		}
+	}
+	g.full.Store(false)
+	select {
+	case <-stop:
+		return false
+	default:
+		return true
+	}
+}
+
+// leave records that a subscriber has received message number seq. A waiting publisher is woken when half of its window
+// is free, not for every message.
+func (g *gate) leave(seq uint64) {
+	if g.arrived != nil {
+		count := &g.arrived[seq%g.window]
+		if count.Add(1) < g.copies {
+			return
+		}
+		count.Store(0)
+	}
+	done := g.done.Add(1)
+	if g.full.Load() && (done%max(1, g.window/2) == 0) {
+		g.room.Raise()
+	}
+}

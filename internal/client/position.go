@@ -1,0 +1,111 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// Place is a message's position in the stream of all messages. It is zero if unknown: a server in another process reports it only
+// with Options.Places.
+type Place struct {
+	Index  uint64
+	Time   time.Time
+	Number uint32 // within the index
+}
+
+// String returns the index, followed by a dot and the number unless that is 0.
+func (p Place) String() string {
+	if p.Number == 0 {
+		return strconv.FormatUint(p.Index, 10)
+	}
+	return fmt.Sprintf("%d.%d", p.Index, p.Number)
+}
+
+// TakePlace removes the user properties in which a server tells a message's position, and returns that position, or zero.
+func TakePlace(f *mqtt.Forwarded) (at Place) {
+	var others mqtt.UserProperties
+	for name, value := range f.UserProperties.All() {
+		switch name {
+		case "foxmq-index":
+			at.Index, _ = strconv.ParseUint(value, 10, 64) // 0 if it is not a number
+		case "foxmq-time":
+			at.Time, _ = time.Parse(time.RFC3339Nano, value)
+		case "foxmq-number":
+			number, _ := strconv.ParseUint(value, 10, 32)
+			at.Number = uint32(number)
+		default:
+			others = others.Add(name, value)
+		}
+	}
+	f.UserProperties = others
+	return at
+}
+
+// ErrNoHistory means that the server has ignored Feed.From.
+var ErrNoHistory = errors.New("the server cannot read messages back; that takes MQTT 5 and a FoxMQ node with --keep-stream")
+
+// progressTopic is the topic on which the server tells a reader of the history how far it has read. Clients cannot publish to it.
+const progressTopic = "$SYS/progress"
+
+// bookmark is where a Subscriber with Feed.From resumes in a new session.
+type bookmark struct {
+	from string // the value for foxmq-from; if empty, the position in properties is used
+	// The properties of the message that the bookmark refers to. They are decoded only when needed.
+	properties []byte
+	again      bool // resume with that message itself, not after it
+}
+
+// hasPosition reports whether a message tells how far the subscriber has read. Direct messages do not, since they overtake the
+// history.
+func hasPosition(p *mqtt.Publish) bool {
+	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
+}
+
+// setProgress moves the bookmark to the position in a progress message.
+func (b *bookmark) setProgress(p *mqtt.Publish) {
+	*b = bookmark{from: string(p.Payload), properties: p.Forward}
+}
+
+// setAfter moves the bookmark to just after a message.
+func (b *bookmark) setAfter(p *mqtt.Publish) {
+	if hasPosition(p) {
+		*b = bookmark{properties: append(b.properties[:0], p.Forward...)}
+	}
+}
+
+// setBefore moves the bookmark back to the first of the messages.
+func (b *bookmark) setBefore(messages []*Received) {
+	for _, r := range messages {
+		if hasPosition(&r.Publish) {
+			*b = bookmark{properties: r.Forward, again: true}
+			return
+		}
+	}
+}
+
+// addStart adds the user properties that say where a SUBSCRIBE begins.
+func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.next
+	if s.persistent && !s.granted { // messages so far belong to the session's earlier filters, so ignore their position
+		b = bookmark{from: s.feed.From}
+	}
+	f, _ := mqtt.ParseForward(b.properties) // the client has checked them
+	at := TakePlace(&f)
+	if !b.again {
+		at.Number++
+	}
+	all = all.Add("foxmq-from", cmp.Or(b.from, at.String())).Add("foxmq-progress", "1")
+	if !at.Time.IsZero() { // lets the server notice that indexes were reused after a restore
+		all = all.Add("foxmq-time", at.Time.Format(time.RFC3339Nano))
+	}
+	return all
+}

@@ -1,0 +1,167 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already has the filter.
+var ErrFilterTaken = errors.New("the client has a subscription to the same filter that leaves out its own messages")
+
+// maxLocal bounds, in messages and in bytes, what waits in a subscription on a publisher's connection.
+const (
+	maxLocal      = 1 << 16
+	maxLocalBytes = 32 << 20
+)
+
+// locals are the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one client
+// both publishes and subscribes. The publisher's acknowledgements must not wait behind a slow receiver, so messages are dropped
+// when its queue is full, and the next one reports the gap.
+type locals struct {
+	lock chan struct{} // capacity 1: held while subscribing or unsubscribing
+
+	mu   sync.Mutex
+	all  map[uint32]*Subscriber // by subscription identifier; guarded by mu
+	last uint32                 // the identifier that was given out last; guarded by mu
+}
+
+// Subscribe subscribes on the publisher's own connection, and returns when that is granted.
+func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, error) {
+	l := &p.locals
+	select {
+	case l.lock <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { <-l.lock }()
+	s, err := l.add(feed)
+	if err != nil {
+		return nil, err
+	}
+	s.cancel = sync.OnceFunc(func() { p.unsubscribe(s) })
+	for {
+		c, err := p.connection(ctx)
+		if err == nil && !s.wasGranted() { // otherwise renew has subscribed when the connection was made
+			err = s.subscribe(ctx, c)
+		}
+		switch {
+		case err == nil:
+			return s, nil
+		case !errors.Is(err, ErrClosed) || c == nil:
+			l.remove(s)
+			return nil, err
+		}
+	}
+}
+
+func (l *locals) add(feed Feed) (*Subscriber, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, other := range l.all {
+		if other.feed.Filters[0].Filter == feed.Filters[0].Filter {
+			return nil, ErrFilterTaken // the server would replace it
+		}
+	}
+	l.last++
+	feed.ID = l.last
+	s := &Subscriber{
+		feed: feed, ready: make(chan struct{}), over: make(chan struct{}), arrived: pace.NewSignal(), room: pace.NewSignal(),
+	}
+	if l.all == nil {
+		l.all = map[uint32]*Subscriber{}
+	}
+	l.all[feed.ID] = s
+	return s, nil
+}
+
+// remove removes a subscription, and returns false if it was already removed.
+func (l *locals) remove(s *Subscriber) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.all[s.feed.ID] != s {
+		return false
+	}
+	delete(l.all, s.feed.ID)
+	return true
+}
+
+// unsubscribe ends a subscription, and sends UNSUBSCRIBE if there is a connection.
+func (p *Publisher) unsubscribe(s *Subscriber) {
+	p.locals.lock <- struct{}{}
+	defer func() { <-p.locals.lock }()
+	if !p.locals.remove(s) {
+		return
+	}
+	p.mu.Lock()
+	c := p.current
+	p.mu.Unlock()
+	if c != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		_ = c.Unsubscribe(ctx, s.feed.Filters[0].Filter) // if this fails, further messages are ignored
+	}
+	s.end(ErrClosed)
+	close(s.over)
+}
+
+// renew makes all subscriptions on a new connection.
+func (l *locals) renew(ctx context.Context, c *Client) error {
+	l.mu.Lock()
+	all := slices.Collect(maps.Values(l.all))
+	l.mu.Unlock()
+	for _, s := range all {
+		s.mu.Lock()
+		s.gap = s.gap || s.granted
+		s.mu.Unlock()
+		err := s.subscribe(ctx, c)
+		var refused *RefusedError
+		if errors.As(err, &refused) {
+			if l.remove(s) { // the other subscriptions continue
+				s.end(err)
+				close(s.over)
+			}
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dispatch passes a message to the subscriptions whose identifiers it carries.
+func (l *locals) dispatch(p *mqtt.Publish) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, id := range p.SubscriptionIDs {
+		if s := l.all[id]; s != nil {
+			s.offer(p)
+		}
+	}
+}
+
+// offer queues a message if there is room.
+func (s *Subscriber) offer(p *mqtt.Publish) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) >= maxLocal || s.bytes+len(p.Payload) > maxLocalBytes {
+		s.gap = true
+		return
+	}
+	s.push(&Received{Publish: *p, subscriber: s})
+}
+
+// end ends all subscriptions, because the publisher has ended.
+func (l *locals) end(reason error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, s := range l.all {
+		delete(l.all, id)
+		s.end(reason)
+		close(s.over)
+	}
+}
