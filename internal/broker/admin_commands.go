@@ -144,7 +144,7 @@ func (s *commandBatch) applied(d *dispatcher, r *replica.Result) {
 
 // Check returns an error if a message is not valid in MQTT, or exceeds the limits for clients.
 func (b *Broker) Check(m *replica.Message) error {
-	switch size := len(m.Topic) + len(m.Properties) + len(m.Payload); {
+	switch size := messageSize(m); {
 	case !topic.ValidName(m.Topic) || !b.topicWithinLimits(m.Topic):
 		return errors.New("the topic is empty, too long, not UTF-8, or has a wildcard")
 	case m.QoS > 2 || !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload):

@@ -66,8 +66,9 @@ func New(config Config) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		config: config, refusals: logging.Limit(config.Log), started: time.Now(), bans: ban.NewTable(), open: map[*client]struct{}{}, newest: map[string]*client{},
-		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(), evictable: map[*client]int64{},
+		config: config, refusals: logging.Limit(config.Log), started: time.Now(), bans: ban.NewTable(),
+		open: map[*client]struct{}{}, newest: map[string]*client{}, evictable: map[*client]int64{},
+		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
 	}
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
 	b.calls = hookcall.NewWatcher(config.Readers)
@@ -76,7 +77,7 @@ func New(config Config) (*Broker, error) {
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
 	b.quit, b.cancel = context.WithCancel(context.Background())
-	b.initDispatcher(b)
+	b.dispatcher = dispatcher{broker: b, byID: map[string]*client{}, leaving: map[string]chan struct{}{}, onMatch: b.match}
 	return b, nil
 }
 

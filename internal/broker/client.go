@@ -93,10 +93,10 @@ type client struct {
 func newClient(b *Broker, conn net.Conn) *client {
 	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
 	c.handshake.admitted, c.publisher.caughtUp, c.ended = make(chan struct{}), pace.NewSignal(), make(chan struct{})
-	c.outbox.init(c)
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
 	c.publisher.publish.Connection = c.number
-	c.backlog.init(c)
+	c.outbox.client, c.outbox.change.L = c, &c.outbox.mu
+	c.backlog.client, c.backlog.change.L = c, &c.backlog.mu
 	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, fair.Key{Address: fair.Host(c.address), Client: c.number})
 	c.program, c.rights = programOf(conn), b.config.Permissions
 	if c.program != nil {

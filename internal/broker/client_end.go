@@ -47,7 +47,6 @@ func (o *outbox) disconnect(last mqtt.Disconnect) bool {
 
 // finish starts to close the connection; last appends the last packet.
 func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
-	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.phase == closing {
@@ -61,8 +60,8 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	}
 	o.phase = closing
 	o.session = nil
-	c.cancel()
-	c.source.Deadlines.Finish(closeTimeout)
+	o.client.cancel()
+	o.client.source.Deadlines.Finish(closeTimeout)
 	o.wakeWriter()
 	o.change.Broadcast()
 	return true
@@ -170,11 +169,9 @@ func (c *client) awaitOrder() {
 	if !c.endMatters {
 		return
 	}
-	timeout := time.NewTimer(orderTimeout)
-	defer timeout.Stop()
 	select {
 	case <-c.endWaiter.ordered:
-	case <-timeout.C:
+	case <-time.After(orderTimeout):
 	case <-c.broker.quit.Done():
 	}
 }

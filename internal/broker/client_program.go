@@ -144,10 +144,9 @@ func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
 // notOrdered tells traces and the program that a publish was refused, or repeats an earlier one. Only the reader calls it.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
-	c := u.client
 	traceRefused(token, code)
 	if _, p := trackedBy(token); p != nil {
-		c.source.Pause()
+		u.client.source.Pause()
 		u.reportRefusal(token, code)
 	}
 }
@@ -155,17 +154,15 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 // reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not call
 // it.
 func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
-	c := u.client
 	if f, p := trackedBy(token); p != nil && p.setResult(f, publishResult{code: code}) {
-		_ = c.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
+		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
 	}
 }
 
 // codeOf returns the reason code of an error that refused a publish and ends the connection.
 func codeOf(err error) mqtt.ReasonCode {
-	var refusal *mqtt.Error
-	switch {
-	case errors.As(err, &refusal):
+	switch refusal, ok := errors.AsType[*mqtt.Error](err); {
+	case ok:
 		return refusal.Code
 	case errors.Is(err, errTooFast):
 		return mqtt.MessageRateTooHigh

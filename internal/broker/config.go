@@ -202,12 +202,8 @@ func (c Config) withDefaults() Config {
 	if c.Entries == nil {
 		c.Entries = func(*replica.Entry) bool { return false }
 	}
-	if c.Watch == nil {
-		c.Watch = noWatch{}
-	}
-	if c.Permissions == nil {
-		c.Permissions = everythingAllowed{}
-	}
+	c.Watch = cmp.Or[Watch](c.Watch, noWatch{})
+	c.Permissions = cmp.Or[Authorizer](c.Permissions, everythingAllowed{})
 	return c
 }
 

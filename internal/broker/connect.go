@@ -27,7 +27,7 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	connectKey  fair.Key         // the stream key for CONNECT. If an older connection has the same id, it is that one's key, so CONNECT is ordered after its commands
+	connectKey  fair.Key         // the stream key of an older connection with this id, if any, so that CONNECT is ordered after it
 	clean       bool             // CONNECT has Clean Start
 	nameIsToken bool             // see Grant
 	userSecrecy secrecy          // constant after check
@@ -78,8 +78,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c := h.client
 	c.source.SetIdleTimeout(c.broker.config.ConnectTimeout)
 	packet, err := c.source.Next()
-	var bad *mqtt.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*mqtt.Error](err); ok {
 		c.version = bad.Version // the version for the answer; 0 if the client would understand none
 	}
 	if err != nil {
@@ -206,7 +205,8 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	keepAlive := p.KeepAlive
 	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's
 	// keep-alive probes detect when it has gone. An in-process connection needs none, since its end is never missed.
-	if limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second); c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
+	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
+	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
 	c.keepAlive = keepAlive
@@ -272,8 +272,7 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 // isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With try_private false they
 // are recognized by the topic of their will, unless notifications are off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
-	c := h.client
-	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(c.id)
+	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(h.client.id)
 }
 
 // forBridge sets subscription options that MQTT 3 lacks: a bridge must not get its own messages back, or they would

@@ -49,8 +49,7 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 
 // checkAvailable returns the error that refuses a new client while the node accepts none, or nil.
 func (h *handshake) checkAvailable() error {
-	c := h.client
-	if admits := c.broker.config.Admits; admits == nil || admits(c.program != nil) {
+	if admits := h.client.broker.config.Admits; admits == nil || admits(h.client.program != nil) {
 		return nil
 	}
 	return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}

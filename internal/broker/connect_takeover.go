@@ -74,11 +74,9 @@ func (h *handshake) awaitElsewhere() {
 	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil || ended == nil {
 		return
 	}
-	grace := time.NewTimer(elsewhereGrace)
-	defer grace.Stop()
 	select {
 	case <-ended:
-	case <-grace.C:
+	case <-time.After(elsewhereGrace):
 	case <-c.ctx.Done():
 	}
 }

@@ -66,19 +66,13 @@ type hit struct {
 // wakeEvery is the amount of work after which the writers are woken, so that they keep up with a long batch.
 const wakeEvery = 4096
 
-func (d *dispatcher) initDispatcher(b *Broker) {
-	d.broker = b
-	d.byID, d.leaving = map[string]*client{}, map[string]chan struct{}{}
-	d.onMatch = d.match
-}
-
 // Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
 // reference to the results, except to their messages.
 func (d *dispatcher) Applied(results []replica.Result) {
 	d.now = d.broker.elapsed()
 	for i := range results {
 		r := &results[i]
-		d.clock.set(r.Time, d.now)
+		d.clock = streamClock{r.Time, d.now}
 		if r.Drops != nil {
 			d.broker.recordDrops(r)
 		}
@@ -205,7 +199,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	case c.version != mqtt.V5:
 		c.close(0)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded)
+		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, nil)
 		d.wakeLater(c)
 	case r.Outcome == replica.Refused: // the only way to tell a publisher at QoS 0
 		c.close(mqtt.QuotaExceeded)
@@ -307,11 +301,13 @@ func (d *dispatcher) wakeAll() {
 // (docs/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
-func (s *streamClock) set(time, elapsed int64) { s.time, s.elapsed = time, elapsed }
-
-// age returns how many ns ago a consensus time was.
-func (s *streamClock) age(time, elapsed int64) int64 {
-	return max(0, s.time-time+elapsed-s.elapsed)
+// expires returns when a message that was ordered at a consensus time expires, on the broker's clock, or 0 if it never does.
+func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
+	if !m.HasExpiry {
+		return 0
+	}
+	age := max(0, s.time-ordered+now-s.elapsed)
+	return now + int64(m.Expiry)*second - age
 }
 
 // Restored loads the bans and entries of the restored state. The node calls it before Applied.

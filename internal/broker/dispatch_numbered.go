@@ -60,10 +60,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 // deliveryEntry makes the queue entry of a delivery.
 func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
-	var expires int64
-	if m.HasExpiry {
-		expires = now + int64(m.Expiry)*second - d.clock.age(delivery.Time, now)
-	}
+	expires := d.clock.expires(m, delivery.Time, now)
 	var properties []byte
 	if delivery.Order {
 		properties = positionOfDelivery(delivery).properties(m)

@@ -47,7 +47,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledgeWith(r.Token, successCode(r), c.ackPosition(r))
+		c.outbox.acknowledge(r.Token, successCode(r), c.ackPosition(r))
 		d.wakeLater(c)
 	}
 }

@@ -60,9 +60,7 @@ func (h *historyReader) push(messages []replica.Past, entries []session.Entry[ou
 	c, now := h.client, h.client.broker.elapsed()
 	for i, p := range messages {
 		e := &entries[i]
-		if p.Message.HasExpiry {
-			e.Expires = now + int64(p.Message.Expiry)*second - c.broker.clock.age(p.Time, now)
-		}
+		e.Expires = c.broker.clock.expires(p.Message, p.Time, now)
 		if c.outbox.accepts(e, p.Index) {
 			c.outbox.push(e)
 		}

@@ -233,7 +233,6 @@ func (h *historyReader) fail(err error) {
 
 // scan adds the next messages that the client gets to the batch.
 func (h *historyReader) scan() {
-	c := h.client
 	var envelope replica.Message
 	err := h.reader.Scan(func(index uint64, e *leaf.Entry) {
 		h.passed = e.Time
@@ -247,9 +246,9 @@ func (h *historyReader) scan() {
 			p := replica.Past{
 				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
 			}
-			switch _, matches := h.reading.Match(c.id, &p); {
+			switch _, matches := h.reading.Match(h.client.id, &p); {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
-				!c.mayReceive(item.Topic, item.Properties):
+				!h.client.mayReceive(item.Topic, item.Properties):
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)

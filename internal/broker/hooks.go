@@ -18,7 +18,7 @@ import (
 )
 
 // Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not called for the
-// program's own clients (program.go).
+// program's own clients (client_program.go).
 //
 // The context ends after Timeout, and when the connection is closed. If a function panics, or does not return within
 // a second after its context has ended, its client is disconnected. Other clients are not affected, and Run does not
@@ -111,7 +111,7 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.invalidHookResult("publish", "properties")
 	}
-	if len(m.Payload)+len(m.Properties)+len(m.Topic) > c.initialLimits.MaxPacketSize {
+	if messageSize(m) > c.initialLimits.MaxPacketSize {
 		return c.invalidHookResult("publish", "length")
 	}
 	return nil
@@ -119,8 +119,7 @@ func (c *client) callPublishHook(m *replica.Message) error {
 
 // callWillHook calls the publish hook for the client's will.
 func (h *handshake) callWillHook(m *replica.Message) error {
-	c := h.client
-	if err := c.callPublishHook(m); err != nil {
+	if err := h.client.callPublishHook(m); err != nil {
 		code, err := refusalOf(err, publishRefusals)
 		if err != nil {
 			return err
@@ -133,12 +132,11 @@ func (h *handshake) callWillHook(m *replica.Message) error {
 
 // refusedByHook answers a publish that the hook has refused, in the same way as one that is not permitted.
 func (u *publisher) refusedByHook(token replica.Token, err error) error {
-	c := u.client
 	code, err := refusalOf(err, publishRefusals)
 	if err != nil {
 		return err
 	}
-	c.broker.counters.deniedPublishes.Add(1)
+	u.client.broker.counters.deniedPublishes.Add(1)
 	return u.deny(token, code)
 }
 
@@ -189,8 +187,7 @@ func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err
 	}
-	var refusal *mqtt.Error
-	if errors.As(err, &refusal) && slices.Contains(answers, refusal.Code) {
+	if refusal, ok := errors.AsType[*mqtt.Error](err); ok && slices.Contains(answers, refusal.Code) {
 		return refusal.Code, nil
 	}
 	return mqtt.ImplementationSpecificError, nil

@@ -34,11 +34,6 @@ type outbox struct {
 	aliases alias.Table // owned by the writer
 }
 
-func (o *outbox) init(c *client) {
-	o.client = c
-	o.change.L = &o.mu
-}
-
 // whileConnected calls f with mu held if the client is connected.
 func (o *outbox) whileConnected(f func()) {
 	o.mu.Lock()
@@ -79,38 +74,33 @@ func (o *outbox) reason() mqtt.ReasonCode {
 
 // awaitChange ends the reader's turn and waits until the outbox changes. Only the reader calls it, with mu held.
 func (o *outbox) awaitChange() {
-	c := o.client
 	o.wakeWriter()
-	c.source.Turn.End()
+	o.client.source.Turn.End()
 	o.change.Wait()
 }
 
-// sendControl queues a packet other than PUBLISH, if the client is connected. If it exceeds the client's Maximum
-// Packet Size, the client is disconnected, since it waits for an answer [MQTT-3.1.2-24].
-func (o *outbox) sendControl(p mqtt.Packet) {
-	if !o.queueControl(p, true) {
-		o.tooLarge()
-	}
-}
+// sendControl queues a packet other than PUBLISH if the client is connected, and wakes the writer.
+func (o *outbox) sendControl(p mqtt.Packet) { o.sendOrClose(p, true) }
 
-// tooLarge disconnects a client whose answer exceeds its Maximum Packet Size.
-func (o *outbox) tooLarge() {
-	c := o.client
-	c.broker.counters.oversized.Add(1)
-	c.close(mqtt.PacketTooLarge)
+// sendOrClose queues a packet. If it exceeds the client's Maximum Packet Size, the client is disconnected, since it waits for an
+// answer [MQTT-3.1.2-24].
+func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
+	if !o.queueControl(p, now) {
+		o.client.broker.counters.oversized.Add(1)
+		o.client.close(mqtt.PacketTooLarge)
+	}
 }
 
 // queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of
 // this size.
 func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
-	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.phase != connected {
 		return true
 	}
 	before := len(o.control)
-	o.control = p.Append(o.control, c.version)
+	o.control = p.Append(o.control, o.client.version)
 	if !o.fits(len(o.control) - before) {
 		o.control = o.control[:before]
 		return false

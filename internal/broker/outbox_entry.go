@@ -133,11 +133,10 @@ func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <=
 
 // packet fills p, which is reused, for a message to this client.
 func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
-	c := o.client
 	m := s.Message.message
 	*p = mqtt.Publish{}
 	p.Topic, p.Payload, p.QoS, p.Retain, p.Dup, p.PacketID = m.Topic, m.Payload, s.QoS, s.Retain, s.Again, s.PacketID
-	if c.version != mqtt.V5 {
+	if o.client.version != mqtt.V5 {
 		return
 	}
 	p.Forward = m.Properties

@@ -25,18 +25,17 @@ type ackReport struct {
 // at once if something waits for the report, or if so many messages are done that the session's queue in the state machine might
 // overflow. The caller holds mu.
 func (o *outbox) reportDue() {
-	c := o.client
 	done, urgent := o.session.Unreported()
 	if done == 0 && !urgent {
 		return
 	}
-	wait := reportDelay - time.Duration(c.broker.elapsed()-o.lastReport)
+	wait := reportDelay - time.Duration(o.client.broker.elapsed()-o.lastReport)
 	switch {
 	case urgent, done >= maxUnreported, wait <= 0:
 		o.report()
 	case !o.delayed:
 		o.delayed = true
-		c.helpers.Go(func() { o.reportAfter(wait) })
+		o.client.helpers.Go(func() { o.reportAfter(wait) })
 	}
 }
 

@@ -52,22 +52,19 @@ func (o *outbox) wake() {
 
 // wakeWriter starts the writer if there is something to write. The caller holds mu.
 func (o *outbox) wakeWriter() {
-	c := o.client
 	if !o.writing && o.hasOutput() {
 		o.writing = true
-		c.helpers.Go(o.write)
+		o.client.helpers.Go(o.write)
 	}
 }
 
 // hasOutput reports whether there is something to send. The caller holds mu.
 func (o *outbox) hasOutput() bool {
-	c := o.client
-	return len(o.control) > 0 || o.phase == connected && o.session.Ready(c.broker.elapsed())
+	return len(o.control) > 0 || o.phase == connected && o.session.Ready(o.client.broker.elapsed())
 }
 
 // write is the writer goroutine. It ends when there is nothing left to send.
 func (o *outbox) write() {
-	c := o.client
 	out := outputs.Get().(*output)
 	defer out.release()
 	for o.gather(out) {
@@ -76,7 +73,7 @@ func (o *outbox) write() {
 			traceUnsent(out.batch)
 		}
 		clear(out.batch)
-		c.broker.queued.release(c.userQuota, &out.cost)
+		o.client.broker.queued.release(o.client.userQuota, &out.cost)
 		if err != nil {
 			o.closeAfterError(err)
 		}
@@ -86,8 +83,7 @@ func (o *outbox) write() {
 // gather takes the next packets: control packets first, then messages. If there are none it ends the writer and
 // returns false.
 func (o *outbox) gather(out *output) bool {
-	c := o.client
-	out.now = c.broker.elapsed()
+	out.now = o.client.broker.elapsed()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out.buf = append(out.buf[:0], o.control...)
@@ -201,12 +197,11 @@ func (o *outbox) flush(out *output, rest []byte) error {
 
 // writeAll writes in pieces. Each piece that the network accepts restarts the write time-out.
 func (o *outbox) writeAll(rest []byte) error {
-	c := o.client
 	for len(rest) > 0 {
 		piece := rest[:min(len(rest), 4*writeBuffer)]
 		n, err := o.writePiece(piece)
-		c.broker.counters.bytesSent.Add(uint64(n))
-		c.sent.bytes.Add(uint64(n))
+		o.client.broker.counters.bytesSent.Add(uint64(n))
+		o.client.sent.bytes.Add(uint64(n))
 		if err != nil {
 			return err
 		}
@@ -229,11 +224,10 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 
 // closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
 func (o *outbox) closeAfterError(err error) {
-	c := o.client
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.closeSlow(0)
+		o.client.closeSlow(0)
 	} else {
-		c.close(0)
+		o.client.close(0)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -30,8 +30,7 @@ type publisher struct {
 
 // receive handles a PUBLISH from the client.
 func (u *publisher) receive(p *mqtt.Publish) error {
-	c := u.client
-	token := replica.Token{Owner: &c.publisher, PacketID: p.PacketID, Kind: p.QoS}
+	token := replica.Token{Owner: &u.client.publisher, PacketID: p.PacketID, Kind: p.QoS}
 	f := u.track(p)
 	if f == nil {
 		return u.process(p, token)
@@ -82,8 +81,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	}
 	if u.isDuplicate(p) {
 		u.notOrdered(token, mqtt.Success)
-		c.outbox.acknowledge(token, mqtt.Success)
-		c.outbox.wake()
+		c.outbox.answer(token, mqtt.Success)
 		return nil
 	}
 	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
@@ -132,12 +130,11 @@ func (h *unreleasedIDs) release(id uint16) {
 
 // resolveAlias sets the topic that an alias stands for, or defines the alias [MQTT-3.3.2-8].
 func (u *publisher) resolveAlias(p *mqtt.Publish) error {
-	c := u.client
 	if p.TopicAlias == 0 {
 		return nil
 	}
 	alias := int(p.TopicAlias)
-	if alias > c.initialLimits.MaxTopicAliases {
+	if alias > u.client.initialLimits.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
 	known := &u.aliases
@@ -167,22 +164,17 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 		code = mqtt.Success
 		c.recordLoss(loss.PublishDenied, uint64(min(token.Kind, 1)))
 	}
-	if token.Kind > 0 {
-		c.outbox.acknowledge(token, code)
-		c.outbox.wake()
-	}
+	c.outbox.answer(token, code)
 	return nil
 }
 
 // refuse refuses an invalid publish. At QoS 0, and always in MQTT 3, that is only possible by closing the connection.
 func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
-	c := u.client
-	if token.Kind == 0 || c.version != mqtt.V5 {
+	if token.Kind == 0 || u.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
 	}
 	u.notOrdered(token, code)
-	c.outbox.acknowledge(token, code)
-	c.outbox.wake()
+	u.client.outbox.answer(token, code)
 	return nil
 }
 
@@ -287,7 +279,7 @@ func (u *publisher) postpone(token replica.Token) {
 	c.backlog.add(postponed{
 		cmd:      &cmd,
 		token:    token,
-		size:     len(m.Topic) + len(m.Payload) + len(m.Properties),
+		size:     messageSize(m),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
 	c.ReleasePacket(0) // the backlog counts it now
@@ -306,14 +298,11 @@ func (c *client) ForgetMessage() { c.publisher.publish.Message = replica.Message
 
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.
 func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {
-	c := u.client
 	if code != mqtt.Success {
-		c.broker.counters.refusedPublishes.Add(1)
+		u.client.broker.counters.refusedPublishes.Add(1)
 		return u.refuse(token, code)
 	}
-	if u.notOrdered(token, code); token.Kind > 0 {
-		c.outbox.acknowledge(token, code)
-		c.outbox.wake()
-	}
+	u.notOrdered(token, code)
+	u.client.outbox.answer(token, code)
 	return nil
 }

@@ -31,11 +31,6 @@ type postponed struct {
 	deadline time.Time // when a publish is given up; zero for other commands
 }
 
-func (b *backlog) init(c *client) {
-	b.client = c
-	b.change.L = &b.mu
-}
-
 func (b *backlog) add(p postponed) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,8 +121,7 @@ func (c *client) giveUpOn(p postponed) {
 		c.broker.counters.refusedPublishes.Add(1)
 		traceRefused(p.token, mqtt.QuotaExceeded)
 		c.publisher.reportRefusal(p.token, mqtt.QuotaExceeded)
-		c.outbox.acknowledge(p.token, mqtt.QuotaExceeded)
-		c.outbox.wake()
+		c.outbox.answer(p.token, mqtt.QuotaExceeded)
 	}
 }
 

@@ -41,8 +41,7 @@ func (c *client) receive() error {
 // afterConnect converts an error in a packet for DISCONNECT: an invalid second CONNECT is a protocol error, whatever
 // is wrong with it [MQTT-3.1.0-2] [MQTT-3.14.2-1], and so is an AUTH without a method.
 func afterConnect(err error) error {
-	var bad *mqtt.Error
-	if errors.As(err, &bad) && bad.Code != mqtt.MalformedPacket &&
+	if bad, ok := errors.AsType[*mqtt.Error](err); ok && bad.Code != mqtt.MalformedPacket &&
 		(bad.Packet == mqtt.TypeConnect || bad.Code == mqtt.BadAuthenticationMethod) {
 		return &mqtt.Error{Code: mqtt.ProtocolError, Packet: bad.Packet, Detail: bad.Detail}
 	}
@@ -100,9 +99,7 @@ func (c *client) reply(p mqtt.Packet) error {
 		return err
 	}
 	c.input.replied = true
-	if !c.outbox.queueControl(p, false) {
-		c.outbox.tooLarge()
-	}
+	c.outbox.sendOrClose(p, false)
 	return nil
 }
 

@@ -11,11 +11,7 @@ import (
 
 // acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
 // requires no order among a server's acknowledgements.
-func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode) {
-	o.acknowledgeWith(token, code, nil)
-}
-
-func (o *outbox) acknowledgeWith(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
+func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
 	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -31,20 +27,27 @@ func (o *outbox) acknowledgeWith(token replica.Token, code mqtt.ReasonCode, prop
 	o.change.Broadcast()
 }
 
+// answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and wakes the writer.
+func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
+	if token.Kind > 0 {
+		o.acknowledge(token, code, nil)
+		o.wake()
+	}
+}
+
 // applyAck passes a client's acknowledgement to the session. An unknown packet identifier is counted and returned as
 // session.ErrUnknownID. An acknowledgement of the wrong type ends the connection.
 func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
-	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.phase != connected {
 		return errClosing
 	}
 	err := take(o.session)
-	c.input.acked = true
+	o.client.input.acked = true
 	switch {
 	case errors.Is(err, session.ErrUnknownID):
-		c.broker.counters.unknownAcks.Add(1)
+		o.client.broker.counters.unknownAcks.Add(1)
 	case errors.Is(err, session.ErrWrongAck):
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
@@ -154,7 +157,6 @@ func (o *outbox) release(id uint16) {
 // isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It blocks while too
 // much is unacknowledged or unsent.
 func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
-	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.phase == connected && (len(o.control) > controlLimit || o.unannouncedMaximum()) {
@@ -168,7 +170,7 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 		return false, &mqtt.Error{Code: mqtt.ReceiveMaximumExceeded}
 	}
 	if arrival == session.Repeated {
-		o.control = (&mqtt.Pubrec{PacketID: p.PacketID}).Append(o.control, c.version)
+		o.control = (&mqtt.Pubrec{PacketID: p.PacketID}).Append(o.control, o.client.version)
 		o.wakeWriter()
 	}
 	return arrival == session.Fresh, nil
@@ -177,6 +179,5 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 // unannouncedMaximum reports whether an MQTT 3 client has reached the Receive Maximum, which MQTT 3 cannot announce. The caller
 // holds mu.
 func (o *outbox) unannouncedMaximum() bool {
-	c := o.client
-	return c.version != mqtt.V5 && o.session.Unanswered() >= c.initialLimits.MaxInflight
+	return o.client.version != mqtt.V5 && o.session.Unanswered() >= o.client.initialLimits.MaxInflight
 }

@@ -62,10 +62,9 @@ func (o *outbox) continueReplay(r *replay) error {
 // prependRetained puts the batch at the front of the queue. It stops at the first entry for which there is no room, and returns
 // that entry, or nil.
 func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
-	c := o.client
 	o.whileConnected(func() {
 		for i := range batch {
-			if !batch[i].Mark && !c.broker.queued.countRetained(c, &batch[i]) {
+			if !batch[i].Mark && !o.client.broker.queued.countRetained(o.client, &batch[i]) {
 				batch, refused = batch[:i], &batch[i]
 				break
 			}
@@ -109,10 +108,7 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 // retained makes the queue entry of a retained message. It has the RETAIN flag [MQTT-3.3.1-8].
 func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) session.Entry[outgoing] {
 	m := kept.Message
-	var expires int64
-	if m.HasExpiry {
-		expires = now + int64(m.Expiry)*second - d.clock.age(kept.Time, now)
-	}
+	expires := d.clock.expires(m, kept.Time, now)
 	e := entry(outgoing{message: m, extras: s.extras(m, position{kept.Index, kept.Time + kept.Gaps, kept.Number})}, min(s.qos, m.QoS), expires)
 	e.Retain = true
 	return e

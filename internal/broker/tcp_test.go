@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	testkit "github.com/foxmq/foxmq/test/kit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -65,9 +65,9 @@ func lastWords(t *testing.T, address string, b []byte) (words []string) {
 	if _, err := conn.Write(append(connect.Append(nil, mqtt.V5), b...)); err != nil {
 		t.Fatal(err)
 	}
-	in := mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20)
+	in := testkit.NewPeer(conn, mqtt.V5)
 	for {
-		packet, err := in.Next()
+		packet, err := in.ReadPacket()
 		if errors.Is(err, io.EOF) {
 			return words
 		}
@@ -132,42 +132,17 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// caller is a client over TCP.
-type caller struct {
-	net.Conn
-	t  *testing.T
-	in *mqtt.Reader
-}
-
-// call lets a client connect.
-func call(t *testing.T, address, id string) *caller {
+// call connects a client over TCP.
+func call(t *testing.T, address, id string) *testkit.Raw {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	c := &caller{conn, t, mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20)}
-	c.send(&mqtt.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true})
-	c.gets("CONNACK 00")
-	return c
+	return testkit.Connect(t, address, mqtt.Connect{ClientID: id, CleanStart: true})
 }
 
-func (c *caller) send(p mqtt.Packet) {
-	c.t.Helper()
-	if _, err := c.Write(p.Append(nil, mqtt.V5)); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *caller) gets(want string) {
-	c.t.Helper()
-	p, err := c.in.Next()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if got := describe(p); got != want {
-		c.t.Fatalf("got %s, want %s", got, want)
+// gets reads the client's next packet, and checks its description.
+func gets(t *testing.T, c *testkit.Raw, want string) {
+	t.Helper()
+	if got := describe(c.MustNext()); got != want {
+		t.Fatalf("got %s, want %s", got, want)
 	}
 }
 
@@ -191,17 +166,17 @@ func TestWhoIsBannedWhileItWaitsForItsTurnPublishesNothing(t *testing.T) {
 	address, stop := listenOn(t, stream, broker.Config{Readers: 1, Permissions: slow})
 	defer stop()
 	sub, other, eve := call(t, address, "sub"), call(t, address, "other"), call(t, address, "eve")
-	sub.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "b"}}})
-	sub.gets("SUBACK #1 00")
-	other.send(&mqtt.Publish{Topic: "a/slow"})
+	sub.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "b"}}})
+	gets(t, sub, "SUBACK #1 00")
+	other.MustSend(&mqtt.Publish{Topic: "a/slow"})
 	<-slow.entered
-	eve.send(&mqtt.Publish{Topic: "b", Payload: []byte("early")})
+	eve.MustSend(&mqtt.Publish{Topic: "b", Payload: []byte("early")})
 	time.Sleep(50 * time.Millisecond) // until it waits for its turn; if it does not yet, this tests less
 	stream.elsewhere(0, &replica.Ban{Target: target(replica.BanClient, "eve")})
-	eve.gets("DISCONNECT 98")
-	eve.send(&mqtt.Publish{Topic: "b", Payload: []byte("late")})
+	gets(t, eve, "DISCONNECT 98")
+	eve.MustSend(&mqtt.Publish{Topic: "b", Payload: []byte("late")})
 	close(slow.open)
 	_, _ = io.Copy(io.Discard, eve) // until it is closed
-	other.send(&mqtt.Publish{Topic: "b", Payload: []byte("good")})
-	sub.gets(`PUBLISH b "good"`)
+	other.MustSend(&mqtt.Publish{Topic: "b", Payload: []byte("good")})
+	gets(t, sub, `PUBLISH b "good"`)
 }

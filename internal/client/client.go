@@ -146,12 +146,7 @@ func Dial(ctx context.Context, addr string, o Options) (*Client, error) {
 // Connect sends CONNECT over an open connection and waits for the CONNACK, until ctx ends. The client takes ownership of the
 // connection.
 func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
-	if o.Version == 0 {
-		o.Version = mqtt.V5
-	}
-	if o.Inflight == 0 {
-		o.Inflight = 100
-	}
+	o.Version, o.Inflight = cmp.Or(o.Version, mqtt.V5), cmp.Or(o.Inflight, 100)
 	if o.OnMessage == nil {
 		o.OnMessage = func(*mqtt.Publish) {}
 	}

@@ -55,7 +55,8 @@ type Sent struct {
 func NewPublisher(link Link) *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Publisher{
-		link: link, persistent: link.Options.SessionExpiry > 0, cancel: cancel, over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
+		link: link, persistent: link.Options.SessionExpiry > 0, cancel: cancel,
+		over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	o := link.Options
 	o.Ping = true

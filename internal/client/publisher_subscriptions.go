@@ -120,8 +120,7 @@ func (l *locals) renew(ctx context.Context, c *Client) error {
 		s.gap = s.gap || s.granted
 		s.mu.Unlock()
 		err := s.subscribe(ctx, c)
-		var refused *RefusedError
-		if errors.As(err, &refused) {
+		if _, refused := errors.AsType[*RefusedError](err); refused {
 			if l.remove(s) { // the other subscriptions continue
 				s.end(err)
 				close(s.over)

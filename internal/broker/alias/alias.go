@@ -34,38 +34,38 @@ func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
 		p.Topic, p.TopicAlias = "", alias
 		return
 	}
-	cell, ok := a.free()
+	i, ok := a.free()
 	if !ok {
 		return
 	}
-	p.TopicAlias = uint16(cell + 1)
+	p.TopicAlias = uint16(i + 1)
 	if !fits(p.Size(mqtt.V5)) {
 		p.TopicAlias = 0
 		return
 	}
-	a.assign(cell, p.Topic)
+	a.assign(i, p.Topic)
 }
 
 // free returns a cell for a new topic. The index may be len(a.cells), which means a new cell.
-func (a *Table) free() (cell int, ok bool) {
+func (a *Table) free() (i int, ok bool) {
 	if len(a.cells) < a.Max {
 		return len(a.cells), true
 	}
-	cell = a.hand
+	i = a.hand
 	a.hand = (a.hand + 1) % len(a.cells)
-	used := a.cells[cell].used
-	a.cells[cell].used = false
-	return cell, !used
+	used := a.cells[i].used
+	a.cells[i].used = false
+	return i, !used
 }
 
-func (a *Table) assign(cell int, topic string) {
+func (a *Table) assign(i int, topic string) {
 	if a.known == nil {
 		a.known = map[string]uint16{}
 	}
-	if cell == len(a.cells) {
+	if i == len(a.cells) {
 		a.cells = append(a.cells, cell{})
 	}
-	delete(a.known, a.cells[cell].topic)
-	a.cells[cell] = cell{topic: topic}
-	a.known[topic] = uint16(cell + 1)
+	delete(a.known, a.cells[i].topic)
+	a.cells[i] = cell{topic: topic}
+	a.known[topic] = uint16(i + 1)
 }

@@ -41,8 +41,7 @@ func readNow(fd uintptr, p []byte) (int, error) {
 	}
 }
 
-// writeNow writes as much as a socket accepts without blocking. It ignores errors: the caller meets them again when it writes the
-// rest.
+// writeNow writes as much as a socket accepts without blocking, and ignores errors.
 func writeNow(fd uintptr, p []byte) int {
 	n, _ := socket.Write(fd, p)
 	return max(n, 0)

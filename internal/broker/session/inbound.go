@@ -19,12 +19,9 @@ type Arrival uint8
 
 // Results of Receive.
 const (
-	// Fresh: a new message, to be published.
-	Fresh Arrival = iota + 1
-	// Repeated: a message at QoS 2 that was answered already; only answer it again [MQTT-4.3.3-10].
-	Repeated
-	// Pending: a message at QoS 2 that is being ordered; it will be answered later.
-	Pending
+	Fresh    Arrival = iota + 1 // a new message, to be published
+	Repeated                    // a message at QoS 2 that was answered already; only answer it again [MQTT-4.3.3-10]
+	Pending                     // a message at QoS 2 that is being ordered; it will be answered later
 )
 
 // Receive handles a PUBLISH at QoS 1 or 2.

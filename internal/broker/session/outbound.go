@@ -20,12 +20,9 @@ type Receipt uint8
 
 // Results of PubRec.
 const (
-	// Done: do not answer, or not yet.
-	Done Receipt = iota + 1
-	// Release: answer with PUBREL.
-	Release
-	// Record: do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent.
-	Record
+	Done    Receipt = iota + 1 // do not answer, or not yet
+	Release                    // answer with PUBREL
+	Record                     // do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent
 )
 
 // PubRec records that the client has received a message at QoS 2. If it refused the message (reason code 0x80 and

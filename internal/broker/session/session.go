@@ -111,13 +111,9 @@ type Verdict uint8
 
 // Results of Push.
 const (
-	// Queued: the entry was added.
-	Queued Verdict = iota + 1
-	// Dropped: the queue is full, and the message was at QoS 0.
-	Dropped
-	// Overflow: the queue is full, and the message was at QoS 1 or 2, or the entry is a mark. Close the session with
-	// 0x97, so that the client notices the gap.
-	Overflow
+	Queued   Verdict = iota + 1 // the entry was added
+	Dropped                     // the queue is full, and the message was at QoS 0
+	Overflow                    // the same at QoS 1 or 2, or for a mark: close the session with 0x97, so that the client notices the gap
 )
 
 // Push appends an entry to the queue.

@@ -67,7 +67,11 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	for _, w := range c.Workloads {
 		for round := range c.Rounds {
 			for _, t := range c.Targets {
-				result, err := runOnce(ctx, w, t, &c)
+				var result Result
+				err := withTarget(ctx, t, func(b Broker) (err error) {
+					result, err = Measure(ctx, w, b, c)
+					return err
+				})
 				if err != nil {
 					return report, fmt.Errorf("measure %s with %s: %w", t.Name, w.Name, err)
 				}
@@ -82,16 +86,6 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 // Measure makes one run against a broker that is running. It ignores the targets, workloads and rounds of c.
 func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error) {
 	return newRun(w, b, c.withDefaults()).measure(ctx)
-}
-
-// runOnce starts a target, measures one run and stops the target.
-func runOnce(ctx context.Context, w Workload, t Target, c *Config) (Result, error) {
-	var result Result
-	err := withTarget(ctx, t, func(b Broker) (err error) {
-		result, err = Measure(ctx, w, b, *c)
-		return err
-	})
-	return result, err
 }
 
 // withTarget calls f while the target is running.

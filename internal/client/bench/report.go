@@ -186,10 +186,7 @@ func writePlain(w io.Writer, table [][]string) error {
 }
 
 func writeMarkdown(w io.Writer, table [][]string) error {
-	rule := make([]string, len(columns))
-	for i := range rule {
-		rule[i] = "---"
-	}
+	rule := slices.Repeat([]string{"---"}, len(columns))
 	for _, line := range slices.Insert(table, 1, rule) {
 		if _, err := fmt.Fprintf(w, "| %s |\n", strings.Join(line, " | ")); err != nil {
 			return err

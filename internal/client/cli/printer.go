@@ -2,13 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -88,17 +88,9 @@ func NewMessage(p *mqtt.Publish, positions bool) *Message {
 	if !positions {
 		return m
 	}
-	for name, value := range m.properties().UserProperties.All() {
-		switch name {
-		case "foxmq-index":
-			m.Index, _ = strconv.ParseUint(value, 10, 64)
-		case "foxmq-number":
-			m.Within, _ = strconv.ParseUint(value, 10, 32)
-		case "foxmq-time":
-			if at, err := time.Parse(time.RFC3339Nano, value); err == nil {
-				m.Time = at.Local()
-			}
-		}
+	at := client.TakePlace(new(m.properties()))
+	if m.Index, m.Within = at.Index, uint64(at.Number); !at.Time.IsZero() {
+		m.Time = at.Time.Local()
 	}
 	return m
 }
