@@ -16,7 +16,7 @@ import (
 )
 
 // Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all files or none.
-// If replace is false, an existing file is an error that wraps fs.ErrExist.
+// If replace is false, an existing file is an error for which IsExist is true.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	written, err := encode(dir, b, keys)
 	if err != nil {

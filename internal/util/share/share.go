@@ -24,7 +24,7 @@ func Of(size, used int64) Pool { return Pool{Size: size, Used: used, Reserve: si
 // Plenty reports whether wants fits outside the reserve, so that any user may take it.
 func (p Pool) Plenty(wants int64) bool { return p.Used+wants <= p.Size-p.Reserve }
 
-// Admits reports whether a user who already has held may take wants in addition.
+// Admits reports whether a user whose present holding is held may take wants in addition.
 func (p Pool) Admits(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 0)
 }
