@@ -25,7 +25,7 @@ func newOwn(t *testing.T, dir string, key *ecdsa.PrivateKey, names ...string) *G
 	return own
 }
 
-// content returns what a client trusts that was given the file now.
+// content returns the certificates that a client would trust if it were given the file now.
 func content(t *testing.T, dir, file string) *x509.CertPool {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(dir, file))
@@ -109,7 +109,7 @@ func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 	}
 }
 
-// Without a place for the authority's key the node has only its self-signed certificate, which is always the same.
+// If the authority's key cannot be written, the node has only its self-signed certificate, which is always the same.
 func TestOwnWithoutFiles(t *testing.T) {
 	key := newKey(t)
 	der, err := tlsutil.SelfSigned(key, []string{"a"})
@@ -148,7 +148,7 @@ func TestBrokenAuthorityIsNotReplaced(t *testing.T) {
 	}
 }
 
-// Run shows the renewed certificate without a restart.
+// Run serves the renewed certificate without a restart.
 func TestRenewal(t *testing.T) {
 	own := newOwn(t, t.TempDir(), newKey(t), "a")
 	first := own.issued

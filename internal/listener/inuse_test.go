@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// Who has the port is named for each network, and whether one side listens everywhere or not.
+// The process that has the port is named for each network, whether or not one side listens on all addresses.
 func TestWhoHasThePort(t *testing.T) {
 	want := "stop the program that uses it, or"
 	if runtime.GOOS == "linux" {

@@ -50,7 +50,7 @@ func accept(t *testing.T, l net.Listener) net.Conn {
 	return conn
 }
 
-// expect reads just the text.
+// expect reads exactly the text.
 func expect(t *testing.T, r io.Reader, text string) {
 	t.Helper()
 	got := make([]byte, len(text))

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// A client that asks for no keep alive may be silent; that it has gone, TCP must find out.
+// A client without an MQTT keep alive may be silent, so TCP's probes must detect that it has gone.
 func TestTCPProbesSilentClients(t *testing.T) {
 	l, err := (&Set{cfg: Config{Log: zap.NewNop()}}).listenTCP("clients", "test", "127.0.0.1:0")
 	if err != nil {

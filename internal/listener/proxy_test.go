@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// header makes a header of version 2 with what the version of the test's writer knows.
+// header builds a version 2 header by hand.
 func header(t *testing.T, command proxyproto.ProtocolVersionAndCommand, source, destination string) string {
 	t.Helper()
 	h := &proxyproto.Header{
@@ -87,7 +87,7 @@ func refusals(t *testing.T, config ProxyConfig) (*ProxyListener, <-chan error) {
 	return l, refused
 }
 
-// closes fails unless the other side says nothing and closes.
+// closes fails the test unless the other side closes the connection without sending anything.
 func closes(t *testing.T, conn net.Conn) {
 	t.Helper()
 	if n, err := conn.Read(make([]byte, 1)); n > 0 || err == nil {
@@ -147,7 +147,7 @@ func TestUntrustedProxy(t *testing.T) {
 	}
 }
 
-// Close ends what waits for a header, and what waits to be accepted.
+// Close ends the connections that wait for their header or for Accept.
 func TestCloseEndsWhatWaits(t *testing.T) {
 	l, _ := refusals(t, ProxyConfig{Timeout: time.Hour})
 	waiting, ready := dial(t, l.Addr()), dial(t, l.Addr())

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// busy returns Handshakes with a single turn, which is taken until done is called.
+// busy returns Handshakes with a single permit, which is taken until done is called.
 func busy(t *testing.T) (h *Handshakes, done func()) {
 	t.Helper()
 	h = NewHandshakes(1)
@@ -22,7 +22,7 @@ func busy(t *testing.T) (h *Handshakes, done func()) {
 	return h, func() { h.permits.Release(1) }
 }
 
-// A handshake waits for its turn. Afterwards the connection needs none.
+// A handshake waits for its permit. Afterwards the connection needs none.
 func TestHandshakesTakeTurns(t *testing.T) {
 	dir := t.TempDir()
 	server := writePair(t, dir)
@@ -43,7 +43,7 @@ func TestHandshakesTakeTurns(t *testing.T) {
 	}
 }
 
-// A stalled client has no turn.
+// A stalled client has no permit.
 func TestStalledHandshakesHoldUpNobody(t *testing.T) {
 	dir := t.TempDir()
 	server := writePair(t, dir)
@@ -61,7 +61,7 @@ func TestStalledHandshakesHoldUpNobody(t *testing.T) {
 	}
 }
 
-// A wait for a turn ends at its deadline, and when the connection is closed.
+// A wait for a permit ends at its deadline, and when the connection is closed.
 func TestTheWaitForATurnEnds(t *testing.T) {
 	for name, end := range map[string]func(net.Conn){
 		"deadline before": func(net.Conn) {},
@@ -136,7 +136,7 @@ func (f far) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// If only the wait for a turn made a handshake late, the error says so.
+// If only the wait for a permit made a handshake late, the error says so.
 func TestLateForWantOfATurn(t *testing.T) {
 	dir := t.TempDir()
 	writePair(t, dir)

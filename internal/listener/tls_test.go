@@ -179,7 +179,7 @@ func TestClientName(t *testing.T) {
 	}
 }
 
-// Accept waits for nobody's handshake, and a read ends at its deadline.
+// Accept does not wait for a handshake, and a read ends at its deadline.
 func TestStalledHandshake(t *testing.T) {
 	dir := t.TempDir()
 	server := writePair(t, dir)

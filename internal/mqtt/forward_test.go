@@ -23,7 +23,7 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// TestForwardRefuses: only what a PUBLISH could have brought, and only what is forwarded.
+// TestForwardRefuses: ParseForward accepts only properties that are valid in a PUBLISH and that a server forwards.
 func TestForwardRefuses(t *testing.T) {
 	for text, want := range map[string]ReasonCode{
 		`01`:                    MalformedPacket,

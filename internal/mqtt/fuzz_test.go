@@ -112,7 +112,8 @@ type pieces struct {
 
 func (p pieces) Read(b []byte) (int, error) { return p.Reader.Read(b[:min(len(b), max(p.size, 1))]) }
 
-// FuzzParseForward expects that CheckForward and FitsPayload agree, and that what is read is written and read to the same again.
+// FuzzParseForward checks that CheckForward and FitsPayload agree with ParseForward, and that parsed properties survive encoding and
+// parsing.
 func FuzzParseForward(f *testing.F) {
 	all := Forwarded{
 		Text: true, ContentType: "text", ResponseTopic: "answer", CorrelationData: []byte("c"),

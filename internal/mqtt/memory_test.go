@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// crowd returns a packet of MQTT 5 with head behind the fixed header, then properties, then part, repeated, up to
-// about size bytes; in says whether the parts are properties.
+// crowd returns an MQTT 5 packet of about size bytes: the fixed header, head, the properties, and part repeated. If in is true, the
+// parts are within the properties.
 func crowd(first byte, size int, head, part []byte, in bool, tail []byte) []byte {
 	parts := bytes.Repeat(part, size/len(part))
 	body := append([]byte(nil), head...)

@@ -2,7 +2,7 @@ package mqtt
 
 import "testing"
 
-// TestReasonNames holds a name of each kind; the rest are in use in testdata/refused.txt.
+// TestReasonNames checks one name of each kind; testdata/refused.txt uses the others.
 func TestReasonNames(t *testing.T) {
 	for c, want := range map[ReasonCode]string{
 		Success:               "success",
@@ -33,8 +33,8 @@ func TestReturnCodes(t *testing.T) {
 	}
 }
 
-// TestReasonPlaces compares how many codes a packet may carry with the tables of MQTT 5.0.
-func TestReasonPlaces(t *testing.T) {
+// TestReasonScopes compares how many codes a packet may carry with the tables of MQTT 5.0.
+func TestReasonScopes(t *testing.T) {
 	for packet, want := range map[Type]int{
 		TypeConnack: 22, TypePuback: 9, TypePubrec: 9, TypePubrel: 2, TypePubcomp: 2, TypeSuback: 12, TypeUnsuback: 7,
 		TypeDisconnect: 30, TypeAuth: 3, TypePublish: 0,

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestDiskFull fills the disk at every byte of a batch: nothing of it counts until it is appended again.
+// TestDiskFull fills the disk at every byte of a batch: none of it is in the log until it is appended again.
 func TestDiskFull(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		size := int64(headerSize)

@@ -82,7 +82,7 @@ func (h *history) step() {
 	}
 }
 
-// toggle makes the disk fail in some way, or well.
+// toggle makes the disk fail in some way, or work again.
 func (h *history) toggle() {
 	h.fs.SetHook(nil)
 	h.fs.SetCapacity(-1)
@@ -181,7 +181,7 @@ func (h *history) checkpoint() {
 	h.expectTrimmed()
 }
 
-// expectTrimmed looks at how much is kept of what no restart needs.
+// expectTrimmed checks how much of the log is kept that no restart needs.
 func (h *history) expectTrimmed() {
 	kept := int64(0)
 	for _, s := range h.log.segments {
@@ -256,7 +256,7 @@ func (h *history) expectRecords() {
 	h.promise(len(h.records))
 }
 
-// expectOld looks at what is kept from before the checkpoint: it leads up to it without a gap, unless a sync failed.
+// expectOld checks the log that is kept from before the checkpoint. It has no gap up to the checkpoint, unless a sync failed.
 func (h *history) expectOld(old, before [][]byte) {
 	want := before[max(0, len(before)-len(old)):]
 	if h.lost {

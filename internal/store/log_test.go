@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// opened opens a log that must be sound.
+// opened opens a log that must be undamaged.
 func opened(t *testing.T, cfg LogConfig, from uint64) *Log {
 	t.Helper()
 	l, _, err := openLog(cfg, from)
@@ -18,7 +18,7 @@ func opened(t *testing.T, cfg LogConfig, from uint64) *Log {
 	return l
 }
 
-// batch returns records that tell their batch and place.
+// batch returns records that contain the number of their batch and their index.
 func batch(number, records int) [][]byte {
 	all := make([][]byte, records)
 	for i := range all {

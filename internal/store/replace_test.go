@@ -35,7 +35,7 @@ var (
 	replacement = picture{"new meta", "new base", "", map[string]string{"a": "new"}, nil}
 )
 
-// replaceable makes a data directory, which another file system might have a file of its own in.
+// replaceable makes a data directory that also has a file which is not the store's.
 func replaceable(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()

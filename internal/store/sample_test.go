@@ -106,7 +106,7 @@ func TestStateWithoutLogIsDamage(t *testing.T) {
 	}
 }
 
-// TestLastUsedIsNeverForgotten: whatever is set aside after it.
+// TestLastUsedIsNeverForgotten: the last used directory is kept, however many are set aside after it.
 func TestLastUsedIsNeverForgotten(t *testing.T) {
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "0")

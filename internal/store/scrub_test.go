@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// flip changes one bit of every place in a file where a text begins.
+// flip changes one bit wherever a text begins in a file.
 func flip(t testing.TB, path, text string) {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -62,7 +62,7 @@ func TestFlippedByteIsFoundAndMended(t *testing.T) {
 	}
 }
 
-// TestFullCheckpointMends: whatever has turned in the records, in their keys too, a checkpoint of all of them replaces.
+// TestFullCheckpointMends: a full checkpoint replaces damaged records, even if their keys are damaged.
 func TestFullCheckpointMends(t *testing.T) {
 	for _, text := range []string{"value 5 of many", "key 0500", "key 0", "long value", strings.Repeat("k", 1000)} {
 		dir := t.TempDir()

@@ -12,7 +12,7 @@ import (
 
 const testDir = "node/log"
 
-// written returns a disk with two segments, of which the second names how long the first is, and what is in them.
+// written returns a disk with two segments, and their records. The second segment's header has the length of the first.
 func written(t testing.TB) (files *faultfs.FS, cfg LogConfig, records [][]byte) {
 	files = faultfs.New(1)
 	cfg = LogConfig{FS: files, Dir: testDir}
@@ -36,7 +36,7 @@ func written(t testing.TB) (files *faultfs.FS, cfg LogConfig, records [][]byte) 
 	return files, cfg, records
 }
 
-// TestTornTail cuts the last segment at every byte: what is whole before stays, and the log goes on behind it.
+// TestTornTail cuts the last segment at every byte: the whole records before the cut stay, and the log continues after them.
 func TestTornTail(t *testing.T) {
 	files, _, records := written(t)
 	last := testDir + "/" + segmentName(2)
@@ -126,7 +126,7 @@ func expectAside(t *testing.T, cfg LogConfig, number uint64, files *faultfs.FS) 
 	}
 }
 
-// TestMissingSegment takes away the first segment, which only the second one knows of.
+// TestMissingSegment removes the first segment. Only the second one's header shows that it existed.
 func TestMissingSegment(t *testing.T) {
 	files, cfg, _ := written(t)
 	if err := files.Remove(cfg.path(1)); err != nil {
@@ -142,7 +142,7 @@ func TestMissingSegment(t *testing.T) {
 	expect(t, read(t, 0, opened(t, cfg, 0).Replay))
 }
 
-// TestShortSegment cuts the first segment between two records, where no checksum tells.
+// TestShortSegment cuts the first segment between two records, which no checksum can detect.
 func TestShortSegment(t *testing.T) {
 	files, cfg, records := written(t)
 	data, _ := files.ReadFile(cfg.path(1))
@@ -174,7 +174,7 @@ func TestUnknownVersion(t *testing.T) {
 	}
 }
 
-// TestBadOldSegment damages a segment from before the checkpoint: it goes, and nothing else.
+// TestBadOldSegment damages a segment from before the checkpoint: it is removed, and nothing else is.
 func TestBadOldSegment(t *testing.T) {
 	files, cfg, records := written(t)
 	l := opened(t, cfg, 0)
@@ -195,8 +195,8 @@ func TestBadOldSegment(t *testing.T) {
 	}
 }
 
-// TestPlaceIsSummedUp moves a record to where another one was: it is not taken for one that was written there.
-func TestPlaceIsSummedUp(t *testing.T) {
+// TestChecksumCoversTheOffset moves a record to where another one was: it is not taken for one that was written there.
+func TestChecksumCoversTheOffset(t *testing.T) {
 	record := []byte("twelve bytes")
 	for _, other := range []struct {
 		number uint64
@@ -210,8 +210,8 @@ func TestPlaceIsSummedUp(t *testing.T) {
 	}
 }
 
-// FuzzSegment reads any bytes as a segment: whatever is read is what would be written, and no more memory is taken than
-// the bytes are worth.
+// FuzzSegment reads any bytes as a segment. Records that are read encode to the same bytes, and memory stays in proportion to the
+// input.
 func FuzzSegment(f *testing.F) {
 	files, cfg, _ := written(f)
 	for number := uint64(1); number <= 2; number++ {

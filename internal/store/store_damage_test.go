@@ -44,7 +44,7 @@ func TestStateOfAnyLengthIsDamage(t *testing.T) {
 	damaged(t, dir, "overwritten, and the log removed")
 }
 
-// TestOtherKindsAreDamage puts a directory in the place of each file, and a file in that of each directory.
+// TestOtherKindsAreDamage replaces each file by a directory, and each directory by a file.
 func TestOtherKindsAreDamage(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)

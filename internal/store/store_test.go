@@ -29,7 +29,7 @@ func open(t testing.TB, dir string) *Store {
 	return s
 }
 
-// picture is all that a store gives back.
+// picture is everything that can be read from a store.
 type picture struct {
 	Meta, Base string
 	Proof      string

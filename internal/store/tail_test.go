@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// checkpointed begins a segment behind a batch and makes it that of a checkpoint.
+// checkpointed appends a batch, and then begins a segment for a checkpoint.
 func checkpointed(t *testing.T, l *Log, before [][]byte) uint64 {
 	t.Helper()
 	appendAll(t, l, before)
@@ -19,7 +19,7 @@ func checkpointed(t *testing.T, l *Log, before [][]byte) uint64 {
 	return segment
 }
 
-// newTail returns a log that keeps nothing for peers but tails up to that many bytes, and one behind its first batch.
+// newTail returns a log that keeps old segments only for Tails, up to the given bytes, and a Tail after its first batch.
 func newTail(t *testing.T, bytes int64) (*Log, *Tail) {
 	t.Helper()
 	l := opened(t, LogConfig{FS: faultfs.New(1), Dir: testDir, SegmentBytes: 300}, 0)
@@ -36,7 +36,7 @@ func readTail(tail *Tail) (all [][]byte, err error) {
 	return all, err
 }
 
-// TestTailStays: later checkpoints keep the log behind an earlier one, with its base, until the Tail is closed.
+// TestTailStays: later checkpoints keep the log after an earlier one, with its base, until the Tail is closed.
 func TestTailStays(t *testing.T) {
 	l, tail := newTail(t, 1<<20)
 	if all, err := readTail(tail); err != nil || len(all) > 0 {
@@ -97,7 +97,7 @@ func TestTailIsBounded(t *testing.T) {
 	}
 }
 
-// TestTailOfManySegments: segments in which little happens are bounded in number.
+// TestTailOfManySegments: the number of segments that a Tail keeps is bounded, even if they are small.
 func TestTailOfManySegments(t *testing.T) {
 	l, tail := newTail(t, 1<<40)
 	for range maxKept + 10 {

@@ -82,7 +82,7 @@ func TestWeakSuitesAndOldVersionsAreRefused(t *testing.T) {
 	}
 }
 
-// A client proves its name by a certificate of the authority's, or none by none; a stranger's certificate is refused.
+// A client with a certificate of the authority has its name, and one without a certificate has none. Other certificates are refused.
 func TestClientName(t *testing.T) {
 	cert, pool := selfSigned(t, "localhost")
 	alice := newCertificate(t, newKey(t, elliptic.P256()), "alice")

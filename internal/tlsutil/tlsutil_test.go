@@ -173,7 +173,7 @@ func TestStrangePeersAreRefused(t *testing.T) {
 	}
 }
 
-// A side that speaks two protocols finds one in common with each older and newer one.
+// A side that supports two protocols agrees on one with an older side and with a newer one.
 func TestTheServerChoosesAmongTheProtocolsInCommon(t *testing.T) {
 	mine := newCertificate(t, newKey(t, elliptic.P256()), "")
 	for _, test := range []struct {

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// written returns random bytes, plain and as a Writer encodes them.
+// written returns random bytes, plain and as a ChunkWriter encodes them.
 func written(t testing.TB, size int) (plain, chunks []byte) {
 	t.Helper()
 	plain = make([]byte, size)

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// A removed file that is open looks under /proc like a replaced one through a mount.
+// Under /proc, an open file that was removed looks like a mounted file that was replaced.
 func TestAFileThatWasReplacedOutsideIsToldOnce(t *testing.T) {
 	open, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Every size up to beyond the longest that is paired comes alone, with its like, and among others.
+// Messages of every size, up to beyond the longest that is paired, are hashed alone, with one of the same size, and among others.
 func TestAgreesWithTheStandardLibrary(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{1})
 	random := rand.New(source)
