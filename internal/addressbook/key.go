@@ -57,16 +57,12 @@ func ParseKeyHex(s string) (*ecdsa.PrivateKey, error) {
 
 // parseKeyPEM returns the first private key; openssl ecparam writes a block EC PARAMETERS before it.
 func parseKeyPEM(data []byte) (*ecdsa.PrivateKey, error) {
-	for {
-		block, rest := pem.Decode(data)
-		if block == nil {
-			return nil, errNoPEM
-		}
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "EC PRIVATE KEY" || block.Type == "PRIVATE KEY" {
 			return parseKeyDER(block.Bytes)
 		}
-		data = rest
 	}
+	return nil, errNoPEM
 }
 
 func parseKeyDER(der []byte) (*ecdsa.PrivateKey, error) {

@@ -1,9 +1,9 @@
 // Package mqtt encodes and decodes all fifteen control packets of MQTT 3.1, 3.1.1 and 5.0, and defines the reason
 // codes.
 //
-// Each packet is in one file, with its acknowledgement if that is small: connect.go has the struct of CONNECT, its decoder and its
-// encoder, and cites the clauses that they implement. Clause numbers are those of MQTT 5.0 unless they say otherwise. property.go has
-// the table of MQTT 5 properties, reason.go that of reason codes, wire.go the primitive types.
+// A packet's struct, decoder and encoder are in one file, such as connect.go, and cite the clauses that they implement. Clause
+// numbers are those of MQTT 5.0 unless they say otherwise. property.go has the table of MQTT 5 properties, reason.go that of
+// reason codes, wire.go the primitive types.
 //
 // The decoder refuses everything that the specification forbids. Its errors are *Error values with the reason code for
 // the other side. It does not check which side may send a packet; FromClient does. The encoder trusts its caller: a

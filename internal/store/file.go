@@ -109,3 +109,10 @@ func readFile(files FS, path string) ([]byte, error) {
 	}
 	return all, nil
 }
+
+// annotate prefixes an error, if there is one, with what was being done. It is meant to be deferred.
+func annotate(err *error, doing string) {
+	if *err != nil {
+		*err = fmt.Errorf("%s: %w", doing, *err)
+	}
+}

@@ -10,6 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
+// firstSegment is the number of a log's first segment.
+const firstSegment = 1
+
 // importBatch is about how many bytes of records are committed at a time. A crash loses at most that much.
 const importBatch = 4 << 20
 
@@ -34,8 +37,7 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 	}
 	i := &Import{store: s, dir: filepath.Join(s.cfg.Dir, nameFetch), identity: bytes.Clone(identity), done: s.use()}
 	err := i.resume()
-	var corrupt *CorruptError
-	if errors.Is(err, errOther) || errors.As(err, &corrupt) {
+	if errors.Is(err, errOther) || isCorrupt(err) {
 		err = i.restart()
 	}
 	if err != nil {
@@ -135,17 +137,8 @@ func (i *Import) commit(h header) error {
 // old data is replaced atomically: after a crash Open finds all of the old or all of the new. After success nothing can be added to
 // the Store, and its other goroutines get ErrInstalled; close the Import, then the Store, and open it again. After an error nothing
 // has changed, and Install may be called again.
-func (i *Import) Install(base, meta, proof []byte, records [][]byte) error {
-	if err := i.install(base, meta, proof, records); err != nil {
-		return fmt.Errorf("install a fetched checkpoint: %w", err)
-	}
-	return nil
-}
-
-// firstSegment is the number of a log's first segment.
-const firstSegment = 1
-
-func (i *Import) install(base, meta, proof []byte, records [][]byte) error {
+func (i *Import) Install(base, meta, proof []byte, records [][]byte) (err error) {
+	defer annotate(&err, "install a fetched checkpoint")
 	s := i.store
 	if s.installed.Load() {
 		return ErrInstalled

@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,24 +25,11 @@ type removed struct {
 // Damaged segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If records
 // are missing before existing ones, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is
 // synced, since it may be sent to peers.
-func openLog(cfg LogConfig, from uint64) (*Log, removed, error) {
-	cfg = cfg.withDefaults()
-	from = max(from, 1)
-	l, t, err := cfg.open(from)
-	if err != nil {
-		return nil, removed{}, fmt.Errorf("open the log: %w", err)
-	}
-	return l, t, nil
-}
-
-func (cfg LogConfig) withDefaults() LogConfig {
+func openLog(cfg LogConfig, from uint64) (_ *Log, t removed, err error) {
+	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
 	cfg.SegmentBytes = cmp.Or(cfg.SegmentBytes, segmentBytes)
-	return cfg
-}
-
-func (cfg LogConfig) open(from uint64) (*Log, removed, error) {
-	var t removed
+	from = max(from, 1)
 	if err := cfg.prepare(); err != nil {
 		return nil, t, err
 	}
@@ -152,14 +138,8 @@ func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 // setAside cuts a log for which openLog returned a *CorruptError at the damage, and copies the rest to the directory corrupt. It
 // returns the number of bytes cut.
 func setAside(cfg LogConfig, from uint64) (bytes int64, err error) {
-	if bytes, err = cfg.setAside(max(from, 1)); err != nil {
-		return 0, fmt.Errorf("set corrupt segments aside: %w", err)
-	}
-	return bytes, nil
-}
-
-func (cfg LogConfig) setAside(from uint64) (bytes int64, err error) {
-	_, live, err := cfg.inspect(from)
+	defer annotate(&err, "set corrupt segments aside")
+	_, live, err := cfg.inspect(max(from, 1))
 	if err != nil {
 		return 0, err
 	}

@@ -61,14 +61,7 @@ func whyNoData(dir string) string {
 // Repair cuts the log of a data directory at the damage, so that it can be opened. The rest is copied aside within the
 // directory. It returns the damage, or nil, and how many bytes were cut. No process may have the directory open.
 func Repair(dir string) (damage *CorruptError, bytes int64, err error) {
-	damage, bytes, err = repair(dir)
-	if err != nil {
-		return nil, 0, fmt.Errorf("repair %s: %w", dir, err)
-	}
-	return damage, bytes, nil
-}
-
-func repair(dir string) (damage *CorruptError, bytes int64, err error) {
+	defer annotate(&err, "repair "+dir)
 	unlock, err := lockData(dir)
 	if err != nil {
 		return nil, 0, err

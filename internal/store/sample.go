@@ -20,7 +20,7 @@ func ReadSample(dir string) (Sample, error) {
 	if errors.Is(err, errNoVersion) {
 		return Sample{}, nil
 	}
-	if _, damaged := errors.AsType[*CorruptError](err); err != nil && !damaged {
+	if err != nil && !isCorrupt(err) {
 		return Sample{}, err
 	}
 	log := filepath.Join(dir, nameLog)
@@ -67,7 +67,7 @@ func sampleLog(files FS, dir string) (s Sample, err error) {
 	}
 	if checkpoint > 0 {
 		s.Base, _, err = readBase(files, filepath.Join(dir, baseName(checkpoint)), checkpoint)
-		if corrupt := (*CorruptError)(nil); errors.As(err, &corrupt) {
+		if isCorrupt(err) {
 			err = nil // Open will report it
 		}
 	}

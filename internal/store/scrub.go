@@ -156,8 +156,7 @@ func (r *scrub) record(s *state, rec record) {
 
 // damage adds damage to the report, and returns any other error.
 func (r *scrub) damage(err error) error {
-	var corrupt *CorruptError
-	if !errors.As(err, &corrupt) {
+	if !isCorrupt(err) {
 		return err
 	}
 	r.report.Err = errors.Join(r.report.Err, err)

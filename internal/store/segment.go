@@ -37,6 +37,12 @@ type CorruptError struct {
 	What    string // describes the damage
 }
 
+// isCorrupt reports whether an error wraps a *CorruptError.
+func isCorrupt(err error) bool {
+	_, ok := errors.AsType[*CorruptError](err)
+	return ok
+}
+
 func (e *CorruptError) Error() string {
 	if e.Segment == 0 {
 		return fmt.Sprintf("%s is corrupt: %s", e.Path, e.What)

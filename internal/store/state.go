@@ -116,8 +116,7 @@ func (s *state) openMapped(readOnly bool, size int) error {
 // error of its own for a file that is too short.
 func isContentError(err error) bool {
 	_, isSystem := errors.AsType[syscall.Errno](err)
-	_, isKnown := errors.AsType[*CorruptError](err)
-	return err != nil && !isSystem && !isKnown && !errors.Is(err, bolterrors.ErrTimeout)
+	return err != nil && !isSystem && !isCorrupt(err) && !errors.Is(err, bolterrors.ErrTimeout)
 }
 
 // close waits until no transaction is open.

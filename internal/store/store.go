@@ -178,7 +178,7 @@ func (s *Store) openState() (*state, error) {
 	path := filepath.Join(s.cfg.Dir, nameState)
 	if !exists(s.unusedPath()) || exists(filepath.Join(s.cfg.Dir, nameLog)) || hasCheckpoint(path) {
 		state, err := openState(path, false)
-		if _, damaged := errors.AsType[*CorruptError](err); damaged && s.logHasAll() {
+		if isCorrupt(err) && s.logHasAll() {
 			return s.replaceState(err)
 		}
 		return state, err

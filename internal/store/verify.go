@@ -20,15 +20,8 @@ type Report struct {
 
 // Verify reads a data directory that no process has open, and changes nothing. An error, such as ErrInUse or ErrNoData,
 // means that it could not be read, not that it is damaged.
-func Verify(dir string) (Report, error) {
-	r, err := verify(dir)
-	if err != nil {
-		return r, fmt.Errorf("verify %s: %w", dir, err)
-	}
-	return r, nil
-}
-
-func verify(dir string) (r Report, err error) {
+func Verify(dir string) (r Report, err error) {
+	defer annotate(&err, "verify "+dir)
 	if err := checkReplaced(dir); err != nil {
 		return r, err
 	}
@@ -96,14 +89,8 @@ type LogFinding struct {
 // VerifyLog checks all segments and bases of a log that nobody has open, changes nothing, and reports on each file in
 // the order of their names. Checkpoint is the segment that the last checkpoint names, 0 if there is none. An error
 // means that a file is unreadable or has an unsupported format.
-func VerifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding)) error {
-	if err := verifyLog(files, dir, checkpoint, report); err != nil {
-		return fmt.Errorf("verify the log: %w", err)
-	}
-	return nil
-}
-
-func verifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding)) error {
+func VerifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding)) (err error) {
+	defer annotate(&err, "verify the log")
 	all, err := inspectAll(files, dir)
 	if err != nil {
 		return err

@@ -137,7 +137,7 @@ func (v version) admits(highest uint64, dir string) error {
 // CheckVersion returns the error that Open would return for a directory of a newer program. It changes nothing.
 func CheckVersion(dir string, highest uint64) error {
 	v, err := readVersion(dir)
-	if _, corrupt := errors.AsType[*CorruptError](err); corrupt || errors.Is(err, errNoVersion) {
+	if isCorrupt(err) || errors.Is(err, errNoVersion) {
 		return nil // Open handles these cases
 	}
 	if err == nil {

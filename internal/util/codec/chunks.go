@@ -123,12 +123,11 @@ func (r *ChunkReader) next() error {
 
 // end returns io.EOF if nothing follows the end mark.
 func (r *ChunkReader) end() error {
-	switch n, err := io.ReadFull(r.from, r.chunk[:1]); {
-	case n > 0:
+	n, err := io.ReadFull(r.from, r.chunk[:1])
+	if n > 0 {
 		return r.damage("bytes behind the end")
-	default:
-		return err
 	}
+	return err
 }
 
 // short turns an early end of the input into ErrDamaged.

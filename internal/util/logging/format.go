@@ -35,18 +35,10 @@ func timestamp(t time.Time) string {
 }
 
 func levelName(l zapcore.Level) string {
-	switch {
-	case l <= Trace:
+	if l <= Trace {
 		return "TRACE"
-	case l == zapcore.DebugLevel:
-		return "DEBUG"
-	case l == zapcore.InfoLevel:
-		return "INFO"
-	case l == zapcore.WarnLevel:
-		return "WARN"
-	default:
-		return "ERROR"
 	}
+	return min(l, zapcore.ErrorLevel).CapitalString()
 }
 
 var fieldsEncoder = zapcore.NewJSONEncoder(zapcore.EncoderConfig{
