@@ -16,9 +16,8 @@ import (
 
 // Authenticator checks passwords.
 type Authenticator interface {
-	// Authenticate returns the login of the user with this password, for a client at that address, which is zero if
-	// unknown. It may block until ctx ends. ErrBusy means that the password was not checked; any other error means
-	// that it is wrong.
+	// Authenticate returns the login of the user with this password, for a client at that address, which is zero if unknown. It
+	// may block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
 	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
 }
 

@@ -35,9 +35,8 @@ func (c *client) reportOffence(offence bool) {
 	}
 }
 
-// isOffence reports whether an error shows that the client is not a correct MQTT client: an invalid packet, another
-// protocol, a wrong password, or no CONNECT in time. Exceeding a limit is no offence. Call it before the connection
-// is closed for the error.
+// isOffence reports whether an error shows that the client is not a correct MQTT client: an invalid packet, another protocol, a
+// wrong password, or no CONNECT in time. Exceeding a limit is no offence. Call it before the connection is closed for the error.
 func (c *client) isOffence(err error) bool {
 	var answer *mqtt.Error
 	var plain tls.RecordHeaderError
@@ -53,7 +52,8 @@ func (c *client) isOffence(err error) bool {
 	return errors.Is(err, errNoConnect) || errors.As(err, &plain)
 }
 
-// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its code is in offences.
+// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its code is in
+// offences.
 type benignError struct{ refusal *mqtt.Error }
 
 func (e benignError) Error() string { return e.refusal.Error() }

@@ -35,7 +35,7 @@ type client struct {
 	conn          net.Conn
 	address       netip.Addr      // remote IP address; zero if there is none
 	number        uint64          // identifies the connection in commands
-	ctx           context.Context // ends when closing begins
+	ctx           context.Context // ends when the connection begins to close
 	cancel        context.CancelFunc
 	since         int64   // when it was accepted, on the broker's clock
 	initialLimits *Config // the limits at that time; CONNACK announces some of them
@@ -64,7 +64,7 @@ type client struct {
 	endWaiter        *endWaiter // set if endMatters
 	limits           session.Limits
 
-	info     *ClientInfo // for hooks; nil if there are none
+	info     *ClientInfo // passed to hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
 	announced       atomic.Bool // the CONNECT has been submitted, or will be
@@ -157,7 +157,7 @@ type input struct {
 	acked      bool           // acknowledgements have made room in the send window, and the writer was not woken yet
 	replied    bool           // answers are queued, and the writer was not woken yet
 	submitted  bool           // something after CONNECT has been submitted
-	packet     int32          // bytes of PoolIncomingBytes that the present packet holds
+	packet     int32          // bytes of PoolIncomingBytes that the current packet holds
 	call       *hookcall.Call // reused for hook calls; nil before the first
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
 }

@@ -53,8 +53,7 @@ func programOf(conn net.Conn) *program {
 	return p
 }
 
-// allowsID reports whether the client may use the client id: programs must use the reserved prefix, and others must
-// not.
+// allowsID reports whether the client may use the client id: programs must use the reserved prefix, and others must not.
 func (p *program) allowsID(id string) bool { return strings.HasPrefix(id, programIDs) == (p != nil) }
 
 type publishResult struct {
@@ -151,8 +150,8 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	}
 }
 
-// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not call
-// it.
+// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not
+// call it.
 func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
 	if f, p := trackedBy(token); p != nil && p.setResult(f, publishResult{code: code}) {
 		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped

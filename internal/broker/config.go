@@ -85,8 +85,7 @@ type Config struct {
 	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 
-	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is called at every
-	// CONNECT.
+	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is called at every CONNECT.
 	AllowAnonymous func() bool
 	// IgnoreNames reports whether all clients connect as anonymous ones, whatever user they name, because there are
 	// no users; nil means no.
@@ -112,25 +111,22 @@ type Config struct {
 	// at QoS 0, and not again when they are ordered.
 	StallDispatchLocal bool
 
-	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The caller sets the default,
-	// 10 s on the command line. System returns further values; nil means none. It is called on the apply goroutine
-	// and must not block.
+	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The caller sets the default, 10 s on the
+	// command line. System returns further values; nil means none. It is called on the apply goroutine and must not block.
 	SysInterval time.Duration
 	System      func() []SystemValue
 
 	// Readers limits how many clients' packets are handled at the same time. Default GOMAXPROCS-1, at least 1.
 	Readers int
-	// MaxConnections limits open connections, including those without CONNECT. Further ones are closed at once.
-	// Default 100,000.
+	// MaxConnections limits open connections, including those without CONNECT. Further ones are closed at once. Default 100,000.
 	MaxConnections int
 	// UserLimits returns a user's current limits on this node; nil means none.
 	UserLimits func(user string) UserLimits
 	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit (else 0x97). 0 means no limit, the
 	// default.
 	MaxConnectionsPerUser int
-	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The
-	// broker delays reading from a faster client, and disconnects it after a minute (0x96). 0 means no limit, the
-	// default.
+	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The broker
+	// delays reading from a faster client, and disconnects it after a minute (0x96). 0 means no limit, the default.
 	MaxPublishRate  int
 	MaxPublishBytes int
 	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (else 0x95). Default 8 MiB plus 128

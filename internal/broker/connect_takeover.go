@@ -12,11 +12,11 @@ import (
 // connection's reader may take so long to handle its DISCONNECT.
 const oldConnectionGrace = 250 * time.Millisecond
 
-// awaitOldConnection waits for an older connection with this client id on this node to end. A client that disconnects and reconnects at
-// once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first, messages that the
-// client published at QoS 0 would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and the session expiry
-// in DISCONNECT and the last acknowledgements would be ignored. An older connection without unread input is assumed to be alive,
-// and is taken over at once.
+// awaitOldConnection waits for an older connection with this client id on this node to end. A client that disconnects and
+// reconnects at once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first,
+// messages that the client published at QoS 0 would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and
+// the session expiry in DISCONNECT and the last acknowledgements would be ignored. An older connection without unread input is
+// assumed to be alive, and is taken over at once.
 func (h *handshake) awaitOldConnection() {
 	c := h.client
 	old := c.broker.replaceNewest(c)

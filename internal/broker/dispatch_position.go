@@ -85,8 +85,8 @@ func withoutPosition(properties []byte) []byte {
 	return f.Append(make([]byte, 0, len(properties)+more))
 }
 
-// refuseWithoutPositions refuses the replicated subscriptions of a request with foxmq-order, if the state machine's level does not support
-// positions yet.
+// refuseWithoutPositions refuses the replicated subscriptions of a request with foxmq-order, if the state machine's level does not
+// support positions yet.
 func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
 	var supported bool
@@ -102,8 +102,8 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs them
-// for receipts.
+// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs
+// them for receipts.
 func wantsOwnPositions(p *mqtt.Connect) bool {
 	return !p.NoProblemInfo && bytes.Contains(p.UserProperties, orderWanted) // [MQTT-3.1.2-29]
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// submitter is the Owner of a token: the part of the broker that has submitted the transaction and takes its result.
+// submitter is the part of the broker that has submitted a command and receives its result. It travels with the command as the
+// Owner of its replica.Token.
 type submitter interface {
 	// applied is called on the apply goroutine, in the order of submission. It must pass all effects to d.effects.
 	applied(d *dispatcher, r *replica.Result)

@@ -30,8 +30,8 @@ var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
 
 func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
 
-// progressClients maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine uses it.
-// While it is not empty, Broker.sendProgress runs.
+// progressClients maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine
+// uses it. While it is not empty, Broker.sendProgress runs.
 type progressClients map[*client]history.Place
 
 // startProgress lets the client get progress messages if it has asked for them. The subscriptions of the request must be in force.
@@ -103,8 +103,9 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 	}
 }
 
-// nextPosition returns the position before which the client's subscriptions have queued all their messages. It is unknown until each
-// subscription has reached its start: a client that resumed from an earlier position would get messages that it has not asked for.
+// nextPosition returns the position before which the client's subscriptions have queued all their messages. It is unknown until
+// each subscription has reached its start: a client that resumed from an earlier position would get messages that it has not asked
+// for.
 func (c *client) nextPosition(m *replica.Machine) (at history.Place, known bool) {
 	reading := c.routes.reading
 	if c.persistent {

@@ -20,8 +20,8 @@ import (
 const (
 	// refreshInterval is how often a waiting historyReader checks whether the subscriptions have changed.
 	refreshInterval = 250 * time.Millisecond
-	// unsubscribeGrace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is disconnected
-	// again.
+	// unsubscribeGrace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is
+	// disconnected again.
 	unsubscribeGrace = 2 * time.Second
 	// scanBytes is how much is scanned at once, and joinBytes how much at most when switching to live messages.
 	scanBytes = 24 << 10
@@ -281,7 +281,7 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 	return messages, replica.Start{Index: min(h.reader.Index(), h.store.Last()+1)}
 }
 
-// disconnect disconnects the client and tells it why.
+// disconnect closes the connection with the error as its reason string.
 func (h *historyReader) disconnect(err error) {
 	c, why := h.client, explain(err)
 	last := mqtt.Disconnect{Code: mqtt.ImplementationSpecificError, ReasonString: why.reason, UserProperties: why.properties}

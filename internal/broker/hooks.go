@@ -20,9 +20,8 @@ import (
 // Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not called for the
 // program's own clients (client_program.go).
 //
-// The context ends after Timeout, and when the connection is closed. If a function panics, or does not return within
-// a second after its context has ended, its client is disconnected. Other clients are not affected, and Run does not
-// wait for the function.
+// The context ends after Timeout, and when the connection is closed. If a function panics, or does not return within a second
+// after its context has ended, its client is disconnected. Other clients are not affected, and Run does not wait for the function.
 type Hooks struct {
 	// Authenticate decides about every login, including anonymous clients and those with a certificate. A nil Grant
 	// means the permissions and limits in Config. ErrPass leaves the decision to Config; any other error refuses the
@@ -36,9 +35,8 @@ type Hooks struct {
 	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// These only observe. They are called one after the other for each client, some time after the event. Why is nil
-	// after a DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the
-	// connection.
+	// These only observe. They are called one after the other for each client, some time after the event. Why is nil after a
+	// DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)

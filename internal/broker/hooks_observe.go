@@ -57,8 +57,7 @@ func (o *observer) connected() {
 	}
 }
 
-// disconnected reports the end of the connection: the error of its reader, or the reason code if the broker closed
-// it.
+// disconnected reports the end of the connection: the error of its reader, or the reason code if the broker closed it.
 func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
 	if o == nil || o.hooks.Disconnected == nil {
 		return
@@ -149,7 +148,7 @@ func (o *observer) call(s event) {
 	s(ctx, o.hooks, o.client)
 }
 
-// cancel stops an observer whose hook did not return in time.
+// giveUp stops an observer whose hook did not return in time.
 func (o *observer) giveUp() {
 	o.mu.Lock()
 	lost := o.runs && !o.stuck

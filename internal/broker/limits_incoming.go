@@ -36,7 +36,8 @@ func (c *client) CountPacket(bytes int) error {
 	return nil
 }
 
-// awaitIncoming takes the given number of bytes as soon as the user's share allows it. That time does not count for the keep alive.
+// awaitIncoming takes the given number of bytes as soon as the user's share allows it. That time does not count for the keep
+// alive.
 func (c *client) awaitIncoming(bytes int) error {
 	c.source.Pause()
 	began := time.Now()

@@ -53,7 +53,7 @@ func (c *client) account() *quota.Account {
 	return &c.userQuota.Account
 }
 
-// poolState returns the size and reserve of a pool of which so much is used.
+// poolState returns the size and reserve of a pool, given its current use.
 func (b *Broker) poolState(p Pool, used int64) share.Pool {
 	state := share.Of(b.PoolSize(p), used)
 	if p == PoolConnections {

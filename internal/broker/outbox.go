@@ -91,8 +91,7 @@ func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 	}
 }
 
-// queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of
-// this size.
+// queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of this size.
 func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -92,8 +92,8 @@ func (o *outgoing) size() int {
 // messageSize returns the size of a message in bytes.
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message that
-// is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
+// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message
+// that is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
 func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
 	// A subscription may be wider than the permissions. A message that they filter out counts as lost only if the state machine

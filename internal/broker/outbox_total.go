@@ -49,7 +49,8 @@ func (t *queueTotal) plenty(held, more int) bool {
 	return held <= shortQueue && t.seen+t.unpublished+int64(more) <= t.limit/2
 }
 
-// admit reports whether the client's queue, which holds the given number of bytes, may take the entry, and whether that is an overdraft.
+// admit reports whether the client's queue, which holds the given number of bytes, may take the entry, and whether that is an
+// overdraft.
 func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok, overdraft bool) {
 	half, more, short := t.limit/2, int64(e.Size), held <= shortQueue
 	a, size, taken := &c.userQuota.Account, int64(held)+more, t.taken.Load()+t.unpublished
@@ -80,7 +81,7 @@ func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	}
 }
 
-// overdrawn returns the entry with a body of its own, which counts all of it as an overdraft.
+// overdrawn returns the entry with a sharedBody of its own, which counts all of it as an overdraft.
 func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 	e.Message.body = &sharedBody{size: int64(e.Size), overdraft: true}
 	return &e
@@ -195,7 +196,7 @@ func (t *queueTotal) unref(b *sharedBody) {
 	}
 }
 
-// ownCost, in bytes, is the cost of an entry without its body.
+// ownCost, in bytes, is the cost of an entry without its sharedBody.
 func ownCost(e *session.Entry[outgoing]) int64 {
 	if b := e.Message.body; b != nil {
 		return int64(e.Size) - b.size

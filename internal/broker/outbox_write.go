@@ -80,8 +80,7 @@ func (o *outbox) write() {
 	}
 }
 
-// gather takes the next packets: control packets first, then messages. If there are none it ends the writer and
-// returns false.
+// gather takes the next packets: control packets first, then messages. If there are none it ends the writer and returns false.
 func (o *outbox) gather(out *output) bool {
 	out.now = o.client.broker.elapsed()
 	o.mu.Lock()

@@ -100,9 +100,9 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	return u.submit(p, direct, token)
 }
 
-// isDuplicate reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC, even
-// if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the
-// stream still holds, and its next message would be dropped as a duplicate.
+// isDuplicate reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC,
+// even if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that
+// the stream still holds, and its next message would be dropped as a duplicate.
 func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
 	return p.QoS == 2 && u.unreleased.has(p.PacketID)
 }
@@ -226,8 +226,8 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	return nil
 }
 
-// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog
-// is too large. Size is the number of bytes that the command counts in the backlog.
+// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the
+// backlog is too large. Size is the number of bytes that the command counts in the backlog.
 func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) error {
 	in := &c.input
 	in.submitted = true
@@ -248,8 +248,7 @@ func (u *publisher) countResult() {
 	}
 }
 
-// awaitAll waits until the publishes so far have taken effect, so that the next request sees them. It does not wait
-// for a quorum.
+// awaitAll waits until the publishes so far have taken effect, so that the next request sees them. It does not wait for a quorum.
 func (u *publisher) awaitAll() error {
 	c := u.client
 	if u.unapplied.Load() == 0 {

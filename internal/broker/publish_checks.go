@@ -18,8 +18,8 @@ func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
 
-// isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message must
-// not become direct with the permission for an ordinary one.
+// isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message
+// must not become direct with the permission for an ordinary one.
 func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
@@ -30,8 +30,8 @@ func (c *client) warnReserved(s string) {
 		zap.String("topic", s))
 }
 
-// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A message that clears a retained
-// one may use a reserved topic, since the retained one may date from before the topic was reserved.
+// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A message that clears a
+// retained one may use a reserved topic, since the retained one may date from before the topic was reserved.
 func (c *client) checkTopicName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):

@@ -27,8 +27,8 @@ type trackedPublish struct {
 // unorderedProperty marks a message that was delivered before it was ordered.
 var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
-// trackEarly returns the trackedPublish for a publish that is to be delivered early, and makes it the token's owner. It returns nil
-// for other publishes.
+// trackEarly returns the trackedPublish for a publish that is to be delivered early, and makes it the token's owner. It returns
+// nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
 	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {

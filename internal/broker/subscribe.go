@@ -90,7 +90,8 @@ func (q *request) wantSystem(index int, s *mqtt.Subscription, id uint32) {
 	}
 }
 
-// checkSubscription checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS.
+// checkSubscription checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the
+// granted QoS.
 func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	counters := &c.broker.counters
 	group, filter, valid := topic.Parse(s.Filter)

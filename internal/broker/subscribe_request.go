@@ -64,8 +64,8 @@ func (q *request) answer() {
 	}
 }
 
-// classify classifies a filter that was not refused, and reports whether its subscription is replicated. Subscriptions of persistent
-// sessions and shared subscriptions are (docs/semantics.md, "Sessions").
+// classify classifies a filter that was not refused, and reports whether its subscription is replicated. Subscriptions of
+// persistent sessions and shared subscriptions are (docs/semantics.md, "Sessions").
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {
@@ -91,8 +91,7 @@ type requestSteps struct {
 	replicated func(indexes []int) (cmd replica.Command) // builds the command for replicated subscriptions
 }
 
-// perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated
-// ones.
+// perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated ones.
 func (c *client) perform(q *request, w requestSteps) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err

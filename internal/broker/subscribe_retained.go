@@ -127,9 +127,9 @@ func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
 }
 
-// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk that was applied at the index. The state machine decides
-// which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as the
-// client reads. It returns nil if it is not known which subscriptions get retained messages.
+// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk that was applied at the index. The state machine
+// decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as
+// the client reads. It returns nil if it is not known which subscriptions get retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) < len(codes) {
 		return nil // it is an UNSUBSCRIBE

@@ -51,7 +51,7 @@ type Options struct {
 	// OnMessage is called for each message that arrives, at QoS 2 only once. The packet and its payload are valid until it
 	// returns.
 	OnMessage func(*mqtt.Publish)
-	// OnClose is told why the connection ended, if not by Close or Disconnect.
+	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has ended it.
 	OnClose func(error)
 
 	// Prepare, if not nil, may change the CONNECT packet before it is sent.

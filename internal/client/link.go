@@ -113,9 +113,9 @@ func (c *Client) leave() {
 	c.Disconnect()
 }
 
-// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
-// refusal, since the operator may fix the cause. But it does not take its session back from another client, because that one would
-// do the same.
+// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after
+// a refusal, since the operator may fix the cause. But it does not take its session back from another client, because that one
+// would do the same.
 func isPermanent(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {

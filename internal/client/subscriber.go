@@ -231,8 +231,8 @@ func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
 	}
 }
 
-// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte
-// limit: the Receive Maximum limits their number, and an answer from the server may be behind them.
+// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the
+// byte limit: the Receive Maximum limits their number, and an answer from the server may be behind them.
 func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -325,7 +325,7 @@ func (s *Subscriber) reset() {
 	s.dropQueue()
 }
 
-// dropQueue drops the messages that were not handed over; mu is held.
+// dropQueue drops the messages that Next has not returned yet; mu is held.
 func (s *Subscriber) dropQueue() {
 	s.next.setBefore(s.queue)
 	s.queue, s.bytes = nil, 0

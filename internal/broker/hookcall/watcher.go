@@ -221,7 +221,7 @@ func (w *Watcher) finish(k *Call) bool {
 	return first
 }
 
-// abandon abandons a reader whose hook did not return in time.
+// abandon ends the connection without its reader, if the hook has still not returned.
 func (w *Watcher) abandon(k *Call) {
 	if w.finish(k) {
 		k.client.HookStuck()

@@ -20,8 +20,7 @@ import (
 // FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets never wait for memory.
 const FreeBytes = 64 << 10
 
-// deadlineSlack is how much later than due a silent client may be disconnected. It saves setting a new deadline for
-// most reads.
+// deadlineSlack is how much later than due a silent client may be disconnected. It saves setting a new deadline for most reads.
 const deadlineSlack = 250 * time.Millisecond
 
 // Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
@@ -30,9 +29,9 @@ type Source struct {
 	conn      net.Conn
 	Deadlines Deadlines       // safe for use by any goroutine
 	socket    syscall.RawConn // the socket under conn; nil if it cannot be polled
-	Handled   atomic.Uint32   // the owner counts the packets that it has handled here
 	owner     Owner
-	parked    atomic.Bool // the reader waits for a packet to begin
+	Handled   atomic.Uint32 // the number of packets handled; the owner increments it
+	parked    atomic.Bool   // the reader waits for a packet to begin
 
 	reader      *mqtt.Reader
 	Turn        fair.Turn
@@ -48,11 +47,11 @@ type Source struct {
 // Owner is the client that a Source reads for.
 type Owner interface {
 	CountRead(bytes int)
-	CountPacket(bytes int) error
-	ReleasePacket(keep int32)
-	WakeAcked()     // called before waiting for input
-	WakeReplied()   // called before any wait
-	ForgetMessage() // called when the read buffer is released
+	CountPacket(bytes int) error // called when a long packet has grown to that size; may wait for memory
+	ReleasePacket(keep int32)    // returns the memory that CountPacket has taken, except for keep bytes
+	WakeAcked()                  // called before waiting for input
+	WakeReplied()                // called before any wait
+	ForgetMessage()              // called when the read buffer is released
 }
 
 // Init prepares a Source, which must not be copied afterwards. Its reader takes turns under the key.
@@ -153,8 +152,7 @@ const (
 	TurnWork = 64 << 10
 	// packetWork is the surcharge for a packet.
 	packetWork = 512
-	// readWork is the surcharge for a read, which may return a single byte, such as one fragment of a WebSocket
-	// message.
+	// readWork is the surcharge for a read, which may return a single byte, such as one fragment of a WebSocket message.
 	readWork = 512
 )
 

@@ -49,7 +49,7 @@ type Ledger struct {
 	used [Pools]int64 // guarded by mu
 }
 
-// NewLedger returns an empty Ledger. State returns the size and reserve of a pool of which so much is used.
+// NewLedger returns an empty Ledger. State returns the size and reserve of a pool, given its current use.
 func NewLedger(state func(p Pool, used int64) share.Pool) *Ledger {
 	l := &Ledger{state: state}
 	l.NoUser.ledger = l

@@ -101,9 +101,8 @@ func (s *Session[M]) atGap() bool {
 	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
 
-// Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and
-// messages that waited for it may be sent. It returns the identifiers for which to send PUBREL, in the order of
-// Report.Received.
+// Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and messages that
+// waited for it may be sent. It returns the identifiers for which to send PUBREL, in the order of Report.Received.
 func (s *Session[M]) Reported(r Report) (release []uint16) {
 	if !s.out.persistent {
 		return nil

@@ -15,7 +15,7 @@ func numbered(name string, number uint64) session.Entry[string] {
 }
 
 // persistent returns a persistent session that holds the entries.
-func lasting(t *testing.T, limits session.Limits, entries ...session.Entry[string]) *session.Session[string] {
+func persistent(t *testing.T, limits session.Limits, entries ...session.Entry[string]) *session.Session[string] {
 	t.Helper()
 	s := session.NewPersistent[string](limits, 0)
 	for _, e := range entries {
@@ -27,7 +27,7 @@ func lasting(t *testing.T, limits session.Limits, entries ...session.Entry[strin
 }
 
 func TestDeliveryNumbersGivePacketIdentifiers(t *testing.T) {
-	s := lasting(t, small(), numbered("a1", 65534), entry("b0"), numbered("c1", 65535))
+	s := persistent(t, small(), numbered("a1", 65534), entry("b0"), numbered("c1", 65535))
 	names, ids := popped(s)
 	equal(t, "order", names, []string{"a1", "b0", "c1"})
 	if !slices.Equal(ids, []uint16{65535, 1}) {
@@ -37,7 +37,7 @@ func TestDeliveryNumbersGivePacketIdentifiers(t *testing.T) {
 
 func TestAnIdentifierIsFreeWhenItsCompletionIsOrdered(t *testing.T) {
 	const first, next = 10, 10 + 65535
-	s := lasting(t, small(), numbered("a1", first), numbered("b1", next))
+	s := persistent(t, small(), numbered("a1", first), numbered("b1", next))
 	names, ids := popped(s)
 	equal(t, "one identifier", names, []string{"a1"})
 	if err := s.PubAck(ids[0]); err != nil {
@@ -54,7 +54,7 @@ func TestAnIdentifierIsFreeWhenItsCompletionIsOrdered(t *testing.T) {
 }
 
 func TestTheOldestMessageHoldsUpANumberTooFarAhead(t *testing.T) {
-	s := lasting(t, small(), numbered("a1", 1), numbered("b1", 2), numbered("c1", 1+65534), numbered("d1", 1+65535))
+	s := persistent(t, small(), numbered("a1", 1), numbered("b1", 2), numbered("c1", 1+65534), numbered("d1", 1+65535))
 	_, ids := popped(s)
 	if err := s.PubAck(ids[1]); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestTheOldestMessageHoldsUpANumberTooFarAhead(t *testing.T) {
 }
 
 func TestPubRecIsOrderedBeforePubRel(t *testing.T) {
-	s := lasting(t, small(), numbered("a2", 0))
+	s := persistent(t, small(), numbered("a2", 0))
 	_, ids := popped(s)
 	next := func(want session.Receipt) {
 		t.Helper()
@@ -108,7 +108,7 @@ func TestAReleaseThatIsSentAgainTakesAPlaceInTheWindow(t *testing.T) {
 	release.Received, again.Again = true, true
 	limits := small()
 	limits.Send = 1
-	s := lasting(t, limits, release, again)
+	s := persistent(t, limits, release, again)
 	names, ids := popped(s)
 	equal(t, "first", names, []string{"a2"})
 	if err := s.PubComp(ids[0]); err != nil {
@@ -121,7 +121,7 @@ func TestAReleaseThatIsSentAgainTakesAPlaceInTheWindow(t *testing.T) {
 func TestWhatIsNotSentIsFinished(t *testing.T) {
 	expired, large, begun := numbered("a1", 3), numbered("b2", 5), numbered("c1", 6)
 	expired.Expires, large.Withheld, begun.Expires, begun.Again = 1, true, 1, true
-	s := lasting(t, small(), expired, large, begun)
+	s := persistent(t, small(), expired, large, begun)
 	for range 2 {
 		if e, ok := pop(s, 1); !ok || e.PacketID != 0 {
 			t.Fatalf("got %+v, %v", e, ok)
@@ -149,7 +149,7 @@ func TestWhatIsNotSentIsFinished(t *testing.T) {
 func TestFreeEntriesDoNotCount(t *testing.T) {
 	limits := small()
 	limits.QueueMessages = 1
-	s := lasting(t, limits, entry("a0"))
+	s := persistent(t, limits, entry("a0"))
 	for number := range uint64(3) {
 		if v := s.Push(numbered("b1", number)); v != session.Queued {
 			t.Fatalf("verdict %d", v)
@@ -195,7 +195,7 @@ func TestALocalSessionReportsWhatHasANumber(t *testing.T) {
 func TestWhatWaitsForTheWindowIsUnsent(t *testing.T) {
 	limits := small()
 	limits.Send = 2
-	s := lasting(t, limits, numbered("a1", 5), numbered("b1", 6), numbered("c1", 8))
+	s := persistent(t, limits, numbered("a1", 5), numbered("b1", 6), numbered("c1", 8))
 	popped(s)
 	if got := s.Unsent(); got != 7 {
 		t.Fatalf("unsent from %d on, want 7", got)

@@ -2,10 +2,9 @@
 // identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
 //
 // A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and
-// acknowledgements complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a
-// delivery number, which determines its packet identifier, and receipts and completions take effect when they are
-// ordered. Messages from shared subscriptions are numbered in local sessions too, so that the stream learns of their
-// completion.
+// acknowledgements complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a delivery
+// number, which determines its packet identifier, and receipts and completions take effect when they are ordered. Messages from
+// shared subscriptions are numbered in local sessions too, so that the stream learns of their completion.
 //
 // The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
 // passes received packets to it and sends what it returns.
@@ -81,8 +80,7 @@ type Entry[M any] struct {
 	QoS      byte
 	// Retain: send the message with RETAIN [MQTT-3.3.1-8].
 	Retain bool
-	// Again: an earlier connection may have sent the message, so it is sent with DUP [MQTT-3.3.1-1], and does not
-	// expire.
+	// Again: an earlier connection may have sent the message, so it is sent with DUP [MQTT-3.3.1-1], and does not expire.
 	Again bool
 	// Received: the client has the message; send PUBREL instead of PUBLISH.
 	Received bool

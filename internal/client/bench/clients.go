@@ -67,7 +67,7 @@ func (p *publisher) publish() {
 	}
 }
 
-// limitRate waits until message number seq is due. A late publisher does not wait, so the average rate is kept.
+// keepPace waits until message number seq is due. A late publisher does not wait, so the average rate is kept.
 func (p *publisher) keepPace(start time.Time, seq uint64) {
 	w := p.run.workload
 	due := time.Duration(seq) * time.Second * time.Duration(w.Publishers) / time.Duration(w.Rate)

@@ -171,8 +171,8 @@ func (m *Message) value(verb byte) []byte {
 	return m.property(verb)
 }
 
-// position returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts as
-// text.
+// position returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts
+// as text.
 func (m *Message) position(verb byte) []byte {
 	switch {
 	case m.Index == 0:
