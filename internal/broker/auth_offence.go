@@ -28,7 +28,7 @@ func (c *client) reportOffence(offence bool) {
 	if !offence || !c.broker.config.Watch.Offend(c.address) {
 		return
 	}
-	for _, other := range c.broker.allClients() {
+	for _, other := range c.broker.conns.all() {
 		if !other.outbox.isConnected() && c.broker.config.Watch.Banned(other.address) && other.close(0) {
 			c.broker.counters.bannedConnections.Add(1)
 		}

@@ -60,7 +60,7 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 // it is called on the apply goroutine, it takes effect at the same stream position on all nodes.
 func (b *Broker) UsersChanged() {
 	b.userQuotas.Refresh()
-	for _, c := range b.allClients() {
+	for _, c := range b.conns.all() {
 		if c.outbox.isConnected() { // otherwise the handshake checks the login
 			c.checkDeliveries.Store(true)
 			c.recheckLogin()
@@ -77,7 +77,7 @@ func (b *Broker) followUsers(ctx context.Context) {
 			return
 		case <-b.usersChanged:
 		}
-		for _, c := range b.allClients() {
+		for _, c := range b.conns.all() {
 			if c.outbox.isConnected() {
 				c.leaveGroups()
 			}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +17,6 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/broker/throttle"
-	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
@@ -51,12 +48,7 @@ type Broker struct {
 	dispatcher
 
 	clients sync.WaitGroup // the reader goroutines
-
-	mu        sync.Mutex
-	open      map[*client]struct{} // guarded by mu
-	newest    map[string]*client   // the latest connection of each client id; guarded by mu
-	evictable map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
-	stopping  bool                 // guarded by mu
+	conns   connTable
 }
 
 // New returns a Broker. Run starts it.
@@ -67,7 +59,7 @@ func New(config Config) (*Broker, error) {
 	}
 	b := &Broker{
 		config: config, refusals: logging.Limit(config.Log), started: time.Now(), bans: ban.NewTable(),
-		open: map[*client]struct{}{}, newest: map[string]*client{}, evictable: map[*client]int64{},
+		conns:    connTable{open: map[*client]struct{}{}, newest: map[string]*client{}, evictable: map[*client]int64{}},
 		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
 	}
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
@@ -154,55 +146,6 @@ func (b *Broker) Handle(conn net.Conn) {
 		return
 	}
 	go func() { c.cleanUp(c.serve()) }()
-}
-
-func (b *Broker) enter(c *client) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.stopping || len(b.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
-		b.counters.refusedConnections.Add(1)
-		if !b.stopping {
-			c.logRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.initialLimits.MaxConnections))
-		}
-		return false
-	}
-	b.open[c] = struct{}{}
-	if c.program == nil {
-		b.evictable[c] = c.since + int64(evictAfter)
-	}
-	b.clients.Add(1)
-	b.counters.connections.Add(1)
-	return true
-}
-
-func (b *Broker) leave(c *client) {
-	b.mu.Lock()
-	delete(b.open, c)
-	delete(b.evictable, c)
-	if b.newest[c.id] == c {
-		delete(b.newest, c.id)
-	}
-	b.mu.Unlock()
-	b.counters.connections.Add(-1)
-	b.clients.Done()
-}
-
-// closeAll starts to close all connections and refuses new ones.
-func (b *Broker) closeAll() {
-	b.mu.Lock()
-	b.stopping = true
-	b.cancel()
-	b.mu.Unlock()
-	for _, c := range b.allClients() {
-		c.close(mqtt.ServerShuttingDown)
-	}
-}
-
-// allClients returns the clients of all open connections, including those without an accepted CONNECT.
-func (b *Broker) allClients() []*client {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Collect(maps.Keys(b.open))
 }
 
 // elapsed is the broker's clock in ns. It is monotonic and never 0.

@@ -43,7 +43,7 @@ func (h *handshake) run() error {
 	c := h.client
 	p, err := h.readConnect()
 	if err == nil {
-		c.broker.unmarkEvictable(c)
+		c.broker.conns.unmarkEvictable(c)
 		err = h.check(p)
 	}
 	if err != nil {
@@ -178,7 +178,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 // on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.refusedConnects.Add(1)
-	c.broker.markEvictable(c, 0)
+	c.broker.conns.markEvictable(c, 0)
 	if !hasGone(err) {
 		c.logRefusal("connection refused", zap.Error(err))
 	}

@@ -30,7 +30,7 @@ func (h *handshake) redirect() error {
 // Shed disconnects the clients that redirect picks, up to the given number, and returns how many clients stay. It ignores the
 // clients of an embedding program.
 func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
-	for _, c := range b.allClients() {
+	for _, c := range b.conns.all() {
 		if c.program != nil || !c.outbox.isConnected() {
 			continue
 		}
@@ -58,7 +58,7 @@ func (h *handshake) checkAvailable() error {
 // Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if
 // embedded is true. It does not block, and works while the apply goroutine hangs.
 func (b *Broker) Dismiss(embedded bool) {
-	for _, c := range b.allClients() {
+	for _, c := range b.conns.all() {
 		if (embedded || c.program == nil) && c.close(mqtt.ServerShuttingDown) {
 			// Normally the reader closes the socket, but it may be waiting for the apply goroutine.
 			time.AfterFunc(closeTimeout+linger, func() { c.conn.Close() })

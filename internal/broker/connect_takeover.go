@@ -19,7 +19,7 @@ const oldConnectionGrace = 250 * time.Millisecond
 // assumed to be alive, and is taken over at once.
 func (h *handshake) awaitOldConnection() {
 	c := h.client
-	old := c.broker.replaceNewest(c)
+	old := c.broker.conns.replaceNewest(c)
 	if old == nil {
 		return
 	}
@@ -51,15 +51,6 @@ func streamKey(c *client) fair.Key {
 }
 
 var idSeed = maphash.MakeSeed()
-
-// replaceNewest records c as the newest connection with its client id, and returns the previous one, if any.
-func (b *Broker) replaceNewest(c *client) (old *client) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	old = b.newest[c.id]
-	b.newest[c.id] = c
-	return old
-}
 
 // elsewhereGrace is how long a CONNECT waits for the same client's connection to another node to end.
 const elsewhereGrace = 500 * time.Millisecond

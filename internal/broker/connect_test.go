@@ -176,17 +176,17 @@ func (k *kit) connections(want int) {
 }
 
 func TestWithoutQuorumLocalSessionsAreLetIn(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		k.stream.stall()
 		p := k.join("local", v)
 		p.subscribe("#")
 		p.publish("a", "hello", 1, 5)
 		p.gets()
 
-		lasting := k.dial("lasting", v)
-		lasting.connect(for1h)
+		persistent := k.dial("lasting", v)
+		persistent.connect(for1h)
 		time.Sleep(11 * time.Second)
-		lasting.gets("CONNACK 88", "closed")
+		persistent.gets("CONNACK 88", "closed")
 		p.gets()
 
 		k.stream.resume()

@@ -18,7 +18,7 @@ func (p *peer) wantOrder(id uint16, subscriptions ...mqtt.Subscription) {
 	})
 }
 
-func TestWhoAsksIsToldThePlaceOfEachMessage(t *testing.T) {
+func TestWhoAsksIsToldThePositionOfEachMessage(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub, other := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5), k.join("other", mqtt.V5)
 		other.subscribe("#")
@@ -40,7 +40,7 @@ func TestWhoAsksIsToldThePlaceOfEachMessage(t *testing.T) {
 	})
 }
 
-func TestNobodyMakesUpAPlace(t *testing.T) {
+func TestNobodyMakesUpAPosition(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub, other := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5), k.join("other", mqtt.V5)
 		sub.wantOrder(1, mqtt.Subscription{Filter: "#"})
@@ -56,7 +56,7 @@ func TestNobodyMakesUpAPlace(t *testing.T) {
 	})
 }
 
-func TestARetainedMessageHasItsPlace(t *testing.T) {
+func TestARetainedMessageHasItsPosition(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		pub.send(&mqtt.Publish{Topic: "a", Payload: []byte("x"), Retain: true})
@@ -70,7 +70,7 @@ func TestARetainedMessageHasItsPlace(t *testing.T) {
 }
 
 // What is not ordered yet has no place, whatever its publisher says.
-func TestNoPlaceDuringAStall(t *testing.T) {
+func TestNoPositionDuringAStall(t *testing.T) {
 	play(t, local, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.wantOrder(1, mqtt.Subscription{Filter: "#"})
@@ -81,7 +81,7 @@ func TestNoPlaceDuringAStall(t *testing.T) {
 	})
 }
 
-func TestALastingSessionIsToldPlacesToo(t *testing.T) {
+func TestAPersistentSessionIsToldPositionsToo(t *testing.T) {
 	config := usual
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {
@@ -116,7 +116,7 @@ func TestALastingSessionIsToldPlacesToo(t *testing.T) {
 	})
 }
 
-func TestASharedSubscriptionIsToldPlacesToo(t *testing.T) {
+func TestASharedSubscriptionIsToldPositionsToo(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		k.stream.rise(t)
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
@@ -127,7 +127,7 @@ func TestASharedSubscriptionIsToldPlacesToo(t *testing.T) {
 	})
 }
 
-func TestPlacesNeedAHigherLevelWhereTheStreamDecides(t *testing.T) {
+func TestPositionsNeedAHigherLevelWhereTheStreamDecides(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.wantOrder(1, mqtt.Subscription{Filter: "$share/g/a"}, mqtt.Subscription{Filter: "b"})

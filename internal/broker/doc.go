@@ -9,7 +9,7 @@
 //
 // # Files, by prefix
 //
-//	broker, config  the Broker, its listeners and its settings
+//	broker, config  the Broker, its listeners, its table of connections and its settings
 //	client          one connection: its state, its end, its log lines, clients of an embedding program
 //	connect         CONNECT: checks, takeover of an older connection, admission, redirection
 //	auth            logins, permissions, bans, offences
@@ -19,7 +19,7 @@
 //	history         subscriptions that read old messages
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
-//	limits          users' shares of the node, and what happens when it is full
+//	limits          users' shares of the node, and memory for long packets
 //	hooks           functions of an embedding program
 //	admin           commands and views for operators
 //	stats, trace    counters, lost messages, traces

@@ -115,8 +115,8 @@ func TestAHookNarrowsSubscriptions(t *testing.T) {
 		},
 	}}
 	play(t, config, func(k *kit) {
-		for _, lasting := range []bool{false, true} {
-			sub := k.join("sub", mqtt.V5, func(c *mqtt.Connect) { c.SessionExpiry = map[bool]uint32{true: 60}[lasting] })
+		for _, persistent := range []bool{false, true} {
+			sub := k.join("sub", mqtt.V5, func(c *mqtt.Connect) { c.SessionExpiry = map[bool]uint32{true: 60}[persistent] })
 			pub := k.join("pub", mqtt.V5)
 			sub.ask(1, mqtt.Subscription{Filter: "all/#", QoS: 2}, mqtt.Subscription{Filter: "secret"})
 			sub.gets("SUBACK #1 01 87")

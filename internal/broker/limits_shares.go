@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/share"
@@ -115,4 +116,63 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	}
 	slices.SortFunc(list, func(a, b Holding) int { return cmp.Or(cmp.Compare(b.fullest, a.fullest), cmp.Compare(a.Name, b.Name)) })
 	return list, nil
+}
+
+// limitsOf returns a user's limits: the first that is set of the login's, the user's and the general ones. Clients without a
+// user have none.
+func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
+	var said UserLimits
+	if user == "" {
+		return &said
+	}
+	if b.limits.Load().UserLimits != nil {
+		said = b.limits.Load().UserLimits(user)
+	}
+	return &UserLimits{
+		Connections:  cmp.Or(granted.Connections, said.Connections, b.limits.Load().MaxConnectionsPerUser),
+		PublishRate:  cmp.Or(granted.PublishRate, said.PublishRate),
+		PublishBytes: cmp.Or(granted.PublishBytes, said.PublishBytes),
+	}
+}
+
+// openQuota counts the client among its user's connections. It fails if these have reached the user's limit or the user's share of
+// the node.
+func (h *handshake) openQuota() error {
+	c, b := h.client, h.client.broker
+	user := replica.Holder{Kind: replica.UserHolder, Name: c.user}
+	if c.program != nil {
+		user.Kind = replica.OperatorHolder
+	}
+	c.ReleasePacket(0) // CONNECT was charged to the account for connections without a user
+	var ok bool
+	if c.userQuota, ok = b.userQuotas.Enter(user, c.shownUser(), c.id, h.granted); !ok {
+		b.counters.crowdedUsers.Add(1)
+		return &mqtt.Error{Code: mqtt.QuotaExceeded}
+	}
+	if c.program != nil {
+		c.account().Charge(PoolConnections, 1)
+		return nil
+	}
+	// A client that takes over its own connection counts twice until that is ordered. It may use half of the reserve, so that many
+	// such clients cannot use up all of it.
+	limit := b.PoolSize(PoolConnections)
+	if c.account().Take(PoolConnections, 1) || b.conns.replacesOwn(c) && c.account().TakeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
+		return nil
+	}
+	b.counters.crowdedUsers.Add(1)
+	c.recordShareRefusal(PoolConnections)
+	b.userQuotas.Leave(c.userQuota, c.id)
+	c.userQuota = nil
+	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of this node's connections"}
+}
+
+// leaveQuota releases the connection's share when it begins to close. Closing may take seconds, during which the connection may be
+// evicted.
+func (c *client) leaveQuota() {
+	c.ReleasePacket(0)
+	if c.userQuota != nil {
+		c.broker.conns.markEvictable(c, 0)
+		c.account().Charge(PoolConnections, -1)
+		c.broker.userQuotas.Leave(c.userQuota, c.id)
+	}
 }

@@ -161,13 +161,13 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 		clients, messages int
 		payload           string
 		pairs, retained   bool
-		lasting           bool
+		persistent        bool
 	}{
 		"long queues":      {clients: 20, messages: 100, payload: small},
 		"short queues":     {clients: 200, messages: 10, payload: small},
 		"large messages":   {clients: 80, messages: 1, payload: large},
 		"shared messages":  {clients: 80, messages: 1, payload: large, pairs: true},
-		"lasting sessions": {clients: 80, messages: 1, payload: large, pairs: true, lasting: true},
+		"lasting sessions": {clients: 80, messages: 1, payload: large, pairs: true, persistent: true},
 		"retained":         {clients: 80, messages: 1, payload: large, retained: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -178,7 +178,7 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 				bob.subscribe("bob")
 				deafen := func(topic string) {
 					p := k.join(fmt.Sprint(len(k.peers)), mqtt.V5, asEve, func(c *mqtt.Connect) {
-						if way.lasting {
+						if way.persistent {
 							c.SessionExpiry = 60
 						}
 					})

@@ -15,8 +15,8 @@ import (
 // generous lets sessions outlive their connections by a day.
 var generous = broker.Config{MaxSessionExpiry: 24 * time.Hour}
 
-// inVersionsLasting is inVersions with persistent sessions.
-func inVersionsLasting(t *testing.T, script func(k *kit, v mqtt.Version)) {
+// inVersionsPersistent is inVersions with persistent sessions.
+func inVersionsPersistent(t *testing.T, script func(k *kit, v mqtt.Version)) {
 	t.Helper()
 	for _, v := range versions {
 		t.Run(v.String(), func(t *testing.T) {
@@ -48,7 +48,7 @@ func (k *kit) come(name string, v mqtt.Version, change ...func(*mqtt.Connect)) *
 const present = "CONNACK 00 session present"
 
 func TestASessionOutlivesItsConnection(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p, pub := k.begin("client", v), k.join("pub", v)
 		p.subscribe("a/#")
 		p.hangUp()
@@ -67,7 +67,7 @@ func TestASessionOutlivesItsConnection(t *testing.T) {
 }
 
 func TestWhatIsUnfinishedComesAgainInOrder(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p, pub := k.begin("client", v), k.join("pub", v)
 		p.subscribe("a")
 		for id := range uint16(6) {
@@ -129,7 +129,7 @@ func TestTheWindowHoldsAcrossAReconnect(t *testing.T) {
 }
 
 func TestPubrelWaitsForTheOrder(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		p.subscribe("a")
 		p.publish("a", "x", 2, 1)
@@ -147,7 +147,7 @@ func TestPubrelWaitsForTheOrder(t *testing.T) {
 
 // A reconnect anywhere finds that PUBLISH and PUBREL were taken in.
 func TestQoS2FromTheClientAcrossReconnects(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p, sub := k.begin("client", v), k.join("sub", v)
 		sub.subscribe("a")
 		p.publish("a", "x", 2, 7)
@@ -176,7 +176,7 @@ func TestQoS2FromTheClientAcrossReconnects(t *testing.T) {
 }
 
 func TestPubcompWaitsForTheOrder(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		p.publish("a", "x", 2, 1)
 		p.gets("PUBREC #1")
@@ -222,7 +222,7 @@ func TestAcknowledgementsAreReportedInBatches(t *testing.T) {
 
 // A client that waits for us to close the connection may go to any node then.
 func TestAGoodbyeIsOrderedBeforeTheConnectionIsClosed(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		k.stream.freeze()
 		p.send(&mqtt.Disconnect{})
@@ -239,7 +239,7 @@ func TestAGoodbyeIsOrderedBeforeTheConnectionIsClosed(t *testing.T) {
 }
 
 func TestTheLastAcknowledgementsAreReportedBeforeTheEnd(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		p.subscribe("a")
 		p.publish("a", "x", 1, 1)
@@ -251,8 +251,8 @@ func TestTheLastAcknowledgementsAreReportedBeforeTheEnd(t *testing.T) {
 	})
 }
 
-func TestSubscriptionsOfALastingSessionAreOrdered(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+func TestSubscriptionsOfAPersistentSessionAreOrdered(t *testing.T) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		k.stream.freeze()
 		p.ask(1, mqtt.Subscription{Filter: "a"}, mqtt.Subscription{Filter: "a/#/b"}, mqtt.Subscription{Filter: "b", QoS: 1})
@@ -278,8 +278,8 @@ func TestSubscriptionsOfALastingSessionAreOrdered(t *testing.T) {
 	})
 }
 
-func TestRetainedMessagesForALastingSession(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+func TestRetainedMessagesForAPersistentSession(t *testing.T) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p, pub := k.begin("client", v), k.join("pub", v)
 		pub.retain("a/2", "zero")
 		pub.send(&mqtt.Publish{Topic: "a/1", Payload: []byte("one"), Retain: true, QoS: 1, PacketID: 1})
@@ -292,8 +292,8 @@ func TestRetainedMessagesForALastingSession(t *testing.T) {
 	})
 }
 
-// TestAllRetainedMessagesForALastingSession: there are more than a queue holds.
-func TestAllRetainedMessagesForALastingSession(t *testing.T) {
+// TestAllRetainedMessagesForAPersistentSession: there are more than a queue holds.
+func TestAllRetainedMessagesForAPersistentSession(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		p, pub := k.begin("client", mqtt.V311), k.join("pub", mqtt.V311)
 		const count = session.MaxExtra + 1000
@@ -312,7 +312,7 @@ func TestAllRetainedMessagesForALastingSession(t *testing.T) {
 }
 
 func TestTakeoverOfALastingSession(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		first, pub := k.begin("me", v), k.join("pub", v)
 		first.subscribe("a")
 		pub.publish("a", "x", 1, 1)
@@ -331,7 +331,7 @@ func TestTakeoverOfALastingSession(t *testing.T) {
 }
 
 func TestCleanStartEndsWhatIsStored(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		p.subscribe("a")
 		p.hangUp()
@@ -444,7 +444,7 @@ func TestTheWillsDelay(t *testing.T) {
 }
 
 func TestAQueueThatIsFullClosesTheConnection(t *testing.T) {
-	inVersionsLasting(t, func(k *kit, v mqtt.Version) {
+	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		limits := replica.DefaultLimits
 		limits.Queue = 2
 		k.stream.machine = replica.New(2, limits)
@@ -461,7 +461,7 @@ func TestAQueueThatIsFullClosesTheConnection(t *testing.T) {
 	})
 }
 
-func TestWhatALastingSessionIsNotSentIsFinished(t *testing.T) {
+func TestWhatAPersistentSessionIsNotSentIsFinished(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		small := func(c *mqtt.Connect) { c.MaximumPacketSize = 30; c.ReceiveMaximum = 1 }
 		p, pub := k.begin("client", mqtt.V5, small), k.join("pub", mqtt.V5)
@@ -532,7 +532,7 @@ func TestOneSubscribeForOwnAndSharedFilters(t *testing.T) {
 }
 
 // While the stream is full, what a client asks for waits behind what it has published, and it is read on.
-func TestALastingSessionWhileTheStreamIsFull(t *testing.T) {
+func TestAPersistentSessionWhileTheStreamIsFull(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		p := k.begin("client", mqtt.V5)
 		k.stream.freeze()

@@ -61,20 +61,20 @@ func TestWhatIsOrderedIsNotDispatchedBefore(t *testing.T) {
 	})
 }
 
-func TestLastingSessionsWaitForTheOrder(t *testing.T) {
+func TestPersistentSessionsWaitForTheOrder(t *testing.T) {
 	config := local
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {
 		pub := k.join("pub", mqtt.V5)
-		lasting := k.dial("lasting", mqtt.V5)
-		lasting.connect(func(c *mqtt.Connect) { c.SessionExpiry = 60 })
-		lasting.take()
-		lasting.subscribe("#")
+		persistent := k.dial("lasting", mqtt.V5)
+		persistent.connect(func(c *mqtt.Connect) { c.SessionExpiry = 60 })
+		persistent.take()
+		persistent.subscribe("#")
 		k.stream.stall()
 		pub.publish("a", "x", 2, 1)
-		lasting.gets()
+		persistent.gets()
 		k.stream.resume()
-		lasting.gets(`PUBLISH a "x" q2 #1`)
+		persistent.gets(`PUBLISH a "x" q2 #1`)
 	})
 }
 
@@ -121,7 +121,7 @@ func TestNoLocalHoldsDuringAStall(t *testing.T) {
 	})
 }
 
-func TestWhatFindsNoPlaceInTheStreamIsNotDispatched(t *testing.T) {
+func TestWhatFindsNoRoomInTheStreamIsNotDispatched(t *testing.T) {
 	play(t, local, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.subscribe("#")

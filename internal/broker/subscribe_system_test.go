@@ -130,13 +130,13 @@ func TestTheSystemIsNotToldUnlessAskedFor(t *testing.T) {
 	})
 }
 
-func TestLastingSessionsAreToldOfTheSystem(t *testing.T) {
+func TestPersistentSessionsAreToldOfTheSystem(t *testing.T) {
 	config := telling(broker.SystemValue{Name: "x", Value: "1"})
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {
-		lasting := func(c *mqtt.Connect) { c.CleanStart, c.SessionExpiry, c.KeepAlive = false, 3600, 0 }
+		persistent := func(c *mqtt.Connect) { c.CleanStart, c.SessionExpiry, c.KeepAlive = false, 3600, 0 }
 		p := k.dial("client", mqtt.V5)
-		p.connect(lasting)
+		p.connect(persistent)
 		p.take()
 		filters := []mqtt.Subscription{
 			{Filter: "$SYS/broker/x", RetainAsPublished: true}, {Filter: "$SYS/+/x", RetainHandling: 2}, {Filter: "#"},
@@ -149,7 +149,7 @@ func TestLastingSessionsAreToldOfTheSystem(t *testing.T) {
 		p.hangUp()
 		time.Sleep(time.Minute)
 		p = k.dial("client", mqtt.V5)
-		p.connect(lasting)
+		p.connect(persistent)
 		p.take() // nothing of what was said meanwhile
 		time.Sleep(10 * time.Second)
 		p.gets(`PUBLISH $SYS/broker/x "1" retain ids[7 7]`)

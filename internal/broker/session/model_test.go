@@ -18,7 +18,7 @@ func TestSessionAgainstModel(t *testing.T) {
 			QueueBytes:    rapid.IntRange(1, 3000).Draw(t, "bytes"),
 		}
 		m := model{session: session.New[int](limits), limits: limits, inflight: map[uint16]byte{}}
-		if m.lasting = rapid.Bool().Draw(t, "lasting"); m.lasting {
+		if m.persistent = rapid.Bool().Draw(t, "lasting"); m.persistent {
 			m.session = session.NewPersistent[int](limits, 0)
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -31,16 +31,16 @@ func TestSessionAgainstModel(t *testing.T) {
 }
 
 type model struct {
-	session  *session.Session[int]
-	limits   session.Limits
-	lasting  bool
-	waiting  []session.Entry[int]
-	inflight map[uint16]byte // the QoS of what the client has not acknowledged
-	open     []uint64        // delivery numbers that were sent and whose completion is not ordered
-	done     []uint64        // those of open that the client has acknowledged, and skipped
-	skipped  []uint64        // delivery numbers that were never sent, and that is not ordered
-	last     int
-	number   uint64
+	session    *session.Session[int]
+	limits     session.Limits
+	persistent bool
+	waiting    []session.Entry[int]
+	inflight   map[uint16]byte // the QoS of what the client has not acknowledged
+	open       []uint64        // delivery numbers that were sent and whose completion is not ordered
+	done       []uint64        // those of open that the client has acknowledged, and skipped
+	skipped    []uint64        // delivery numbers that were never sent, and that is not ordered
+	last       int
+	number     uint64
 }
 
 // push numbers messages with gaps, now and then as wide as all packet identifiers together.
@@ -51,7 +51,7 @@ func (m *model) push(t *rapid.T) {
 		QoS:     rapid.Byte().Draw(t, "qos") % 3,
 		Size:    rapid.IntRange(1, 50).Draw(t, "size"),
 	}
-	if m.lasting && e.QoS > 0 {
+	if m.persistent && e.QoS > 0 {
 		m.number += rapid.SampledFrom([]uint64{1, 1, 1, 2, 1000, 32_767, 65_535}).Draw(t, "gap")
 		e.Number, e.Numbered, e.Free = m.number, true, true
 		e.Withheld = rapid.IntRange(0, 9).Draw(t, "withheld") == 0
@@ -107,7 +107,7 @@ func (m *model) pop(t *rapid.T) {
 		return
 	}
 	m.inflight[got.PacketID] = got.QoS
-	if m.lasting {
+	if m.persistent {
 		m.open = append(m.open, got.Number)
 		if want := uint16(1 + got.Number%65535); got.PacketID != want {
 			t.Fatalf("packet identifier %d for number %d, want %d", got.PacketID, got.Number, want)
@@ -142,7 +142,7 @@ func (m *model) ack(t *rapid.T) {
 	}
 	delete(m.inflight, id)
 	for _, number := range m.open {
-		if uint16(1+number%65535) == id && m.lasting && !slices.Contains(m.skipped, number) {
+		if uint16(1+number%65535) == id && m.persistent && !slices.Contains(m.skipped, number) {
 			m.done = append(m.done, number)
 		}
 	}
@@ -157,10 +157,10 @@ func (m *model) finish(t *rapid.T, id uint16) error {
 	if err != nil {
 		return err
 	}
-	if (next == session.Record) != m.lasting {
+	if (next == session.Record) != m.persistent {
 		t.Fatalf("PUBREC: %d", next)
 	}
-	if m.lasting {
+	if m.persistent {
 		m.order(t)
 	}
 	return m.session.PubComp(id)

@@ -103,7 +103,7 @@ func TestPubRecIsOrderedBeforePubRel(t *testing.T) {
 	}
 }
 
-func TestAReleaseThatIsSentAgainTakesAPlaceInTheWindow(t *testing.T) {
+func TestAReleaseThatIsSentAgainTakesRoomInTheWindow(t *testing.T) {
 	release, again := numbered("a2", 7), numbered("b1", 8)
 	release.Received, again.Again = true, true
 	limits := small()

@@ -1,0 +1,133 @@
+package broker
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// connTable tracks the open connections. It is safe for concurrent use.
+type connTable struct {
+	mu        sync.Mutex
+	open      map[*client]struct{} // guarded by mu
+	newest    map[string]*client   // the latest connection of each client id; guarded by mu
+	evictable map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
+	stopping  bool                 // guarded by mu
+}
+
+// enter adds a new connection to the table. It returns false if the broker is stopping or full.
+func (b *Broker) enter(c *client) bool {
+	b.conns.mu.Lock()
+	defer b.conns.mu.Unlock()
+	if b.conns.stopping || len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
+		b.counters.refusedConnections.Add(1)
+		if !b.conns.stopping {
+			c.logRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.initialLimits.MaxConnections))
+		}
+		return false
+	}
+	b.conns.open[c] = struct{}{}
+	if c.program == nil {
+		b.conns.evictable[c] = c.since + int64(evictAfter)
+	}
+	b.clients.Add(1)
+	b.counters.connections.Add(1)
+	return true
+}
+
+func (b *Broker) leave(c *client) {
+	b.conns.mu.Lock()
+	delete(b.conns.open, c)
+	delete(b.conns.evictable, c)
+	if b.conns.newest[c.id] == c {
+		delete(b.conns.newest, c.id)
+	}
+	b.conns.mu.Unlock()
+	b.counters.connections.Add(-1)
+	b.clients.Done()
+}
+
+// closeAll starts to close all connections and refuses new ones.
+func (b *Broker) closeAll() {
+	b.conns.mu.Lock()
+	b.conns.stopping = true
+	b.cancel()
+	b.conns.mu.Unlock()
+	for _, c := range b.conns.all() {
+		c.close(mqtt.ServerShuttingDown)
+	}
+}
+
+// all returns the clients of all open connections, including those without an accepted CONNECT.
+func (t *connTable) all() []*client {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.open))
+}
+
+// replaceNewest records c as the newest connection with its client id, and returns the previous one, if any.
+func (t *connTable) replaceNewest(c *client) (old *client) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old = t.newest[c.id]
+	t.newest[c.id] = c
+	return old
+}
+
+// replacesOwn reports whether the client takes over a connection of its own user to this node.
+func (t *connTable) replacesOwn(c *client) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.newest[c.id]
+	return old != nil && old.userQuota == c.userQuota
+}
+
+// A connection that has not logged in, or is closing, belongs to no user, so no user's share limits it. When the node is full,
+// such a connection is evicted to make room for a new one, if it was refused, is closing, or is slow to send CONNECT. Otherwise
+// anybody could fill the room that is reserved for other users.
+const (
+	// evictAfter is how long a connection has to send CONNECT before it may be evicted.
+	evictAfter = 2 * time.Second
+	// maxEvictionTries limits the search for a connection to evict.
+	maxEvictionTries = 64
+)
+
+// markEvictable allows the connection to be evicted from the given time on the broker's clock.
+func (t *connTable) markEvictable(c *client, from int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, open := t.open[c]; open {
+		t.evictable[c] = from
+	}
+}
+
+func (t *connTable) unmarkEvictable(c *client) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.evictable, c)
+}
+
+// evictOne closes one evictable connection, and reports whether there was one. The caller holds conns.mu.
+func (b *Broker) evictOne() bool {
+	now, tried := b.elapsed(), 0
+	for c, from := range b.conns.evictable {
+		if from <= now {
+			delete(b.conns.evictable, c)
+			delete(b.conns.open, c)
+			b.clients.Go(func() { // closing TLS may block
+				b.arrivals.Leave(&c.source)
+				c.conn.Close()
+			})
+			return true
+		}
+		if tried++; tried == maxEvictionTries {
+			break
+		}
+	}
+	return false
+}
