@@ -19,8 +19,8 @@ func insertAll(e *consensus.Engine, events []*event.Event) (rounds []consensus.R
 	return rounds
 }
 
-// wantPrefix checks that one log is a prefix of the other. What went stale is each member's own affair: it depends
-// on what it knew.
+// wantPrefix checks that one log is a prefix of the other. Stale events are not compared, because they depend on what a member
+// has received.
 func wantPrefix(t *testing.T, a, b []consensus.Round) {
 	t.Helper()
 	for i := range min(len(a), len(b)) {
@@ -32,8 +32,8 @@ func wantPrefix(t *testing.T, a, b []consensus.Round) {
 	}
 }
 
-// shuffle returns events in a random order with parents before children and births after the round before them.
-// Events that come too late are dropped, as a member would.
+// shuffle returns the events in a random order in which a driver could insert them: after their parents, and not before their
+// birth round is pending. Events that come too late are dropped.
 func shuffle(e *consensus.Engine, events []*event.Event, rng *rand.Rand) []consensus.Round {
 	var rounds []consensus.Round
 	inserted := map[event.ID]bool{}
@@ -119,7 +119,7 @@ func TestAdversarial(t *testing.T) {
 	}
 }
 
-// TestRestored shows that an engine restored after any round goes on as the one that ran all along.
+// TestRestored shows that an engine restored after any round decides the same as one that never stopped.
 func TestRestored(t *testing.T) {
 	for seed := range uint64(60) {
 		g := graphtest.Random(seed, open)
@@ -141,7 +141,7 @@ func testRestored(t *testing.T, cfg consensus.Config, events []*event.Event) {
 				t.Fatalf("event %d: restored engine decided %+v, want %+v", i, got, want)
 			}
 		}
-		if len(want) == 0 && i != 5 { // and once before there is a round
+		if len(want) == 0 && i != 5 { // also once before the first round is decided
 			continue
 		}
 		other, err := consensus.Restore(cfg, e.Snapshot())

@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// BenchmarkInsert inserts the events of a cluster at work and tells, of the same run, how that compares with what an
-// event costs anyway: the verification of its signature. Some start late, when the graph has long been growing; in
-// some, one member forks with every event. The last metric is how many events a round takes for each member.
+// BenchmarkInsert inserts the events of a busy cluster, and compares the cost with that of verifying an event's signature.
+// Some cases start after a long history; in some, one member forks with every event. The last metric is the number of events
+// per member and round.
 func BenchmarkInsert(b *testing.B) {
 	for _, n := range []int{4, 7, 13, 31} {
 		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) { benchmarkInsert(b, n, 4_000, false) })

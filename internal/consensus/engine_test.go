@@ -94,7 +94,7 @@ func TestTimesIncrease(t *testing.T) {
 	}
 }
 
-// TestInsertIgnores shows what changes nothing: an event that is known, and one of a stranger.
+// TestInsertIgnores shows that a known event and an event of a non-member change nothing.
 func TestInsertIgnores(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	a1 := g.add("a1")
@@ -110,7 +110,7 @@ func TestInsertIgnores(t *testing.T) {
 	}
 }
 
-// TestFalseClaims shows that an event which claims of a parent what is not so counts as one without that parent.
+// TestFalseClaims shows that a parent is ignored if the event's claim about it is false.
 func TestFalseClaims(t *testing.T) {
 	tests := []struct {
 		name string
@@ -143,7 +143,7 @@ func TestFalseClaims(t *testing.T) {
 	}
 }
 
-// TestClockStandsStill shows that an event not later than its self-parent has none: it begins a branch.
+// TestClockStandsStill shows that an event that is not later than its self-parent is not linked to it, and starts a branch.
 func TestClockStandsStill(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	g.add("a1")
@@ -155,8 +155,7 @@ func TestClockStandsStill(t *testing.T) {
 	}
 }
 
-// TestLateWitness shows that a witness of the pending round that comes when one two rounds above it is known is not
-// famous, and holds nothing up.
+// TestLateWitness shows that a witness that arrives after one two rounds above it is not famous and delays nothing.
 func TestLateWitness(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	d1 := g.make("d1")
@@ -174,8 +173,8 @@ func TestLateWitness(t *testing.T) {
 	g.wantRounds("d2", "3*")
 }
 
-// TestStale shows that what was made behind a partition is reported once it is ancient, and that it is not
-// ordered any more, while the event by which its creator comes back is.
+// TestStale shows that events created during a partition are reported as stale once they are ancient, and are never ordered.
+// The event with which their creator returns is ordered.
 func TestStale(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4, RoundsKept: 3})
 	g.layer("abc", 1)
@@ -221,7 +220,7 @@ func TestStale(t *testing.T) {
 	}
 }
 
-// TestPreview shows that a preview tells what the event then is.
+// TestPreview shows that a preview matches the event that is then inserted.
 func TestPreview(t *testing.T) {
 	for _, n := range []int{1, 4, 7} {
 		events := gossip(t, n, 400, 3, uint64(n))
@@ -233,7 +232,7 @@ func TestPreview(t *testing.T) {
 			}
 			p := e.Preview(ev.Creator, parents)
 			if len(e.Insert(ev)) > 0 {
-				continue // rounds are others now
+				continue // the rounds have been recomputed
 			}
 			if got := e.RoundOf(ev.ID()); got != p.Round {
 				t.Fatalf("n=%d, event %d: round %d, preview %d", n, i, got, p.Round)
@@ -281,7 +280,7 @@ func (c *counter) StronglySeen(uint64, int64, *event.Event) { c.seen++ }
 func (c *counter) Tally(*event.Event, int)                  {}
 func (c *counter) Fame(uint64, *event.Event, bool, int64)   {}
 
-// TestPreviewIsNotObserved: what an event would strongly see that is not made, no event does.
+// TestPreviewIsNotObserved shows that the Observer is not told what a previewed event would strongly see.
 func TestPreviewIsNotObserved(t *testing.T) {
 	var c counter
 	g := newGraph(t, consensus.Config{Members: 4, Observer: &c})

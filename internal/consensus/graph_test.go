@@ -17,7 +17,7 @@ type graph struct {
 	t      testing.TB
 	engine *consensus.Engine
 	names  map[string]*event.Event
-	order  []string // of insertion
+	order  []string // in the order of insertion
 	clock  int64    // ns; the default time of the next event
 	rounds []consensus.Round
 

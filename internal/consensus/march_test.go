@@ -9,10 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// march is a small cluster whose members make their events nearly in step, row by row, so that first votes are often
-// unanimous. Whoever may be faulty then does what could turn the votes that follow: it keeps a second branch, with
-// other votes on it, from most of the others until some of them have decided. Members come late, go, or are far
-// away, so that there are candidates which some of the voters have not heard of.
+// march is a small cluster whose members create events nearly in lockstep, row by row, so that first votes are often
+// unanimous. Faulty members try to overturn the later votes: they hide a second branch with other votes from most members
+// until some have decided. Members start late, stop or are far away, so that some voters do not know all candidates.
 type march struct {
 	rng     *rand.Rand
 	cfg     consensus.Config
@@ -37,13 +36,13 @@ type step struct {
 	row     int
 	branch  int
 	shown   []int // by member: the row from which on it may be a parent
-	rank    int   // its place in an order of arrival, parents permitting
+	rank    int   // its position in the order of arrival, unless a parent comes later
 	arrived bool
 }
 
 const never = 1 << 30
 
-// newMarch draws a cluster, mostly of four members, and lets it march.
+// newMarch generates a random cluster, mostly of four members, and its events.
 func newMarch(seed uint64) *march {
 	rng := rand.New(rand.NewPCG(seed, 0x3a5c))
 	m := &march{rng: rng, speak: 1}
@@ -68,7 +67,7 @@ func newMarch(seed uint64) *march {
 	return m
 }
 
-// draw gives some members a part: up to f may fork, and anyone may come late, go or be far away.
+// draw assigns roles: up to f members may fork, and any member may start late, stop or be far away.
 func (m *march) draw(rows int) {
 	roles := m.rng.Perm(m.cfg.Members)
 	for _, i := range roles[:m.rng.IntN((m.cfg.Members-1)/3+1)] {
@@ -165,7 +164,7 @@ func (m *march) parent(i, c, row, branch int) *step {
 	return first
 }
 
-// show draws when the others have the event.
+// show chooses when each other member receives the event.
 func (m *march) show(s *step, who *marcher) {
 	for i := range s.shown {
 		s.shown[i] = s.row + 1 + who.far
@@ -203,8 +202,8 @@ func (s *step) arrive(events []*event.Event) []*event.Event {
 	return append(events, s.event)
 }
 
-// credulous is the order in which a node has everything in time but the second branches and what comes from far
-// away: that comes as late as it can.
+// credulous is the order of arrival in which second branches and events from far away come as late as possible, and all else
+// is on time.
 func (m *march) credulous(s *step) int {
 	who := &m.members[s.event.Creator]
 	rank := s.row
@@ -217,7 +216,7 @@ func (m *march) credulous(s *step) int {
 	return rank
 }
 
-// wary is the order in which a node has the second branches first, and everything else out of step.
+// wary is the order of arrival in which second branches come first, and all else is shuffled.
 func (m *march) wary(s *step) int {
 	if s.branch == 1 {
 		return m.rng.IntN(6)

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestMemory shows that an engine holds the events of the rounds kept, and of ordered ones no more than the event.
+// TestMemory shows that an engine holds only the events of the rounds kept, and no vertices for ordered events.
 func TestMemory(t *testing.T) {
 	const n, kept = 4, 6
 	events := gossip(t, n, 6000, 2, 4)
@@ -25,9 +25,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestForever lets one engine take in events, ten million of them in a long run. A round takes two events of each
-// member, and not three, so there is a bound to what the engine may hold at any time. That the last events cost no
-// more than the first is for whoever reads the log.
+// TestForever inserts many events into one engine, ten million in a long run. A round takes two events of each member, which
+// bounds what the engine may hold. The time per event is only logged.
 func TestForever(t *testing.T) {
 	const (
 		n        = 4

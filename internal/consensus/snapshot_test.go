@@ -85,7 +85,7 @@ func TestCapturedEvery(t *testing.T) {
 	}
 }
 
-// certified returns a snapshot with the common ones of its events alone, by ID: what members have to agree on.
+// certified returns the part of a snapshot that members must agree on: it has only the common events, sorted by ID.
 func certified(s *consensus.Snapshot) consensus.Snapshot {
 	c := *s
 	c.Events = s.Common()
@@ -157,7 +157,7 @@ func goOnFromCommon(t *testing.T, g *graphtest.Graph, s consensus.Snapshot) []co
 	return append(rounds, g.ShuffleInto(in, g.Seed, 40)...)
 }
 
-// sameLog tells whether two rounds are the same to all that members have to agree on.
+// sameLog reports whether two rounds are equal in everything that members must agree on.
 func sameLog(a, b consensus.Round) bool {
 	a.Stale, b.Stale, a.Snapshot, b.Snapshot = nil, nil, nil, nil
 	return reflect.DeepEqual(a, b)

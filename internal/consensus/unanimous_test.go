@@ -37,11 +37,11 @@ type rivals struct {
 	tempted           tempted
 }
 
-// tempted counts what could have shown that a decision came too early.
+// tempted counts the situations in which an early decision could have been wrong.
 type tempted struct {
 	rounds     int // decided by all in the end
 	early      int // times that the tallies' decision fell behind
-	candidates int // that came between the early decision and the tallies'
+	candidates int // candidates that arrived between the early decision and that by tallies
 	twins      int // second witnesses of one member in the round after, that came in between
 }
 
@@ -122,8 +122,8 @@ func oneLog(a, b []consensus.Round) error {
 	return nil
 }
 
-// tempt runs a march of both rules, and of the unanimous one once more in another order of arrival. What is known in
-// the end must then decide as many rounds, or a member could wait for ever for one that has gone ahead.
+// tempt runs a generated graph with both rules, and again with the unanimous rule in another order of arrival. Both orders
+// must decide the same number of rounds, or a member could wait for ever for one that is ahead.
 func tempt(seed uint64, mutation consensus.Mutation) (tempted, error) {
 	m := newMarch(seed)
 	m.cfg.Mutation = mutation
@@ -138,8 +138,8 @@ func tempt(seed uint64, mutation consensus.Mutation) (tempted, error) {
 	return r.tempted, oneLog(r.earlyLog, other)
 }
 
-// TestUnanimousEqualsTally shows that deciding on unanimous first votes changes nothing but the moment: not with
-// witnesses that a forking member shows only afterwards, nor with candidates that come late.
+// TestUnanimousEqualsTally shows that deciding on unanimous first votes changes only when a round is decided, even with late
+// candidates and with witnesses that a forking member reveals afterwards.
 func TestUnanimousEqualsTally(t *testing.T) {
 	if *seedFlag != 0 {
 		if _, err := tempt(*seedFlag, consensus.NoMutation); err != nil {
@@ -165,8 +165,7 @@ func TestUnanimousEqualsTally(t *testing.T) {
 	}
 }
 
-// TestUnanimousButOneIsFound shows that the marches would find a rule that asks too little: the votes of all members
-// but one.
+// TestUnanimousButOneIsFound shows that the generated graphs expose a rule that accepts the votes of all members but one.
 func TestUnanimousButOneIsFound(t *testing.T) {
 	if !consensus.MutationsBuilt {
 		t.Skip("needs -tags mutations")
@@ -180,8 +179,8 @@ func TestUnanimousButOneIsFound(t *testing.T) {
 	t.Error("no march finds it")
 }
 
-// TestUnanimousOnHostileGraphs compares the two rules on graphs in which members lie, and of more sizes; those were
-// made by members that go by either rule.
+// TestUnanimousOnHostileGraphs compares the two rules on graphs of more sizes, with Byzantine members. The graphs are
+// generated with either rule.
 func TestUnanimousOnHostileGraphs(t *testing.T) {
 	early := 0
 	for seed := range marches() / 50 {

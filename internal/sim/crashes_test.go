@@ -19,7 +19,7 @@ func short(members int) Scenario {
 // FOXMQ_LONG.
 func TestEveryPoint(t *testing.T) {
 	t.Parallel()
-	every := map[int]int{1: 1, 4: 7} // a prime, so that of points that take turns none is always left out
+	every := map[int]int{1: 1, 4: 7} // a prime, so that no point of a repeating pattern is always skipped
 	switch {
 	case testing.Short():
 		every[4] = 31

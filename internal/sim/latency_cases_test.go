@@ -32,7 +32,7 @@ const (
 	rare     = 400
 )
 
-// Goals renodeRounds the cases that have latency goals.
+// Goals returns the cases that have latency goals.
 func Goals() []Case {
 	const ms = time.Millisecond
 	equal := Case{Links: "equal", Members: 4, Delay: 10 * ms, Jitter: 0.1, Gap: moderate}
@@ -47,7 +47,7 @@ func Goals() []Case {
 	}
 }
 
-// Cases renodeRounds clusters of different sizes and layouts, with all members up and with f down. They include the cases of
+// Cases returns clusters of different sizes and layouts, with all members up and with f down. They include the cases of
 // Goals.
 func Cases() []Case {
 	const ms = time.Millisecond
@@ -85,7 +85,7 @@ func (c Case) like(o Case) bool {
 // runs is how often a case is run, with different seeds, so that a few unusually long elections do not dominate.
 const runs = 4
 
-// Measure runs the case and renodeRounds its latency. Large clusters run only once and for fewer rounds, as each round has
+// Measure runs the case and returns its latency. Large clusters run only once and for fewer rounds, as each round has
 // more transactions. Runs are long enough that the first rounds, before delays were measured, have little weight.
 func (c Case) Measure() (Latency, *Failure) {
 	sc := Scenario{Kind: "latency", Members: c.Members, Rounds: 200}

@@ -8,8 +8,7 @@ import (
 
 var latencyTable = flag.Bool("latency", false, "TestLatency measures every case and prints a table")
 
-// TestLatency holds the time that ordering takes against its goals; all of it is virtual. The cluster of 31 is left
-// to the table.
+// TestLatency checks the ordering latency, in virtual time, against its goals. The cluster of 31 only runs with -latency.
 func TestLatency(t *testing.T) {
 	t.Parallel()
 	cases := Goals()

@@ -54,11 +54,11 @@ var planted = []struct {
 	// The old program starts again while the node's promise is valid, and cannot follow.
 	{"goes back", upgrades(GoesBack), "upgrades", 0, 0, AllFollow},
 	{"trimmed too far", disks(TrimsTooFar), "kill", 0, 0, LogHolds},
-	// Too many have forgotten what they signed, and one of them goes on where another one has gone on before.
+	// Too many members have lost events that they signed, and one of them reuses a sequence number.
 	{"begins anyhow", restored(BeginsAnyhow), "old copies", 4, 0, NoBranch},
-	// Members whose operators gave up one go on without it. It comes back from another state.
+	// Members recover without one that their operators gave up. It returns with a different state.
 	{"keeps its state", restored(KeepsItsState), "old copies", 4, 0, OneEpoch},
-	// A member is sent what it has for ever, and never the one event that it asks for.
+	// A member is sent events that it has, again and again, and never the one that it requests.
 	{"oldest events first", inDriver(driver.OldestFirst), "old copies", 4, 0, Liveness},
 	// Members are added, and removed again.
 	{"a domain that returns", switches(DomainReturns), "equal", 1, 0, OneList},

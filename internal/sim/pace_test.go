@@ -20,8 +20,8 @@ func TestOneMemberFarAway(t *testing.T) {
 	}
 }
 
-// A node that stands still for longer than the rounds that are kept costs the others no order: those that it does not
-// take part in are three, and when it goes on, nobody waits for it.
+// A node that is paused for longer than the rounds that are kept does not delay ordering: the other three continue without it,
+// and do not wait for it when it resumes.
 func TestPausesDoNotStall(t *testing.T) {
 	t.Parallel()
 	for s := uint64(1); s <= seedCount(1, 4); s++ {

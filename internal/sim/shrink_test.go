@@ -74,7 +74,7 @@ func TestScenarioLine(t *testing.T) {
 	}
 }
 
-// TestOnceFailed runs what once broke something, in small.
+// TestOnceFailed repeats shrunk scenarios that found bugs.
 func TestOnceFailed(t *testing.T) {
 	t.Parallel()
 	for what, line := range map[string]string{

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestElectionsReachTheCoin makes sure that the scenarios meant for it do draw elections out: beyond the second round
-// of voting, in which nearly all end, and past the one in which coins are flipped.
+// TestElectionsReachTheCoin shows that the stalemate scenarios do prolong elections: beyond the second round of voting, in
+// which nearly all others end, and past the coin round.
 func TestElectionsReachTheCoin(t *testing.T) {
 	t.Parallel()
 	var decided [64]int

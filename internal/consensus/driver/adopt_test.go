@@ -43,10 +43,10 @@ func TestAnchorsAgree(t *testing.T) {
 	}
 }
 
-// served returns a snapshot as a peer hands it out, of the middle of a diary: with an event that is no ancestor of a
-// judge, and with a Last.
+// served returns a snapshot from the middle of a recorded run, as a peer would send it. It has an entry in Last, and an event
+// that is not an ancestor of a judge.
 func served(t testing.TB) Snapshot {
-	d := keepDiary(t)
+	d := recordRun(t)
 	for _, r := range d.ready[len(d.ready)/2:] {
 		for _, s := range r.Snapshots {
 			if len(s.Common()) < len(s.Events) {
@@ -60,7 +60,7 @@ func served(t testing.TB) Snapshot {
 	return Snapshot{}
 }
 
-// A lie about a snapshot is found, or makes no difference to who adopts it.
+// A forged snapshot is either refused or has no effect on the node that adopts it.
 func TestLiesAboutASnapshot(t *testing.T) {
 	honest := served(t)
 	anchor := honest.Anchor()
@@ -152,8 +152,7 @@ func TestASnapshotSurvivesTheWire(t *testing.T) {
 	}
 }
 
-// An encoding is canonical: what decodes encodes to the same bytes. And whatever it is, looking at it does no harm: it
-// is refused, or a driver can be restored from it.
+// The encoding is canonical: whatever decodes, encodes to the same bytes. Any input is either refused or can be restored from.
 func FuzzDecodeSnapshot(f *testing.F) {
 	l := live(4) // small, or the fuzzer is slow
 	f.Add(l.taken.Append(nil))

@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// A lone node's log must give the same rounds in a program that waits for votes, and the other way round.
+// The log of a single-node cluster must give the same rounds with and without Config.Alone.
 func TestALoneNodeSignsOnce(t *testing.T) {
 	const transactions = 100
 	lone := func(alone bool, rounds *[]consensus.Round) *node {
@@ -18,7 +18,7 @@ func TestALoneNodeSignsOnce(t *testing.T) {
 	submit := func(n *node, now int64) {
 		n.load.waiting = 1
 		n.Submitted(now)
-		n.settle()
+		n.handleReady()
 	}
 	for _, alone := range []bool{true, false} {
 		var written, read []consensus.Round
@@ -30,7 +30,7 @@ func TestALoneNodeSignsOnce(t *testing.T) {
 			t.Errorf("%d events and %d rounds for %d transactions", len(writer.made), len(written), transactions)
 		}
 		reader.Replay(writer.made, 200*ms)
-		reader.settle()
+		reader.handleReady()
 		submit(reader, 300*ms)
 		if len(read) <= len(written) || !reflect.DeepEqual(read[:len(written)], written) {
 			t.Errorf("alone %v: the %d rounds of the replay do not continue the %d of the log", alone, len(read), len(written))

@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
-// copies returns two nodes that have read different parts of one graph, as from copies of their disks of different times, with
-// what either lacks of the whole, and lets them know each other. They are too few to make events.
+// copies returns two connected nodes that have replayed different parts of one graph, as from disk copies of different times,
+// and the events that each lacks. Two nodes are too few to create events.
 func copies(seed uint64) (c *cluster, whole []*event.Event) {
 	g := graphtest.Random(seed, func(members, coinPeriod, roundsKept int) graphtest.View {
 		return consensus.New(consensus.Config{Members: members, CoinPeriod: coinPeriod, RoundsKept: roundsKept})
@@ -52,7 +52,7 @@ func part(events []*event.Event, rng *rand.Rand) (list []*event.Event) {
 	return list
 }
 
-// lacks counts what one of two nodes holds that the other one could take in and does not hold.
+// lacks counts the events that one node has and the other could insert but does not have.
 func (c *cluster) lacks(whole []*event.Event, one, other int) (count int) {
 	for _, e := range whole {
 		n := c.nodes[one]
@@ -64,7 +64,7 @@ func (c *cluster) lacks(whole []*event.Event, one, other int) (count int) {
 	return count
 }
 
-// Whatever two nodes have, and whatever a message may hold, they come to have the same.
+// Two nodes end up with the same events, whatever each had and whatever the message size limit.
 func TestCopiesCatchUp(t *testing.T) {
 	for seed := range uint64(1000) {
 		c, whole := copies(seed)
@@ -78,8 +78,8 @@ func TestCopiesCatchUp(t *testing.T) {
 	}
 }
 
-// A copy of a directory may end with events that nobody else has, and others may have gone on without them: of these creators
-// they cannot tell from its tips what it holds. It gets what it lacks all the same, however much that it has comes before it.
+// A copy of a data directory may end with events that no other node has. Peers then cannot tell from its tips which events of
+// those creators it holds. It must still get what it lacks, however many known events come first.
 func TestUnknownTipsHideNoChain(t *testing.T) {
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
 	var log []*event.Event
@@ -118,8 +118,8 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 	}
 }
 
-// Who was started from an old copy with an event that nobody else has is handed what it lacks once, though far more than it lets
-// wait for its parents.
+// A node started from an old copy, with an event that no other node has, is sent each missing event once, even if they are far
+// more than its buffer for waiting events.
 func TestOldCopyIsHandedAllOnce(t *testing.T) {
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
 	var log []*event.Event

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A beginning survives the wire, and nothing can be added to it but what every receiver drops.
+// The snapshot that begins a graph survives encoding. Anything added to it is refused or dropped by the receiver.
 func TestCheckBeginning(t *testing.T) {
 	s := Beginning(77, 1e9)
 	got, err := DecodeSnapshot(s.Append(nil), event.Domain{})
@@ -38,8 +38,8 @@ func TestCheckBeginning(t *testing.T) {
 	}
 }
 
-// Members that begin a further epoch need n−f of them, not all, and need not wait. What they go on with is counted on: rounds,
-// times and incarnations. What one of them wrote since leads on from the beginning.
+// A later epoch starts with n−f members and without waiting. Rounds, times and incarnations continue from the earlier epoch,
+// and a log written since then replays on top of the first snapshot.
 func TestEpochBegins(t *testing.T) {
 	const epoch, round, time = 3, 77, int64(5e18)
 	c := newCluster(Config{Members: 4, Epoch: epoch, Durable: true}, 10*ms)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkCluster runs nodes that have transactions all the time, and tells what it costs one of them to take in one
-// event: with all that it sends and creates, without signatures.
+// BenchmarkCluster measures what one received event costs a node in a busy cluster, including all that the node sends and
+// creates, but without signatures.
 func BenchmarkCluster(b *testing.B) {
 	for _, members := range []int{4, 31} {
 		b.Run(fmt.Sprintf("n=%d", members), func(b *testing.B) {

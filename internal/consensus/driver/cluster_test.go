@@ -8,18 +8,18 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// cluster is some nodes under test on links of one delay, in virtual time. Nothing arrives at a node that is cut off,
-// or from it; nobody is told of that.
+// cluster is a set of drivers on links with equal delay, in virtual time. Messages from and to a node that is cut off are
+// silently dropped.
 type cluster struct {
 	now    int64
 	delay  int64      // ns from one node to another
-	jitter *rand.Rand // draws up to how many delays a message takes longer, below three; nil: none does
+	jitter *rand.Rand // chooses a message's extra delay, less than three times the usual one; nil if there is none
 	nodes  []*node
 	due    []int64  // by node: its next tick, 0 if none
 	cut    []bool   // by node: it is cut off
-	double int      // the node that runs with the key of node 0, and is sent what that is; 0: there is none
+	double int      // a second node with the key of node 0, which gets the same messages; 0 if none
 	mail   []letter // under way, in the order in which it arrives
-	taken  int      // events taken in, by all nodes
+	taken  int      // events inserted, by all nodes
 
 	ordered []int            // by node: transactions
 	stale   [][]*event.Event // by node
@@ -36,7 +36,7 @@ func startCluster(t testing.TB, members int, delay int64, limits Limits) *cluste
 	return startClusterWith(t, Config{Members: members, Limits: limits}, delay)
 }
 
-// startClusterWith does it with nodes of one configuration but for Self and Source.
+// startClusterWith starts a cluster whose nodes share a configuration, except for Self and Source.
 func startClusterWith(t testing.TB, cfg Config, delay int64) *cluster {
 	c := newCluster(cfg, delay)
 	for i, n := range c.nodes {
@@ -45,7 +45,7 @@ func startClusterWith(t testing.TB, cfg Config, delay int64) *cluster {
 				n.Connected(p, c.now)
 			}
 		}
-		c.settle(i)
+		c.handleReady(i)
 	}
 	c.run(20 * delay)
 	for i, n := range c.nodes {
@@ -78,17 +78,17 @@ func (c *cluster) connect(i int) {
 	for p, n := range c.nodes {
 		if n.self != c.nodes[i].self && !c.cut[p] {
 			n.Connected(c.nodes[i].self, c.now)
-			c.settle(p)
+			c.handleReady(p)
 			c.nodes[i].Connected(n.self, c.now)
 		}
 	}
-	c.settle(i)
+	c.handleReady(i)
 }
 
-// settle takes what a node has ready and sends what it says.
-func (c *cluster) settle(i int) {
+// handleReady processes a node's output and sends its messages.
+func (c *cluster) handleReady(i int) {
 	n := c.nodes[i]
-	r := n.settle()
+	r := n.handleReady()
 	c.taken += len(r.Persist)
 	c.stale[i] = append(c.stale[i], r.Stale...)
 	for _, round := range r.Ordered {
@@ -105,7 +105,7 @@ func (c *cluster) settle(i int) {
 	c.due[i] = n.NextTick()
 }
 
-// post sends a letter, which arrives when it says or, with jitter, later.
+// post sends a message, which arrives at its time or, with jitter, later.
 func (c *cluster) post(l letter) {
 	if c.jitter != nil {
 		l.at += c.jitter.Int64N(3 * c.delay)
@@ -121,7 +121,7 @@ func (c *cluster) post(l letter) {
 func (c *cluster) submit(i, count int) {
 	c.nodes[i].load.waiting += count
 	c.nodes[i].Submitted(c.now)
-	c.settle(i)
+	c.handleReady(i)
 }
 
 // run lets so many ns pass.
@@ -141,7 +141,7 @@ func (c *cluster) run(ns int64) {
 		c.now = max(c.now, at)
 		if node >= 0 {
 			c.nodes[node].Tick(c.now)
-			c.settle(node)
+			c.handleReady(node)
 		}
 	}
 }
@@ -153,6 +153,6 @@ func (c *cluster) deliver() {
 	c.now = max(c.now, l.at)
 	if !c.cut[l.to] && !c.cut[l.from] {
 		c.nodes[l.to].Receive(c.nodes[l.from].self, l.message, c.now)
-		c.settle(l.to)
+		c.handleReady(l.to)
 	}
 }

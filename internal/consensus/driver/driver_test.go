@@ -22,7 +22,7 @@ func (l *load) Fill(dst []byte, incarnation uint64, _ int) []byte {
 	return event.AppendTransaction(dst, []byte("x"))
 }
 
-// node is a driver under test, what it has made, and what it said last.
+// node is a driver under test, with the events that it created and its latest output.
 type node struct {
 	*Driver
 	load load
@@ -37,8 +37,8 @@ func start(members, self int) *node {
 	return n
 }
 
-// settle takes what is ready.
-func (n *node) settle() Ready {
+// handleReady processes the driver's output.
+func (n *node) handleReady() Ready {
 	r := n.Ready()
 	for _, e := range r.Persist {
 		if e.Creator == n.self {
@@ -74,7 +74,7 @@ func TestOneNodeOrdersAtOnce(t *testing.T) {
 	n.load.waiting = 1
 	n.Submitted(ms)
 	ordered := 0
-	for _, r := range n.settle().Ordered {
+	for _, r := range n.handleReady().Ordered {
 		for _, o := range r.Events {
 			ordered += o.Event.Transactions()
 		}
@@ -89,22 +89,22 @@ func TestBootWaitsForAnswers(t *testing.T) {
 	n.load.waiting = 1
 	n.Submitted(ms)
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	if len(n.said) != 1 || !n.said[0].Message.Boot {
 		t.Fatalf("it said %v", n.said)
 	}
 	n.answerBoot(2*ms, nil, 1)
-	if n.settle(); len(n.made) > 0 {
+	if n.handleReady(); len(n.made) > 0 {
 		t.Fatal("it made an event when one peer had answered")
 	}
 	n.answerBoot(3*ms, nil, 2)
-	if n.settle(); len(n.made) != 1 || n.load.incarnation != 1 {
+	if n.handleReady(); len(n.made) != 1 || n.load.incarnation != 1 {
 		t.Fatalf("it made %d events of incarnation %d", len(n.made), n.load.incarnation)
 	}
 }
 
-// One that may have lost own events waits for all members where more than may be faulty have started with it, but not for
-// ever; any other one that has events for those that are connected. Where fewer have, those that answered know enough.
+// A node that may have lost own events waits for all members, for a limited time, if more than f nodes have started together.
+// Any other node with events then waits for the connected peers. If fewer nodes have started, n−f answers are enough.
 func TestUnsureBootWaitsForAll(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -132,20 +132,20 @@ func TestUnsureBootWaitsForAll(t *testing.T) {
 			n.Receive(p, &event.Message{Answer: true, Boot: c.booting}, ms)
 		}
 		n.Tick(c.starting - 1)
-		if n.settle(); c.starting > ms && len(n.made) > 0 {
+		if n.handleReady(); c.starting > ms && len(n.made) > 0 {
 			t.Errorf("%s: it starts too early", c.name)
 		}
 		if c.fourth <= c.starting {
 			n.Receive(3, &event.Message{Answer: true, Boot: true}, c.fourth)
 		}
 		n.Tick(c.starting)
-		if n.settle(); len(n.made) != 1 {
+		if n.handleReady(); len(n.made) != 1 {
 			t.Errorf("%s: it does not start", c.name)
 		}
 	}
 }
 
-// What is told of in the last moment is waited for, too.
+// The node also waits for an own event that is reported at the last moment.
 func TestUnsureBootWaitsForWhatIsToldLate(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Unsure: true})
@@ -160,25 +160,26 @@ func TestUnsureBootWaitsForWhatIsToldLate(t *testing.T) {
 	now += bootGrace - ms
 	n.Tick(now)
 	n.Receive(3, &event.Message{Events: []*event.Event{last}}, now)
-	if n.settle(); len(n.made) != 2 || n.made[0] != last || n.made[1].Seq != 2 {
+	if n.handleReady(); len(n.made) != 2 || n.made[0] != last || n.made[1].Seq != 2 {
 		t.Errorf("it has, or made, %v", n.made)
 	}
 }
 
-// What observes says so in its answers, which nobody answers; and what is no talk of tips leaves open whether it does.
+// An observing node sets Boot in its answers, and an answer is never answered. A message without tips says nothing about
+// whether its sender observes.
 func TestBootTalk(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	n.Receive(1, &event.Message{Boot: true}, ms)
 	n.said = nil
-	if n.settle(); len(n.said) != 1 || !n.said[0].Message.Boot || !n.said[0].Message.Answer {
+	if n.handleReady(); len(n.said) != 1 || !n.said[0].Message.Boot || !n.said[0].Message.Answer {
 		t.Fatalf("it answers with %+v", n.said)
 	}
 	n.said = nil
 	n.Receive(1, &event.Message{Boot: true, Answer: true}, ms)
 	n.Receive(1, &event.Message{Want: []event.ID{{1}}, Tips: []event.Tip{{Creator: 1, Seq: 1, ID: event.ID{1}}}}, ms)
-	if n.settle(); len(n.said) > 0 || !n.peers[1].booting {
+	if n.handleReady(); len(n.said) > 0 || !n.peers[1].booting {
 		t.Errorf("it says %+v; peer 1 observes: %t", n.said, n.peers[1].booting)
 	}
 }
@@ -190,7 +191,7 @@ func TestBootGoesOnFromTheLastOwnEvent(t *testing.T) {
 	n.Connected(1, ms)
 	n.load.waiting = 1
 	n.answerBoot(ms, tips, 1, 2, 3)
-	if n.settle(); len(n.made) > 0 {
+	if n.handleReady(); len(n.made) > 0 {
 		t.Fatal("it made an event before it had its last one")
 	}
 	n.Tick(ms + bootTimeout)
@@ -198,7 +199,7 @@ func TestBootGoesOnFromTheLastOwnEvent(t *testing.T) {
 		t.Errorf("nobody hands out its last event, and its state is %d", n.Status().State)
 	}
 	n.Receive(1, &event.Message{Events: []*event.Event{last}}, 2*ms+bootTimeout)
-	n.settle()
+	n.handleReady()
 	if len(n.made) != 2 || n.made[1].Seq != 2 || n.load.incarnation != 2 {
 		t.Errorf("it made %v of incarnation %d", n.made, n.load.incarnation)
 	}
@@ -229,11 +230,11 @@ func TestOneLiarDoesNotHoldUpTheBoot(t *testing.T) {
 	n.load.waiting = 1
 	n.answerBoot(ms, []event.Tip{{Seq: 9, ID: event.ID{1}}}, 3)
 	n.answerBoot(ms, nil, 1, 2)
-	if n.settle(); len(n.made) > 0 {
+	if n.handleReady(); len(n.made) > 0 {
 		t.Error("it did not look for the event that a peer claims")
 	}
 	n.Tick(ms + bootGrace)
-	if n.settle(); len(n.made) != 1 {
+	if n.handleReady(); len(n.made) != 1 {
 		t.Error("it waits for an event that nobody has")
 	}
 }
@@ -248,7 +249,7 @@ func TestWithoutQuorumFewEventsAreMade(t *testing.T) {
 	for now := 2 * ms; now < 10000*ms; now += 50 * ms {
 		n.Submitted(now)
 		n.Tick(now)
-		n.settle()
+		n.handleReady()
 	}
 	if len(n.made) != 4 {
 		t.Errorf("it made %d events that nobody echoed", len(n.made))
@@ -262,11 +263,11 @@ func TestNothingToDoIsNothingDone(t *testing.T) {
 	n.Receive(1, &event.Message{Events: []*event.Event{
 		makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: 5}),
 	}}, 2*ms)
-	n.settle()
+	n.handleReady()
 	messages := 0
 	for range 100 {
 		n.Tick(n.NextTick())
-		messages += len(n.settle().Send)
+		messages += len(n.handleReady().Send)
 	}
 	if len(n.made) > 0 || messages > 100 {
 		t.Errorf("with no payload anywhere it made %d events and sent %d messages", len(n.made), messages)
@@ -280,18 +281,18 @@ func TestChildWaitsForItsParent(t *testing.T) {
 	})
 	n := start(4, 0)
 	n.Connected(2, ms)
-	n.settle()
+	n.handleReady()
 	n.Receive(2, &event.Message{Events: []*event.Event{child}}, ms)
-	if r := n.settle(); len(r.Persist) > 0 {
+	if r := n.handleReady(); len(r.Persist) > 0 {
 		t.Fatal("a child was taken in before its parent")
 	}
 	n.Tick(n.NextTick())
-	n.settle()
+	n.handleReady()
 	if len(n.said) != 1 || len(n.said[0].Message.Want) != 1 || n.said[0].Message.Want[0] != parent.ID() {
 		t.Fatalf("it does not ask for the parent: %v", n.said)
 	}
 	n.Receive(3, &event.Message{Events: []*event.Event{parent}}, 50*ms)
-	if r := n.settle(); len(r.Persist) != 2 || r.Persist[0] != parent || r.Persist[1] != child {
+	if r := n.handleReady(); len(r.Persist) != 2 || r.Persist[0] != parent || r.Persist[1] != child {
 		t.Errorf("taken in: %v", r.Persist)
 	}
 }
@@ -328,7 +329,7 @@ func TestForkBombIsBounded(t *testing.T) {
 func TestClockMayStepBack(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, 3600e9)
-	n.settle()
+	n.handleReady()
 	n.Tick(10 * ms)
 	if due := n.NextTick(); due <= 0 || due > 10*ms+2*defaultBusyTips {
 		t.Errorf("after a step back the next tick is at %d", due)

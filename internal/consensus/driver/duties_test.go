@@ -81,8 +81,8 @@ func TestNoQuorumForHours(t *testing.T) {
 	}
 }
 
-// What a node makes while it is cut off goes stale if the others order long enough without it. It learns of each such
-// event that has payload once, in the order in which it made them.
+// Events that a node creates while it is cut off go stale if the others order long enough without it. Each one with payload is
+// reported once, in the order of creation.
 func TestStaleEventsComeBackOnce(t *testing.T) {
 	c := startCluster(t, 4, 10*ms, Limits{})
 	c.cut[3] = true
@@ -108,7 +108,7 @@ func TestStaleEventsComeBackOnce(t *testing.T) {
 // hand gives a node events as one peer's message.
 func (n *node) hand(from int, events ...*event.Event) Ready {
 	n.Receive(from, &event.Message{Events: events}, 2*ms)
-	return n.settle()
+	return n.handleReady()
 }
 
 // A peer that floods a node with events of the future makes it forget only what that peer sent.
@@ -132,13 +132,13 @@ func TestFloodDoesNotEvictOthers(t *testing.T) {
 	}
 }
 
-// A peer whose events all have parents that nobody made keeps a node from asking for nothing that others sent it for.
+// A peer that sends events with invented parents cannot keep a node from requesting the parents of other peers' events.
 func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 	n := start(4, 0)
 	for p := 1; p < 4; p++ {
 		n.Connected(p, ms)
 	}
-	n.settle()
+	n.handleReady()
 	for i := range defaultWaitingEvents {
 		e := event.Event{Creator: 1, Seq: 2, BirthRound: 1, Time: int64(i)}
 		for _, creator := range []int{1, 0, 2, 3} {
@@ -152,7 +152,7 @@ func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 	var asked []event.ID
 	for now := 3 * ms; now < 1000*ms; now += 10 * ms {
 		n.Tick(now)
-		for _, s := range n.settle().Send {
+		for _, s := range n.handleReady().Send {
 			asked = append(asked, s.Message.Want...)
 		}
 	}
@@ -164,12 +164,12 @@ func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 	}
 }
 
-// What was too much to be asked for at a time is asked for when there is room again.
+// Requests that exceeded the limit are sent when there is room again.
 func TestTooMuchIsAskedForLater(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Limits: Limits{WaitingEvents: maxWants}})
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	orphan := func(i int, birth uint64) *event.Event {
 		lost := event.Parent{Creator: 2, Seq: 1, BirthRound: birth, ID: event.ID{byte(i), byte(i >> 8), 1}}
 		return makeEvent(t, event.Event{
@@ -184,7 +184,7 @@ func TestTooMuchIsAskedForLater(t *testing.T) {
 	asked := map[event.ID]bool{}
 	for now := 3 * ms; now < 2000*ms; now += 100 * ms {
 		n.Receive(1, &event.Message{Tips: []event.Tip{{Creator: 1, Seq: 1, ID: near.ID()}}}, now)
-		for _, s := range n.settle().Send {
+		for _, s := range n.handleReady().Send {
 			for _, id := range s.Message.Want {
 				asked[id] = true
 			}
@@ -195,18 +195,18 @@ func TestTooMuchIsAskedForLater(t *testing.T) {
 	}
 }
 
-// Whoever lacks much learns of more with every event that is pushed to it. It does not ask about each: a peer is asked when it
-// has answered, or more and more seldom.
+// A node that lacks many events learns of more with every push. It does not send a request for each: it asks a peer again
+// after its answer, or else at growing intervals.
 func TestOneQuestionAtATime(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	now, questions := ms, 0
 	pass := func(ns int64, events ...*event.Event) {
 		now += ns
 		n.Receive(1, &event.Message{Events: events}, now)
 		n.Tick(now)
-		if len(wanted(n.settle())) > 0 {
+		if len(wanted(n.handleReady())) > 0 {
 			questions++
 		}
 	}
@@ -235,8 +235,7 @@ func TestOneQuestionAtATime(t *testing.T) {
 	}
 }
 
-// A peer that pushes events with parents that nobody made, and answers nothing, hardly delays that the one is asked that sent
-// an event of which the parent is missing.
+// A peer that pushes events with invented parents and never answers hardly delays requests to other peers.
 func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 	for _, delay := range []int64{2 * ms, 10 * ms, 50 * ms} {
 		n := start(4, 0)
@@ -257,13 +256,13 @@ func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 			_, lie := orphan(1)
 			n.Receive(1, &event.Message{Events: []*event.Event{lie}}, now)
 			n.Tick(now)
-			n.settle()
+			n.handleReady()
 		}
 		lost, e := orphan(3)
 		n.Receive(3, &event.Message{Events: []*event.Event{e}}, now)
 		begun, asked := now, false
 		for !asked && now < begun+2e9 {
-			for _, s := range n.settle().Send {
+			for _, s := range n.handleReady().Send {
 				asked = asked || s.To == 3 && slices.Contains(s.Message.Want, lost.ID())
 			}
 			now += 5 * ms
@@ -277,7 +276,7 @@ func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 	}
 }
 
-// A peer that connects is asked at once for what one told of that answers nothing.
+// A peer that connects is asked at once for events that were reported by a peer that does not answer.
 func TestANewPeerIsAskedAtOnce(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
@@ -294,21 +293,21 @@ func TestANewPeerIsAskedAtOnce(t *testing.T) {
 		now += 5 * ms
 		orphan()
 		n.Tick(now)
-		n.settle()
+		n.handleReady()
 	}
 	lost := orphan()
-	n.settle()
+	n.handleReady()
 	n.Connected(2, now)
-	if !slices.Contains(wanted(n.settle()), lost) {
+	if !slices.Contains(wanted(n.handleReady()), lost) {
 		t.Error("it is not asked")
 	}
 }
 
-// An answer of a few large events is one, too: who lacks many such gets one after the other.
+// A few large events count as a long answer too, so the next ones are requested at once.
 func TestLargeEventsAreAskedOnFor(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	var chain []*event.Event
 	for i := range uint64(40) {
 		e := event.Event{Creator: 1, Seq: i + 1, BirthRound: 1, Time: int64(i)}
@@ -323,7 +322,7 @@ func TestLargeEventsAreAskedOnFor(t *testing.T) {
 	now := 2 * ms
 	n.Receive(1, &event.Message{Events: chain[39:]}, now)
 	for len(n.window.byID) < len(chain) {
-		if n.Tick(now); len(wanted(n.settle())) == 0 {
+		if n.Tick(now); len(wanted(n.handleReady())) == 0 {
 			now += ms
 		} else {
 			have := len(n.window.byID)
@@ -335,14 +334,14 @@ func TestLargeEventsAreAskedOnFor(t *testing.T) {
 	}
 }
 
-// What is missing after a long answer is asked for at once, and of another peer: one that sends much of something else does not
-// keep the question to itself.
+// After a long answer, the events still missing are requested at once from another peer. So a peer cannot keep a request by
+// sending other events.
 func TestAnotherIsAskedOn(t *testing.T) {
 	n := start(4, 0)
 	for p := 1; p < 4; p++ {
 		n.Connected(p, ms)
 	}
-	n.settle()
+	n.handleReady()
 	lost := makeEvent(t, event.Event{Creator: 3, Seq: 1, BirthRound: 1, Time: 1})
 	n.hand(1, makeEvent(t, event.Event{
 		Creator: 2, Seq: 1, BirthRound: 1, Time: 2, Parents: []event.Parent{lost.AsParent()},
@@ -353,7 +352,7 @@ func TestAnotherIsAskedOn(t *testing.T) {
 		now += ms
 		n.Receive(1, &event.Message{Events: events}, now)
 		n.Tick(now)
-		for _, s := range n.settle().Send {
+		for _, s := range n.handleReady().Send {
 			if slices.Contains(s.Message.Want, lost.ID()) {
 				asked = append(asked, s.To)
 			}
@@ -380,7 +379,7 @@ func TestForgottenIsAskedForAgain(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Limits: Limits{WaitingEvents: 1}})
 	n.Connected(1, ms)
-	n.settle()
+	n.handleReady()
 	far := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 9, Time: 5})
 	child := makeEvent(t, event.Event{
 		Creator: 2, Seq: 1, BirthRound: 9, Time: 6, Parents: []event.Parent{far.AsParent()},
@@ -395,7 +394,7 @@ func TestForgottenIsAskedForAgain(t *testing.T) {
 	var asked []event.ID
 	for now := 3 * ms; now < 200*ms; now += 10 * ms {
 		n.Tick(now)
-		for _, s := range n.settle().Send {
+		for _, s := range n.handleReady().Send {
 			asked = append(asked, s.Message.Want...)
 		}
 	}
@@ -426,9 +425,9 @@ func TestBranchThatOthersBuildOn(t *testing.T) {
 	}
 }
 
-// A peer may have decided a round by way of a branch that is refused here, and have nothing left to make an event
-// for from which that would show. So while there is work and nothing is decided, a branch that another member than
-// its creator hands on is taken in. Found by the simulation "fork at vote", seed 9.
+// A peer may have decided a round by means of a branch that this node refuses, and have no reason to create an event that
+// shows it. So while ordering is stalled, a branch is accepted if a member other than its creator sends it. Found by the
+// simulation "fork at vote", seed 9.
 func TestBranchThatAPeerDecidedBy(t *testing.T) {
 	n := start(4, 0)
 	branch := func(i int) *event.Event {
@@ -447,13 +446,13 @@ func TestBranchThatAPeerDecidedBy(t *testing.T) {
 		taken bool
 	}{{2, 3 * ms, false}, {1, 2 * stallTimeout, false}, {2, 2 * stallTimeout, true}} {
 		n.Receive(c.from, &event.Message{Events: []*event.Event{late}}, c.now)
-		if r := n.settle(); slices.Contains(r.Persist, late) != c.taken {
+		if r := n.handleReady(); slices.Contains(r.Persist, late) != c.taken {
 			t.Errorf("from %d at %d: taken in: %v", c.from, c.now, r.Persist)
 		}
 	}
 }
 
-// A member that hands on another's branches is believed, but not without end: the two may be in league.
+// A member can vouch for another's branches only up to a limit, because the two may collude.
 func TestVouchedBranchesAreBounded(t *testing.T) {
 	n := start(4, 0)
 	n.hand(3, makeEvent(t, event.Event{
@@ -463,15 +462,15 @@ func TestVouchedBranchesAreBounded(t *testing.T) {
 	for i := range 100 {
 		e := makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(i)})
 		n.Receive(2, &event.Message{Events: []*event.Event{e}}, 2*stallTimeout)
-		taken += len(n.settle().Persist)
+		taken += len(n.handleReady().Persist)
 	}
 	if most := defaultBranches + 4*defaultBranches; taken != most {
 		t.Errorf("%d branches were taken in, not %d", taken, most)
 	}
 }
 
-// A long answer of which nothing is taken in is no reason to ask on at once. Found by the simulation "fork bomb",
-// seed 9: answer and question went on without end, and each message that came twice doubled them.
+// A long answer from which nothing is inserted must not trigger another request at once. Otherwise requests and answers never
+// end, and each duplicated message doubles them. Found by the simulation "fork bomb", seed 9.
 func TestRefusedAnswerIsNotAskedOn(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(2, ms)
@@ -484,11 +483,11 @@ func TestRefusedAnswerIsNotAskedOn(t *testing.T) {
 	refused := branches[defaultBranches:]
 	n.Receive(2, &event.Message{Tips: []event.Tip{{Creator: 1, Seq: 1, ID: refused[0].ID()}}}, 2*ms)
 	n.Tick(200 * ms)
-	if len(wanted(n.settle())) == 0 {
+	if len(wanted(n.handleReady())) == 0 {
 		t.Fatal("the tip was not asked for")
 	}
 	n.Receive(2, &event.Message{Events: refused}, 201*ms)
-	if ids := wanted(n.settle()); len(ids) > 0 {
+	if ids := wanted(n.handleReady()); len(ids) > 0 {
 		t.Errorf("asked on at once for %v", ids)
 	}
 }
@@ -535,8 +534,7 @@ func TestExpiredIsBounded(t *testing.T) {
 	}
 }
 
-// An answer leaves out what the asker's tips say that it has, also of a creator that forked: what the chain of one
-// of the tips leads to, and nothing of the other branches.
+// An answer omits the ancestors of the requester's tips. For a creator that forked, it still includes the other branches.
 func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(3, ms)
@@ -566,7 +564,7 @@ func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 		Tips: []event.Tip{{Creator: 1, Seq: 3, ID: third.ID()}},
 	}, 3*ms)
 	var sent []*event.Event
-	for _, s := range n.settle().Send {
+	for _, s := range n.handleReady().Send {
 		sent = append(sent, s.Message.Events...)
 	}
 	if want := []*event.Event{fourth, other, by2, by3}; !slices.Equal(sent, want) {

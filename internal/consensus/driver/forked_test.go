@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Where more members have forked than there may be liars, what each of them has is still worked for.
+// If more than f members have forked, the payload on their branches is still ordered.
 func TestAllHaveForked(t *testing.T) {
 	c := startCluster(t, 4, 10*ms, Limits{})
 	for i := range c.nodes {
@@ -18,7 +18,7 @@ func TestAllHaveForked(t *testing.T) {
 		branch := makeEvent(t, event.Event{Creator: creator, Seq: 1, BirthRound: birth, Time: 1})
 		for i, n := range c.nodes {
 			n.Receive((i+1)%4, &event.Message{Events: []*event.Event{branch}}, c.now)
-			c.settle(i)
+			c.handleReady(i)
 		}
 	}
 	c.submit(0, 1)

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// newlings returns nodes with empty disks, each of which has something to order, that are all cut off.
-func newlings(members int) *cluster {
+// emptyNodes returns disconnected nodes with empty disks, each with payload to order.
+func emptyNodes(members int) *cluster {
 	c := newCluster(Config{Members: members, Durable: true}, 10*ms)
 	for i := range c.nodes {
 		c.cut[i] = true
@@ -17,7 +17,7 @@ func newlings(members int) *cluster {
 	return c
 }
 
-// replace puts a node with an empty disk in the place of one.
+// replace replaces a node by one with an empty disk.
 func (c *cluster) replace(i int) {
 	n := &node{}
 	cfg := c.nodes[i].cfg
@@ -32,7 +32,7 @@ func (c *cluster) replace(i int) {
 	c.mail = slices.DeleteFunc(c.mail, func(l letter) bool { return l.to == i || l.from == i })
 }
 
-// expectActive fails unless exactly these nodes are.
+// expectActive fails unless exactly these nodes are active.
 func (c *cluster) expectActive(t *testing.T, nodes ...int) {
 	t.Helper()
 	for i, n := range c.nodes {
@@ -54,7 +54,7 @@ func (c *cluster) expectOrdered(t *testing.T, count int) {
 
 func TestAllFoundACluster(t *testing.T) {
 	for _, members := range []int{1, 2, 4, 7} {
-		c := newlings(members)
+		c := emptyNodes(members)
 		for i := range members {
 			c.connect(i)
 			if i == members-1 {
@@ -71,9 +71,9 @@ func TestAllFoundACluster(t *testing.T) {
 	}
 }
 
-// A member that has gone again was heard, but is not there.
+// A member that answered but has disconnected again does not count for founding.
 func TestWhoLeavesDoesNotFound(t *testing.T) {
-	c := newlings(4)
+	c := emptyNodes(4)
 	for i := range 3 {
 		c.connect(i)
 	}
@@ -92,13 +92,13 @@ func TestWhoLeavesDoesNotFound(t *testing.T) {
 }
 
 func TestFoundedWithoutTheAbsent(t *testing.T) {
-	c := newlings(4)
+	c := emptyNodes(4)
 	for i := range 3 {
 		c.connect(i)
 	}
 	c.run(60e9)
 	c.nodes[2].Found(c.now)
-	c.settle(2)
+	c.handleReady(2)
 	c.run(15e9)
 	c.expectActive(t, 0, 1, 2)
 	c.connect(3)
@@ -108,7 +108,7 @@ func TestFoundedWithoutTheAbsent(t *testing.T) {
 
 // A member that runs an older program begins with n−f. The others follow it.
 func TestWhoBeginsIsFollowed(t *testing.T) {
-	c := newlings(4)
+	c := emptyNodes(4)
 	n := c.nodes[1]
 	n.empty = false
 	for i := range 3 {
@@ -136,8 +136,8 @@ func TestFoundedAndIdle(t *testing.T) {
 	c.expectActive(t, 0, 1, 2)
 }
 
-// Three of four lose their disks. Only the fourth has what was ordered, and they make nothing beside it, whether it is there
-// or comes last, and whether all have made events before or one has none to look for.
+// Three of four nodes lose their disks. They must not start a second history beside that of the fourth, whether it is up or
+// starts last, and whether or not all of them had created events.
 func TestNoSecondHistory(t *testing.T) {
 	for name, lone := range map[string]struct{ away, silent bool }{
 		"the fourth stays": {}, "the fourth comes last": {away: true}, "one had made nothing": {away: true, silent: true},
@@ -172,7 +172,7 @@ func TestNoSecondHistory(t *testing.T) {
 	}
 }
 
-// A node that has lost its disk comes back to a cluster that works, though a peer tells of an own event that never was.
+// A node that has lost its disk rejoins a working cluster, although a peer reports an own event of it that never existed.
 func TestALiarDoesNotKeepAnEmptyNodeOut(t *testing.T) {
 	c := startCluster(t, 4, 10*ms, Limits{})
 	work := func(times int) {

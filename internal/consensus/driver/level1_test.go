@@ -31,7 +31,7 @@ type level1Event struct {
 	Parents    []level1Parent
 }
 
-// level1Parent is an event's parent: one of the graph, by its place from 1 on, or what a liar claims.
+// level1Parent is an event's parent: an event of the graph, by its position from 1, or a false claim.
 type level1Parent struct {
 	Place int           `json:",omitempty"`
 	Claim *event.Parent `json:",omitempty"`
@@ -63,7 +63,7 @@ type idle struct{}
 func (idle) Waiting() bool                           { return false }
 func (idle) Fill(dst []byte, _ uint64, _ int) []byte { return dst }
 
-// level1Round is what all members must find of a round alike. One hash stands for the judges, the order and the times.
+// level1Round is the part of a round that all members must agree on. One hash covers the judges, the order and the times.
 type level1Round struct {
 	Number  uint64
 	By      int // events until it was decided

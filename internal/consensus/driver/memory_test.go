@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// What a node finds out about its memory depends on what n−f members tell and hand out of its own chain.
+// Whether a node knows that it has lost events depends on what n−f members report and send of its own chain.
 func TestMemory(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
 	kept := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
@@ -22,7 +22,7 @@ func TestMemory(t *testing.T) {
 		cfg    Config
 		told   []event.Tip // by one peer
 		handed *event.Event
-		others int // that tell of nothing
+		others int // peers that report no own event
 		want   Memory
 	}{
 		"too few":                  {others: 1},
@@ -64,8 +64,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// The only peer that has what a node has forgotten may answer when the others have let it start. As long as it has made no event,
-// it is not too late.
+// The only peer that has a node's lost events may answer after the node has started. The node still notices the loss if it has
+// not created an event yet.
 func TestMemoryBeforeTheFirstEvent(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
 	later := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
@@ -124,7 +124,7 @@ func TestHold(t *testing.T) {
 	c.expectOrdered(t, 42)
 }
 
-// history is what a node took in that worked with two or three others.
+// history returns the events that a node inserted while it worked with two or three others.
 func history(t *testing.T, others int) (log []*event.Event) {
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
 	c.cut[3] = others < 3
@@ -177,8 +177,8 @@ func TestHeldNodesComeToTheSame(t *testing.T) {
 	}
 }
 
-// A node that lacks what the others hand out no more says so soon, though nobody makes events and one of them starts again and
-// again, and whether any of what it lacks is its own or not.
+// A node that lacks events that its peers no longer have soon reports Lost. That holds even if no member creates events and
+// one keeps restarting, and whether or not the missing events are its own.
 func TestHeldNodeIsLost(t *testing.T) {
 	for _, others := range []int{2, 3} {
 		testHeldNodeIsLost(t, history(t, others))

@@ -10,9 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// outage is a cluster that has lost power as a whole. Each node but one lost another part of the end of its log, and they
-// start at different times. Those that go on without a later one may use numbers of events again that it has still, so that
-// more than f have forked.
+// outage is a cluster that has lost power as a whole. All nodes but one lost different amounts of the end of their logs, and
+// they start at different times. The early ones may reuse sequence numbers of events that a late one still has, so that more
+// than f members fork.
 type outage struct {
 	*cluster
 	rng    *rand.Rand
@@ -109,7 +109,7 @@ func (o *outage) restart() (going []int) {
 	return going
 }
 
-// agree tells whether these nodes have decided alike what more than one of them has decided.
+// agree reports whether these nodes agree on every round that several of them have decided.
 func (o *outage) agree(nodes []int) bool {
 	known := make(map[uint64][]event.ID)
 	for _, i := range nodes {
@@ -123,17 +123,17 @@ func (o *outage) agree(nodes []int) bool {
 	return true
 }
 
-// enoughAgree tells whether all of these nodes do but for as many as may be left out.
+// enoughAgree reports whether these nodes agree, except for as many as may be left out.
 func (o *outage) enoughAgree(nodes []int, out int) bool {
 	return o.agree(nodes) || out > 0 && slices.ContainsFunc(nodes, func(one int) bool {
 		return o.enoughAgree(slices.DeleteFunc(slices.Clone(nodes), func(i int) bool { return i == one }), out-1)
 	})
 }
 
-// TestAllLoseTheEndsOfTheirLogs: all but f nodes at least go on, and decide alike. Any other may have kept a round
-// that they decided otherwise, and even go on beside them. The next vote tells it, and the daemon puts its state aside.
-// With four nodes, these are seeds in which one comes so late that it is not waited for, and shows forks by more than f.
-// With FOXMQ_LONG it is the first 3,000 seeds of four nodes, and 100 of seven.
+// TestAllLoseTheEndsOfTheirLogs shows that at least n−f nodes continue and agree. Another node may have kept a round that they
+// decided differently; the next checkpoint vote reveals that, and the daemon sets its state aside. The seeds for four nodes
+// are those in which one node starts too late to be waited for and reveals forks by more than f members. With FOXMQ_LONG the
+// test runs the first 3,000 seeds of four nodes, and 100 of seven.
 func TestAllLoseTheEndsOfTheirLogs(t *testing.T) {
 	seeds := map[int][]uint64{4: {20, 41, 196, 218, 440, 530, 806, 827}, 7: {1, 2}}
 	if os.Getenv("FOXMQ_LONG") != "" {

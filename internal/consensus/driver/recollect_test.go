@@ -6,10 +6,10 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// recollected returns a node that goes on from the last snapshot of a diary and has got back all that was written
-// before, and that log.
+// recollected returns a node that continues from the last snapshot of a recorded run and has restored all older events, and
+// the log of these.
 func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
-	d := keepDiary(t)
+	d := recordRun(t)
 	last := len(d.ready) - 1
 	for len(d.ready[last].Snapshots) == 0 {
 		last--
@@ -29,7 +29,7 @@ func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
 	replay(n, log)
 	before := n.Snapshot()
 	n.Recollect(older)
-	if r := n.settle(); len(r.Persist)+len(r.Ordered)+len(r.Send) > 0 {
+	if r := n.handleReady(); len(r.Persist)+len(r.Ordered)+len(r.Send) > 0 {
 		t.Errorf("to recollect has consequences: %+v", r)
 	}
 	if after := n.Snapshot(); after.Anchor() != before.Anchor() || len(after.Last) != len(before.Last) {
@@ -42,10 +42,10 @@ func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
 func TestRecollectedEventsAreHandedOut(t *testing.T) {
 	n, older := recollected(t, Limits{})
 	n.Connected(1, 1e12)
-	n.settle()
+	n.handleReady()
 	middle := older[200]
 	n.Receive(1, &event.Message{Want: []event.ID{middle.ID()}}, 1e12)
-	n.settle()
+	n.handleReady()
 	seen := map[event.ID]bool{}
 	for _, s := range n.said {
 		for _, e := range s.Message.Events {
@@ -62,7 +62,7 @@ func TestRecollectedEventsAreHandedOut(t *testing.T) {
 	}
 }
 
-// The oldest give way.
+// Beyond the limits, the oldest events are dropped.
 func TestRecollectKeepsToItsLimits(t *testing.T) {
 	n, older := recollected(t, Limits{KeptEvents: 10})
 	if s := n.Status(); s.Kept > n.Engine().Held()+10+4 {
@@ -78,9 +78,9 @@ func TestForgottenEventsAreNotHandedOut(t *testing.T) {
 	before := n.Snapshot()
 	n.Forget(n.Status().Pending)
 	n.Connected(1, 1e12)
-	n.settle()
+	n.handleReady()
 	n.Receive(1, &event.Message{Want: []event.ID{older[200].ID(), before.Events[0].ID()}}, 1e12)
-	n.settle()
+	n.handleReady()
 	handed := map[event.ID]bool{}
 	for _, s := range n.said {
 		for _, e := range s.Message.Events {

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// life is what one node alone wrote down and had ordered.
+// life is the log and the decided rounds of a single-node cluster.
 type life struct {
 	log     []*event.Event
 	ordered []consensus.Round
@@ -38,7 +38,7 @@ func live(count int) life {
 func replay(n *node, log []*event.Event) (ordered []consensus.Round, wrote int) {
 	for piece := range slices.Chunk(log, 7) {
 		n.Replay(piece, 1e12)
-		r := n.settle()
+		r := n.handleReady()
 		ordered = append(ordered, r.Ordered...)
 		wrote += len(r.Persist)
 	}
@@ -58,7 +58,7 @@ func checkGoesOn(t *testing.T, n *node, last *event.Event) {
 	t.Helper()
 	n.load.waiting = 1
 	n.Submitted(2e12)
-	n.settle()
+	n.handleReady()
 	if len(n.made) == 0 || n.made[0].Seq != last.Seq+1 || n.made[0].SelfParent().ID != last.ID() {
 		t.Fatalf("after %d it made %v", last.Seq, n.made)
 	}
@@ -92,8 +92,8 @@ func TestReplayFromASnapshot(t *testing.T) {
 	checkGoesOn(t, n, l.log[len(l.log)-1])
 }
 
-// A node that goes on from a peer's snapshot and has made an event that nobody else holds makes none until that one
-// is ancient, and then goes on from it.
+// A node that continues from a peer's snapshot, and has an own event that no other node holds, creates no event until that one
+// is ancient. Then it continues from it.
 func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	lost := event.Parent{Creator: 1, Seq: 3, BirthRound: 1, ID: event.ID{1}}
 	last := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 5, Parents: []event.Parent{lost}})
@@ -106,7 +106,7 @@ func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	n.load.waiting = 1
 	n.Submitted(ms)
 	n.answerBoot(ms, nil, 1, 2, 3)
-	if n.settle(); len(n.made) > 0 {
+	if n.handleReady(); len(n.made) > 0 {
 		t.Fatal("it made an event beside its last one")
 	}
 	if again := n.Snapshot(); n.Own() != last || len(again.Last) != 1 || again.Last[0] != last {
@@ -114,7 +114,7 @@ func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	}
 	n.window.expireAncient(2)
 	n.Tick(2 * ms)
-	if n.settle(); len(n.made) != 1 || n.made[0].Seq != 2 {
+	if n.handleReady(); len(n.made) != 1 || n.made[0].Seq != 2 {
 		t.Errorf("it made %v", n.made)
 	}
 }
@@ -131,13 +131,13 @@ func TestEarlierOwnTipIsMet(t *testing.T) {
 	}
 	n.load.waiting = 1
 	n.answerBoot(ms, []event.Tip{{Seq: 7, ID: event.ID{1}}}, 1, 2)
-	if n.settle(); len(n.made) != 1 || n.made[0].Seq != 10 {
+	if n.handleReady(); len(n.made) != 1 || n.made[0].Seq != 10 {
 		t.Errorf("it made %v", n.made)
 	}
 }
 
-// What a node took in after its last event is news also after a restart. If it was not, nodes that have all made as
-// many events as they may that nobody echoed would wait for each other.
+// Events inserted after the last own event still count as new after a restart. Otherwise nodes that have all reached the limit
+// of unechoed events would wait for each other.
 func TestNewsOutlivesARestart(t *testing.T) {
 	n := start(4, 0)
 	var log []*event.Event
@@ -163,7 +163,7 @@ func TestEchoOutlivesAPeersRestart(t *testing.T) {
 	}
 }
 
-// The parents that a snapshot is without are ancient; that is no reason not to build on their children at once.
+// Parents that a snapshot omits are ancient, so own events may build on their children at once.
 func TestSnapshotKeepsWhatWasHeld(t *testing.T) {
 	l := live(100)
 	d, err := Restore(Config{Members: 1, Source: &load{}}, l.taken, 1e12)

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-// TestScripts plays testdata's dialogues: what drivers are given, and what they want done. testdata/start.txt says how to read
-// them. Go on with -update where they have to change.
+// TestScripts runs the dialogues in testdata, which list the inputs of drivers and their expected output. testdata/start.txt
+// explains the format. The flag -update rewrites them.
 func TestScripts(t *testing.T) {
 	golden.Play(t, "testdata/*.txt", func(t *testing.T) func(string) string {
 		s := &script{t: t, names: map[event.ID]string{}, events: map[string]*event.Event{}}
@@ -28,7 +28,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// script is a cluster of four, of which those run that the script starts. For the others it speaks itself.
+// script is a cluster of four. Only the members that the script starts run a driver; the script plays the others.
 type script struct {
 	*cluster
 	t      *testing.T
@@ -73,7 +73,7 @@ func (s *script) node(name string) int {
 	return int(name[0] - 'a')
 }
 
-// alone tells whether one driver runs: then it is listened to word by word.
+// alone reports whether only one driver runs. Its output is then recorded in full.
 func (s *script) alone() bool {
 	running := 0
 	for i := range s.actors {
@@ -124,7 +124,7 @@ func (s *script) duration(text string) int64 {
 	return int64(d)
 }
 
-// do lets nodes do something, or the script speak for one.
+// do gives nodes an input, or sends a message on behalf of a member that the script plays.
 func (s *script) do(who []string, what string) {
 	verb, rest, _ := strings.Cut(what, " ")
 	var nodes []int
@@ -151,7 +151,7 @@ func (s *script) do(who []string, what string) {
 		case "to":
 			to, message, _ := strings.Cut(rest, ": ")
 			s.nodes[s.node(to)].Receive(i, s.parse(message), s.now)
-			s.settle(s.node(to))
+			s.handleReady(s.node(to))
 			continue
 		case "join":
 			s.connect(i)
@@ -163,22 +163,22 @@ func (s *script) do(who []string, what string) {
 		default:
 			s.t.Fatalf("nobody can %q", what)
 		}
-		s.settle(i)
+		s.handleReady(i)
 	}
 }
 
-// work has nodes submit something every 100 ms, in turn, of which the script does not speak.
+// work makes nodes submit a transaction every 100 ms, in rotation. These are left out of the output.
 func (s *script) work(nodes []int, ns int64) {
 	for k, end := 0, s.now+ns; s.now < end; k++ {
 		i := nodes[k%len(nodes)]
 		s.actors[i].waiting = append(s.actors[i].waiting, "")
 		s.nodes[i].Submitted(s.now)
-		s.settle(i)
+		s.handleReady(i)
 		s.cluster.run(100 * ms)
 	}
 }
 
-// start starts a node with what is on its disk, but for the events that the words name, and from a snapshot.
+// start starts a node from its disk, without the events that the arguments name, and possibly from a snapshot.
 func (s *script) start(i int, words string, from Snapshot) {
 	a := &s.actors[i]
 	*a = actor{runs: true, ordered: map[string]bool{}, log: a.log, last: a.last}
@@ -203,7 +203,7 @@ func (s *script) start(i int, words string, from Snapshot) {
 	a.log = slices.DeleteFunc(a.log, func(e *event.Event) bool {
 		return slices.Contains(strings.Fields(lost), s.names[e.ID()])
 	})
-	n.told = func(r Ready) { s.hear(i, r) }
+	n.told = func(r Ready) { s.record(i, r) }
 	if len(a.log) > 0 {
 		s.news(i, "reads %s", s.list(a.log))
 		n.Replay(slices.Clone(a.log), s.now)
@@ -224,8 +224,8 @@ func (s *script) adopt(i, peer int) {
 	s.start(i, "", *adopted)
 }
 
-// hear writes down what a driver wants done.
-func (s *script) hear(i int, r Ready) {
+// record records a driver's output.
+func (s *script) record(i int, r Ready) {
 	a := &s.actors[i]
 	if state := s.state(i); state != a.state {
 		a.state = state
@@ -271,14 +271,15 @@ func (s *script) apply(i int, text string) {
 	}
 }
 
-// detail says what is of interest where one driver runs.
+// detail records a line that is only shown if a single driver runs.
 func (s *script) detail(format string, args ...any) {
 	if s.alone() {
 		s.say(format, args...)
 	}
 }
 
-// news is of interest in any case. Where several nodes run, it is said at the end, and once of all for which it is the same.
+// news records a line that is always shown. With several nodes it is shown at the end, once for all nodes that have the same
+// line.
 func (s *script) news(i int, format string, args ...any) {
 	if s.alone() {
 		s.say(nameOf(i)+" "+format, args...)
@@ -287,7 +288,7 @@ func (s *script) news(i int, format string, args ...any) {
 	s.actors[i].together = append(s.actors[i].together, fmt.Sprintf(format, args...))
 }
 
-// sum says what is new of nodes that are not alone.
+// sum summarizes the changes if several nodes run.
 func (s *script) sum() {
 	var order []string
 	who := map[string]string{}
@@ -327,7 +328,7 @@ func (s *script) state(i int) string {
 	return text
 }
 
-// define makes an event of a creator for whom the script speaks: b2 on b1 c1 born 50.
+// define creates an event of a member that the script plays, from a line such as "b2 on b1 c1 born 50".
 func (s *script) define(words []string) {
 	name := words[0]
 	seq, err := strconv.ParseUint(strings.TrimRight(name[1:], "'"), 10, 64)
@@ -365,7 +366,7 @@ func (s *script) list(events []*event.Event) string {
 	return strings.Join(names, " ")
 }
 
-// content writes what an event is made on, and of.
+// content describes an event's parents and payload.
 func (s *script) content(e *event.Event) (text string) {
 	for i := range e.Parents {
 		if i == 0 {

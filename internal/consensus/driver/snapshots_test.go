@@ -9,17 +9,17 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// diary is what one node of a cluster was ready for, one after another.
-type diary struct {
+// recordedRun is the recorded output (Ready) of one node of a cluster.
+type recordedRun struct {
 	cfg   Config
 	ready []Ready
 	end   Snapshot // of the node after all that
 }
 
-// keepDiary lets a cluster work, of which the first node is cut off at times: when it is back, one message may decide
-// several rounds for it. Each round comes with a snapshot.
-func keepDiary(t testing.TB) diary {
-	d := diary{cfg: Config{Members: 4, Engine: consensus.Config{SnapshotEvery: 1, RoundsKept: 5}}}
+// recordRun runs a cluster whose first node is sometimes cut off, so that one message may decide several rounds when it
+// returns. Each round has a snapshot.
+func recordRun(t testing.TB) recordedRun {
+	d := recordedRun{cfg: Config{Members: 4, Engine: consensus.Config{SnapshotEvery: 1, RoundsKept: 5}}}
 	c := startClusterWith(t, d.cfg, 10*ms)
 	c.nodes[0].told = func(r Ready) { d.ready = append(d.ready, r) }
 	for i := range 60 {
@@ -32,7 +32,7 @@ func keepDiary(t testing.TB) diary {
 }
 
 // after returns the events written from the i-th Ready on, and the rounds above number ordered then.
-func (d *diary) after(i int, number uint64) (log []*event.Event, rounds []consensus.Round) {
+func (d *recordedRun) after(i int, number uint64) (log []*event.Event, rounds []consensus.Round) {
 	for _, r := range d.ready[i:] {
 		log = append(log, r.Persist...)
 		for _, o := range r.Ordered {
@@ -47,7 +47,7 @@ func (d *diary) after(i int, number uint64) (log []*event.Event, rounds []consen
 // A log that begins at the Ready in which a round was decided leads on from the snapshot of that round, also when that
 // Ready had several.
 func TestReplayFromARoundsSnapshot(t *testing.T) {
-	d := keepDiary(t)
+	d := recordRun(t)
 	several, taken := 0, 0
 	for i, r := range d.ready {
 		several += max(0, len(r.Snapshots)-1)
@@ -76,7 +76,7 @@ func TestReplayFromARoundsSnapshot(t *testing.T) {
 }
 
 // again restores a driver from the snapshot and lets it read the log.
-func (d *diary) again(t *testing.T, s *Snapshot, log []*event.Event) (rounds []consensus.Round, end Snapshot) {
+func (d *recordedRun) again(t *testing.T, s *Snapshot, log []*event.Event) (rounds []consensus.Round, end Snapshot) {
 	n := &node{}
 	var err error
 	d.cfg.Source = &n.load
@@ -87,5 +87,5 @@ func (d *diary) again(t *testing.T, s *Snapshot, log []*event.Event) (rounds []c
 	if wrote > 0 {
 		t.Errorf("it wrote %d events again", wrote)
 	}
-	return append(rounds, n.settle().Ordered...), n.Snapshot()
+	return append(rounds, n.handleReady().Ordered...), n.Snapshot()
 }

@@ -2,8 +2,8 @@ package event
 
 import "testing"
 
-// TestQuorums holds what agreement rests on for clusters of all sizes: two quorums share a correct member, and all that are correct
-// are one.
+// TestQuorums checks for all cluster sizes that two quorums share a correct member, and that the correct members form a
+// quorum.
 func TestQuorums(t *testing.T) {
 	for n := Members(1); n <= MaxMembers; n++ {
 		f, q := n.Faulty(), n.Quorum()

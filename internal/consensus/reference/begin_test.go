@@ -13,8 +13,8 @@ import (
 // before is the last round before the graphs of these tests begin.
 const before = 1000
 
-// later returns the graph with all birth rounds raised, and without payloads: by these alone the times of two events would
-// depend on which of them comes first, if nothing but their IDs, which are others, decides that.
+// later returns the graph with all birth rounds raised, and without payloads. The events get other IDs, which may change the
+// order of tied events; without payloads that does not change their times.
 func later(g *graphtest.Graph, rounds uint64) *graphtest.Graph {
 	moved := *g
 	moved.Events = nil

@@ -17,8 +17,8 @@ func FuzzGraphFromBytes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) { checkAll(t, graphtest.FromBytes(data, open)) })
 }
 
-// checkAll holds the two against each other event by event, with other orders of arrival and with nodes that start
-// from snapshots. With at most f liars all promises must be kept; with more, the two must still agree.
+// checkAll compares the engine with the oracle event by event, in other orders of arrival, and from snapshots. With at most f
+// faulty members all guarantees must hold; with more, the two must still agree.
 func checkAll(t *testing.T, g *graphtest.Graph) {
 	t.Helper()
 	equal := func(g *graphtest.Graph) error { return compare(g, consensus.NoMutation) }
@@ -63,8 +63,8 @@ func graphFromBytes(seed uint64) *graphtest.Graph {
 	return graphtest.FromBytes(data, open)
 }
 
-// randomBytes draws a string in which more or fewer bytes are zero, and of which more or less is repeated, for votes
-// stay divided only where a pattern of delays does.
+// randomBytes returns a string with a varying share of zero bytes and of repetition, because votes only stay split if a
+// pattern of delays repeats.
 func randomBytes(seed uint64) []byte {
 	rng := rand.New(rand.NewPCG(seed, 0xb17e5))
 	data := make([]byte, 3+6*rng.IntN(160))

@@ -11,8 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
-// TestEngineEqualsReference compares the engine with the oracle after every event of every graph, and asserts what
-// must hold of what they say.
+// TestEngineEqualsReference compares the engine with the oracle after every event of every graph, and checks the invariants.
 func TestEngineEqualsReference(t *testing.T) {
 	forEachGraph(t, graphs(), func(g *graphtest.Graph) error { return compare(g, consensus.NoMutation) })
 }
@@ -79,7 +78,7 @@ func (p *pair) insert(ev *event.Event) ([]consensus.Round, error) {
 	return slow, p.sameFacts()
 }
 
-// sameFacts compares what both say of the graph as it stands.
+// sameFacts compares the results of both for the current graph.
 func (p *pair) sameFacts() error {
 	if f, s := p.fast.Pending(), p.slow.Pending(); f != s {
 		return fmt.Errorf("pending round: the engine says %d, the oracle %d", f, s)
@@ -150,8 +149,8 @@ func sortedIDs(events []*event.Event) []event.ID {
 	return ids
 }
 
-// TestPlantedBugsAreFound makes sure that the comparison would notice: each bug that others had, planted in the
-// engine, shows within the seeds of one run, and within a few graphs from bytes.
+// TestPlantedBugsAreFound shows that the comparison detects each known bug when it is planted in the engine, both on random
+// graphs and on graphs from bytes.
 func TestPlantedBugsAreFound(t *testing.T) {
 	if !consensus.MutationsBuilt {
 		t.Skip("needs -tags mutations")

@@ -24,7 +24,7 @@ func TestDrawnGraphs(t *testing.T) {
 	})
 }
 
-// TestDrawingsAreChecked makes sure that a slip of the pen is an error and not another graph.
+// TestDrawingsAreChecked shows that a typo in a drawing is an error, not a different graph.
 func TestDrawingsAreChecked(t *testing.T) {
 	for _, drawing := range []string{
 		"a1\na3", "a1\na2:b", "a1\na1", "a1 b1\na2:b7", "a1@x", "a1!", "a1 b1\na2:bb", "a1\na2@0", "kept\na1", "coins 3\na1",

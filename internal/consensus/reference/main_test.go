@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestMain lets garbage lie for longer: graphs are small, and soon gone as a whole.
+// TestMain makes garbage collection less frequent, because graphs are small and short-lived.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

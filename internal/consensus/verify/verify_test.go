@@ -47,8 +47,8 @@ func TestOnlySignedEventsAreValid(t *testing.T) {
 	foreign := signedEvent(t, a, 1)
 	stranger := signedEvent(t, a, 2)
 
-	// A forged signature that comes first does not stand in the real one's way, and after the real one a forged
-	// one still does not pass. What passed once passes again.
+	// A forged signature is refused both before and after the valid one, and does not block it. A signature that passed once
+	// passes again.
 	got := v.Valid([]*event.Event{&forged, good, foreign, &forged, stranger, good})
 	if len(got) != 2 || got[0] != good || got[1] != good {
 		t.Errorf("passed: %v", got)
@@ -88,7 +88,7 @@ func idBytes(e *event.Event) []byte {
 	return id[:]
 }
 
-// A long answer keeps its order, and loses what is forged, wherever that stands.
+// A large batch keeps its order, and forged events are removed from any position.
 func TestManyAtOnce(t *testing.T) {
 	key := newKey(t)
 	v := NewVerifier([]*ecdsa.PublicKey{&key.PublicKey})
