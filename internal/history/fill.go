@@ -166,7 +166,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 func (f *Filler) peers() []int {
 	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(segmentsPerLimit) > 0 { // not always, since a faulty member may answer slowly on purpose
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // not always: a faulty member may be slow on purpose
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers

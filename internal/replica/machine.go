@@ -11,7 +11,7 @@ type Machine struct {
 	meta
 	limits Limits
 
-	// The state of each job. The package comment says in which files they are.
+	// The parts of the state. The package comment lists their files.
 	members   memberSet
 	sessions  sessions
 	groups    groups
