@@ -22,18 +22,18 @@ const (
 // problem is the text of an ongoing error. It is safe for concurrent use.
 type problem struct{ text atomic.Value }
 
-func (t *problem) get() string {
-	text, _ := t.text.Load().(string)
+func (p *problem) get() string {
+	text, _ := p.text.Load().(string)
 	return text
 }
 
 // set records the error, or with nil its end. It reports whether the problem has just begun or ended.
-func (t *problem) set(err error) (changed bool) {
+func (p *problem) set(err error) (changed bool) {
 	text := ""
 	if err != nil {
 		text = printable(err.Error())
 	}
-	old, _ := t.text.Swap(text).(string)
+	old, _ := p.text.Swap(text).(string)
 	return (old == "") != (text == "")
 }
 
@@ -54,23 +54,23 @@ type partialProblems struct {
 }
 
 // set records the error of a subject, or with nil its end. It reports whether the problem has just begun or ended.
-func (t *partialProblems) set(subject string, cause error) (changed bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	before := len(t.causes)
-	if _, known := t.causes[subject]; cause == nil {
-		delete(t.causes, subject)
+func (p *partialProblems) set(subject string, cause error) (changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before := len(p.causes)
+	if _, known := p.causes[subject]; cause == nil {
+		delete(p.causes, subject)
 	} else if known || before < maxPartialProblems {
-		t.causes[subject] = printable(fmt.Sprintf("%.80s: %v", subject, cause))
+		p.causes[subject] = printable(fmt.Sprintf("%.80s: %v", subject, cause))
 	}
-	return len(t.causes) != before
+	return len(p.causes) != before
 }
 
 // summary returns the problem of the whole bridge, if there is one, followed by the first few partial problems.
-func (t *partialProblems) summary(problem string) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := slices.Sorted(maps.Values(t.causes))
+func (p *partialProblems) summary(problem string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := slices.Sorted(maps.Values(p.causes))
 	if more := len(all) - shownPartialProblems; more > 0 {
 		all = append(all[:shownPartialProblems], fmt.Sprintf("and %d more", more))
 	}

@@ -47,15 +47,15 @@ type remoteHealth struct {
 	othersUntil time.Time         // until then the other keys go before suspects
 }
 
-func (e *remoteHealth) delivered(key string, r *connector.Record) {
-	if e.keys == nil || len(e.keys) == maxDeliveredKeys {
-		e.keys = map[uint64]bool{}
+func (h *remoteHealth) delivered(key string, r *connector.Record) {
+	if h.keys == nil || len(h.keys) == maxDeliveredKeys {
+		h.keys = map[uint64]bool{}
 	}
-	e.keys[maphash.String(seed, key)] = true
-	e.healthy, e.last, e.largest = true, r, max(e.largest, sizeOf(r))
+	h.keys[maphash.String(seed, key)] = true
+	h.healthy, h.last, h.largest = true, r, max(h.largest, sizeOf(r))
 }
 
-func (e *remoteHealth) hasDelivered(key string) bool { return e.keys[maphash.String(seed, key)] }
+func (h *remoteHealth) hasDelivered(key string) bool { return h.keys[maphash.String(seed, key)] }
 
 // unanswered reports whether an outcome means that the remote system closed the connection or did not answer.
 func unanswered(outcome error) bool {
@@ -68,17 +68,17 @@ func unanswered(outcome error) bool {
 
 // nextBatch returns a suspect that is due, or else other records. While others wait, suspects get at most half of the time.
 func (o *owner) nextBatch(now time.Time) []*connector.Record {
-	e := &o.health
-	if e.suspectTime > 0 {
-		e.othersUntil, e.suspectTime = now.Add(e.suspectTime), 0
+	h := &o.health
+	if h.suspectTime > 0 {
+		h.othersUntil, h.suspectTime = now.Add(h.suspectTime), 0
 	}
-	if now.After(e.othersUntil) {
+	if now.After(h.othersUntil) {
 		if batch := o.window.takeSuspect(now); batch != nil {
 			return batch
 		}
 	}
-	if now.Before(e.othersUntil) && e.unstable {
-		if batch := o.window.takeKeys(now, o.batchSize, e.hasDelivered); len(batch) > 0 {
+	if now.Before(h.othersUntil) && h.unstable {
+		if batch := o.window.takeKeys(now, o.batchSize, h.hasDelivered); len(batch) > 0 {
 			return batch
 		}
 	}
@@ -90,43 +90,41 @@ func (o *owner) nextBatch(now time.Time) []*connector.Record {
 
 // sendProbe repeats the last delivered record if a suspect waits for a probe and no other record can serve as one.
 func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
-	e := &o.health
-	if !e.needsProbe || e.healthy || e.last == nil {
+	h := &o.health
+	if !h.needsProbe || h.healthy || h.last == nil || o.window.ready() {
 		return nil
 	}
-	if o.window.ready() {
-		return nil
-	}
-	e.needsProbe = false
-	records, _ := o.sendable([]*connector.Record{e.last})
+	h.needsProbe = false
+	records, _ := o.sendable([]*connector.Record{h.last})
 	if len(records) == 0 {
-		e.last = nil
+		h.last = nil
 		return nil
 	}
-	outcomes, err := conn.Send(ctx, records, e.last.Place)
+	outcomes, err := conn.Send(ctx, records, h.last.Place)
 	if o.delayIfAsked(outcomes[0]); outcomes[0] == nil {
-		e.healthy, e.last = true, nil
+		h.healthy, h.last = true, nil
 	}
 	return err
 }
 
 // blameRecord counts a connection failure against a record, and returns the record's outcome: a refusal if it is proven to be the cause.
+// The argument alone says that the batch had no other record.
 func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration, connErr error) error {
-	e, kafka := &o.health, o.plan.Kafka != nil
-	afterDelivery := e.healthy
-	if kafka { // other records prove nothing, since a single partition may be down
-		afterDelivery = e.largest > 0 && sizeOf(r) > max(e.largest, largeRecord)
+	h, kafka := &o.health, o.plan.Kafka != nil
+	afterDelivery := h.healthy
+	if kafka { // a single partition may be down, so only an unusually large record can be confirmed
+		afterDelivery = h.largest > 0 && sizeOf(r) > max(h.largest, largeRecord)
 	}
-	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // an error code is a reason to retry, except from an MQTT broker
+	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // a broker that disconnects may send a reason code first
 	s, followed := o.window.markSuspect(r, alone && noAnswer && afterDelivery)
-	if e.unstable, e.lastFailure = time.Since(e.lastFailure) < recentPeriod, time.Now(); e.unstable || s.failures > 1 {
-		e.suspectTime = max(took, o.plan.RetryMin.Duration())
+	if h.unstable, h.lastFailure = time.Since(h.lastFailure) < recentPeriod, time.Now(); h.unstable || s.failures > 1 {
+		h.suspectTime = max(took, o.plan.RetryMin.Duration())
 	}
 	if s.confirmed {
 		o.redial.Reset() // the remote system is up, and the other keys are waiting
 	}
-	e.needsProbe = noAnswer && !s.confirmed && s.failures >= maxFailures-1 && !kafka && !o.plan.Traits.Commits &&
-		e.last != nil && (followed || time.Since(e.last.Time) < recentPeriod)
+	h.needsProbe = noAnswer && !s.confirmed && s.failures >= maxFailures-1 && !kafka && !o.plan.Traits.Commits &&
+		h.last != nil && (followed || time.Since(h.last.Time) < recentPeriod)
 	if !alone || !noAnswer || !s.confirmed || s.failures < maxFailures {
 		return connErr
 	}

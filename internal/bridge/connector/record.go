@@ -32,7 +32,7 @@ func ParseRecordID(s string) (p Place, err error) {
 	return p, nil
 }
 
-// Message is an MQTT message. It converts to and from replica.Message.
+// Message is an MQTT message.
 type Message struct {
 	Topic      string
 	Payload    []byte
@@ -65,7 +65,7 @@ type Record struct {
 	Reason   string // of Disconnected
 }
 
-// Offset is a position in a source, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
+// Offset is a position in a Kafka partition or a Redis stream, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
 type Offset [2]uint64
 
 // Incoming is a message from the remote system.

@@ -17,9 +17,10 @@ import (
 
 // The fields of the bridge's hash, whose key is the bridge's ID.
 const (
-	ownerField          = "owner" // the token of the newest connection, which alone may write
-	positionField       = "place"
-	targetPositionField = "place:" // followed by a stream's name: that stream's own position and Bridge.RulesHash; see connector.PartialCommitter
+	ownerField    = "owner" // the token of the newest connection, which alone may write
+	positionField = "place"
+	// targetPositionField is followed by a stream's name. It has that stream's own position and Bridge.RulesHash.
+	targetPositionField = "place:"
 )
 
 var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")

@@ -79,7 +79,7 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 						continue
 					}
 				}
-				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // a later record was accepted, so retrying these would break the order
+				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // retrying them now would break the order
 					outcomes[denied[0]] = &connector.Refusal{Reason: outcomes[denied[0]].Error()}
 				}
 				if !connector.Settled(outcomes[i]) {

@@ -2,7 +2,9 @@ package sources
 
 import (
 	"context"
+	"sync/atomic"
 
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/mosquitto"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
@@ -75,3 +77,83 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 }
 
 func (m *mosquittoSource) refresh(force bool) bool { return m.files.Refresh(force) }
+
+// fileBased is a source that decides by files on this machine. Changes of the files also apply to connected clients.
+type fileBased interface {
+	// refresh reads the files that have changed, or all if force is set, and reports whether there is new content.
+	refresh(force bool) bool
+	// recheck decides a login by the files' present content, with the errors of Source.Ask. The password was verified against h, which is
+	// nil if none was needed.
+	recheck(l *Login, h *passwords.Hash) (*Grant, error)
+}
+
+// Account is a client that has logged in by a fileBased source. It has the rights that the files give it now, or gave it last if the
+// source has been removed. The methods are safe for concurrent use.
+type Account struct {
+	users.Live
+
+	sources *Sources
+	source  string // its name
+	login   Login  // without the password
+	hash    *passwords.Hash
+	rights  atomic.Pointer[rights]
+
+	mosquitto bool // the source is Mosquitto's files
+}
+
+// rights are what an Account may do.
+type rights struct {
+	changes uint64 // Sources.changes when the source was asked
+	stands  bool
+	rules   *users.Rules
+}
+
+// withAccount returns the grant with an Account added if the source is fileBased.
+func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
+	if _, ok := m.source.(fileBased); !ok {
+		return g
+	}
+	a := &Account{
+		sources: s, source: m.name, hash: g.hash,
+		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Address: l.Address},
+	}
+	a.Live = func(string) *users.Rules { return a.current().rules }
+	_, a.mosquitto = m.source.(*mosquittoSource)
+	nothing, _ := users.NewRules(nil, false)
+	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing}) // marked as outdated, since the grant may be from the cache
+	followed := *g
+	followed.Account = a
+	return &followed
+}
+
+// current returns the account's rights, and asks the source again if something has changed.
+func (a *Account) current() *rights {
+	r, changes := a.rights.Load(), a.sources.changes.Load()
+	if r.changes == changes {
+		return r
+	}
+	r = &rights{changes, r.stands, r.rules}
+	for _, m := range a.sources.all() {
+		if l, ok := m.source.(fileBased); ok && m.name == a.source {
+			g, err := l.recheck(&a.login, a.hash)
+			if err == nil {
+				g, err = m.complete(g)
+			}
+			if r.stands = err == nil; r.stands {
+				r.rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
+			}
+		}
+	}
+	a.rights.Store(r)
+	return r
+}
+
+// Stands reports whether the client could still log in.
+func (a *Account) Stands() bool { return a.current().stands }
+
+// Leave is called when the connection has ended.
+func (a *Account) Leave() {}
+
+// DropsDeniedWill reports whether the client is admitted without its will if it may not publish that. Mosquitto does so, and devices
+// that were set up for it may rely on it.
+func (a *Account) DropsDeniedWill() bool { return a.mosquitto }
