@@ -132,8 +132,8 @@ func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 // (RFC 7301 §3.2) as QUIC reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
-// dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached their
-// maximum.
+// dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached
+// their maximum.
 func (p *peer) dialFailed(err error, b *pace.Backoff) {
 	var transport *quic.TransportError
 	switch {

@@ -141,8 +141,8 @@ func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	return false
 }
 
-// checkOwnDouble checks whether a link ended because a double of this node connected to the peer. A peer may lie, so f+1 peers must report
-// that.
+// checkOwnDouble checks whether a link ended because a double of this node connected to the peer. A peer may lie, so more peers than
+// can be faulty must report that.
 func (p *peer) checkOwnDouble(l *link, reason error) {
 	closed, ok := errors.AsType[*quic.ApplicationError](reason)
 	if !ok || !closedWith(reason, codeReplaced) || !p.isReplaced(l) {

@@ -143,7 +143,8 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 	return book, b[0] == 1, nil
 }
 
-// recordFoundingBook records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node belongs to.
+// recordFoundingBook records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node
+// belongs to.
 func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	t := p.t
 	if _, err := book.Relocate(t.cfg.Cluster); err != nil {
@@ -160,13 +161,13 @@ func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	}
 }
 
-// credible returns f+1: among that many peers, at least one is correct.
+// credible returns the smallest number of peers among which at least one must be correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// adoptsBook reports whether this node should adopt that founding book although fewer than f+1 members with events have named it. Every
-// member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members have events,
-// as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its book; in a
-// tie, the book with the lower hash wins.
+// adoptsBook reports whether this node should adopt that founding book although too few members with events have named it to be
+// credible. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members
+// have events, as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its
+// book; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
 	apart := t.unconfirmed()
 	same, holders, others, complete := t.bookAnswers.count(apart, book)

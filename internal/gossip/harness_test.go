@@ -6,6 +6,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -278,4 +279,12 @@ func newEvent(tb testing.TB, book *addressbook.Book, payload int) *event.Event {
 		tb.Fatal(err)
 	}
 	return e
+}
+
+// Send sends a message under the current roster.
+func (t *Transport) Send(to int, m *event.Message) bool { return t.view.Load().Send(to, m) }
+
+// Request sends a request under the current roster.
+func (t *Transport) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+	return t.view.Load().Request(ctx, peer, request)
 }

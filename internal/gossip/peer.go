@@ -23,7 +23,7 @@ type peer struct {
 	key  *ecdsa.PublicKey
 
 	role      atomic.Pointer[role]
-	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.seating
+	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.rosterMu
 	handlerMu sync.Mutex         // held while the handler's Connected or Disconnected is called
 	announced *role              // the role whose handler was told Connected; guarded by handlerMu
 
@@ -192,7 +192,7 @@ func (p *peer) blockedFor() time.Duration {
 	return time.Until(p.blockedUntil)
 }
 
-// stop closes the link and admits no other. The caller holds Transport.seating.
+// stop closes the link and admits no other. The caller holds Transport.rosterMu.
 func (p *peer) stop() {
 	if p.cancel != nil {
 		p.cancel()

@@ -50,11 +50,6 @@ const (
 //
 // The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. If the peer is already handling as
 // many requests as it allows, Request waits until one ends or the context does.
-func (t *Transport) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
-	return t.view.Load().Request(ctx, peer, request)
-}
-
-// Request works like [Transport.Request], with peer as an index into this view's roster.
 func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	if len(request) == 0 || len(request) > MaxRequest {
 		return nil, fmt.Errorf("request: %w", &frameError{len(request), MaxRequest})

@@ -80,7 +80,7 @@ func (t *Transport) Seat(r Roster) *View {
 	return v
 }
 
-// startPeers starts the goroutines of new peers, if the transport runs. The caller holds seating.
+// startPeers starts the goroutines of new peers, if the transport runs. The caller holds rosterMu.
 func (t *Transport) startPeers() {
 	for _, p := range t.peers() {
 		if p != nil && p.cancel == nil && t.running != nil {

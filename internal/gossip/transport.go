@@ -243,9 +243,6 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 //
 // peer.send writes the message, unless it is small and the queue is empty; then it is written at once. At the other end,
 // peer.receive passes it to the Handler. Both are in messages.go.
-func (t *Transport) Send(to int, m *event.Message) bool { return t.view.Load().Send(to, m) }
-
-// Send works like [Transport.Send], with to as an index into this view's roster.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
 	return p != nil && p.push(v.t.outgoing(m, v.roster.Epoch))

@@ -70,8 +70,8 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	n.checkpointer.jobs <- j // does not block: the checkpointer is idle whenever a checkpoint is due
 }
 
-// nextEpochStart returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is the
-// next one at which members vote, so that they can certify it.
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is
+// the next one at which members vote, so that they can certify it.
 func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()

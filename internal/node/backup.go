@@ -45,11 +45,13 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 
 // awaitFullCheckpoint returns a certified checkpoint with everything that was acknowledged before the call.
 func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
-	index, err := n.awaitBarrier(ctx)
+	ordering, cancel := context.WithTimeout(ctx, orderedWithin)
+	defer cancel()
+	index, err := n.barrier(ordering)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the cluster ordered nothing within %v, see foxmq status: %w", orderedWithin, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkpointWithin)
+	ctx, cancel = context.WithTimeout(ctx, checkpointWithin)
 	defer cancel()
 	for round := uint64(0); ; {
 		c, err := n.server.awaitCertified(ctx, round)
@@ -65,14 +67,4 @@ func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
 		round = c.round + 1
 		c.Close()
 	}
-}
-
-// awaitBarrier submits a transaction and returns its index. Everything that was acknowledged before has a lower one.
-func (n *Node) awaitBarrier(ctx context.Context) (index uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, orderedWithin)
-	defer cancel()
-	if index, err = n.barrier(ctx); err != nil {
-		err = fmt.Errorf("the cluster ordered nothing within %v, see foxmq status: %w", orderedWithin, err)
-	}
-	return index, err
 }

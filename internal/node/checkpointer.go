@@ -86,8 +86,8 @@ func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 // checkEvery is how often the checkpointer calls forceIfNeeded and checks for erasures.
 const checkEvery = time.Second
 
-// forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle cluster
-// writes no checkpoints. It returns the time until the next check.
+// forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle
+// cluster writes no checkpoints. It returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
 	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
 		return checkEvery

@@ -40,7 +40,7 @@ type Config struct {
 	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. With 0,
 	// this node keeps the level from being raised.
 	RiseAfter time.Duration
-	// Risen is called with the state machine's level if that is above the first: after a start, and after each rise. It must not
+	// Risen is called with the state machine's level whenever it is raised, and after a start above the first level. It must not
 	// block.
 	Risen func(level uint64)
 	// Prove submits a replica.Tick after the start and whenever a peer connects or disconnects, so that Ready knows that the

@@ -55,8 +55,8 @@ func (f *fetcher) needsLog() bool {
 	return !f.node.lacksState() && (f.lost() || f.installed.Load())
 }
 
-// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so much
-// during one long read that gossip alone could not close the gap.
+// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so
+// much during one long read that gossip alone could not close the gap.
 func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	for {
 		before := f.node.driverStatus.Load().Pending

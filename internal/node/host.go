@@ -137,7 +137,7 @@ func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 // wake makes the loop run another iteration.
 func (b *shared) wake() { b.wakes.Raise() }
 
-// Pool returns the pool to which commands are submitted. Their results come to the Consumer.
+// Pool returns the pool to which commands are submitted. The Consumer receives their results.
 func (b *shared) Pool() *txpool.Pool { return b.pool }
 
 func closed(c <-chan struct{}) bool {

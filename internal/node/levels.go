@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -52,7 +53,8 @@ type levels struct {
 
 func newLevels(n *Node) *levels {
 	v := &levels{
-		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First}, clocks: make([]*time.Duration, len(n.cfg.Keys)),
+		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First},
+		clocks: make([]*time.Duration, len(n.cfg.Keys)),
 	}
 	supports := uint64(level.Highest)
 	if v.holdsBack {
@@ -88,26 +90,24 @@ func (v *levels) run(ctx context.Context) error {
 	return nil
 }
 
-// askAll asks all peers at once. It fails if more than f of them, so at least one correct member, are at a level that this program
-// does not support.
+// askAll asks all peers at once. It fails if the cluster is at a level that this program does not support; more peers than can be
+// faulty must say so.
 func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	beyond := make([]bool, len(v.node.peers))
+	var beyond atomic.Int32
 	var all sync.WaitGroup
 	for peer := range v.node.peers {
 		if peer != v.node.cfg.Self {
-			all.Go(func() { beyond[peer] = v.ask(ctx, peer) })
+			all.Go(func() {
+				if v.ask(ctx, peer) {
+					beyond.Add(1)
+				}
+			})
 		}
 	}
 	all.Wait()
-	count := 0
-	for _, is := range beyond {
-		if is {
-			count++
-		}
-	}
-	if count > v.node.ballots.Faults {
+	if int(beyond.Load()) > v.node.ballots.Faults {
 		return level.ErrUnsupported
 	}
 	return nil
@@ -216,13 +216,6 @@ func (v *levels) advanceTime(ctx context.Context) bool {
 	return true
 }
 
-// leaveOut records that this node's operator agrees to raise the level without these members.
-func (v *levels) leaveOut(members []int) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.tracker.LeaveOut(members, v.node.cfg.Now())
-}
-
 // logProgress logs the progress towards the next level whenever it changes.
 func (v *levels) logProgress() {
 	s := v.status()
@@ -270,13 +263,6 @@ func (v *levels) status() LevelStatus {
 	return s
 }
 
-// clockOffset returns how far a member's clock is ahead of this node's, nil if unknown.
-func (v *levels) clockOffset(member int) *time.Duration {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.clocks[member]
-}
-
 // supported returns the highest machine level that a member's program supports, or 0 if that is unknown.
 func (v *levels) supported(member int) uint64 {
 	v.mu.Lock()
@@ -306,6 +292,8 @@ func (n *Node) LeaveOut(members []int) error {
 	if most := len(n.cfg.Keys) - n.quorum; len(members) > most {
 		return fmt.Errorf("a cluster of %d can leave out %d members at most, not %d", len(n.cfg.Keys), most, len(members))
 	}
-	n.levels.leaveOut(members)
+	n.levels.mu.Lock()
+	defer n.levels.mu.Unlock()
+	n.levels.tracker.LeaveOut(members, n.cfg.Now())
 	return nil
 }

@@ -74,8 +74,8 @@ func (v *levels) requireLocked(least uint64) error {
 	return v.storeRequired(least)
 }
 
-// storeRequired stores the level that a program must support to open the data directory. It logs only the first of several failures in a
-// row. The caller holds promise.mu.
+// storeRequired stores the level that a program must support to open the data directory. It logs only the first of several failures
+// in a row. The caller holds promise.mu.
 func (v *levels) storeRequired(least uint64) error {
 	p := &v.promise
 	if v.node.cfg.Disk != nil {
@@ -92,8 +92,8 @@ func (v *levels) storeRequired(least uint64) error {
 	return nil
 }
 
-// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
-// a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
+// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised.
+// After a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
 // first new transaction. If consensus time stands still, a tick is submitted to advance it.
 func (v *levels) releaseExpired() {
 	n, p := v.node, &v.promise

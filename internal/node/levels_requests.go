@@ -47,27 +47,14 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 	return dst
 }
 
-// decodeLevelAnswer decodes the answer to an requestLevel request, with the peer's clock. It ignores extra bytes, which later programs may
-// append.
+// decodeLevelAnswer decodes the answer to an requestLevel request, with the peer's clock. It ignores extra bytes, which later
+// programs may append.
 func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
-	in := bytes.NewReader(b)
-	next := func() uint64 {
-		x, readErr := binary.ReadUvarint(in)
-		if readErr != nil {
-			err = codec.ErrMalformed
-		}
-		return x
-	}
-	s.level, s.Speaks, s.Next = next(), next(), next()
-	s.In, clock = time.Duration(min(next(), uint64(longestDelay))), int64(next())
-	for count := next(); count > 0 && err == nil; count-- {
-		member := next()
-		if member >= uint64(members) || len(s.Without) == members {
-			return levelAnswer{}, 0, codec.ErrMalformed
-		}
-		s.Without = append(s.Without, int(member))
-	}
-	return s, clock, err
+	d := codec.NewDecoder(b, codec.ErrMalformed)
+	s.level, s.Speaks, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
+	s.In, clock = time.Duration(min(d.Uvarint(), uint64(longestDelay))), int64(d.Uvarint())
+	d.Each(uint64(members), func() { s.Without = append(s.Without, int(d.AtMost(uint64(members-1)))) })
+	return s, clock, d.Err
 }
 
 // requestLevel asks a peer which levels it supports.

@@ -271,8 +271,8 @@ func (l *loop) resync(peer int, now int64) {
 	l.node.voter.send(peer)
 }
 
-// resubmitStale puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones until
-// the stale ones are applied. Events from before the last resubmission do not matter, because their transactions are already in
+// resubmitStale puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones
+// until the stale ones are applied. Events from before the last resubmission do not matter, because their transactions are already in
 // newer events.
 func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.stale.Add(uint64(len(stale)))
@@ -318,7 +318,8 @@ func (l *loop) setTimer() {
 	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
 }
 
-// nextDue returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is never.
+// nextDue returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is
+// never.
 func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk

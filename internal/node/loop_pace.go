@@ -12,8 +12,8 @@ import (
 // Several nodes on one computer each take that share, and more such events would delay the important ones.
 const extraShare = 50
 
-// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that decide no
-// round, assuming that all members make them equally often.
+// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that
+// decide no round, assuming that all members make them equally often.
 func (l *loop) calibratePace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := e.Seal(l.node.domain); err != nil {
@@ -34,8 +34,8 @@ func (l *loop) calibratePace() error {
 }
 
 const (
-	// rotationWait is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than the
-	// operating system usually keeps a process waiting.
+	// rotationWait is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than
+	// the operating system usually keeps a process waiting.
 	rotationWait = int64(8 * time.Millisecond)
 	// crowdingEvery is how often the loop checks whether members should make events in rotation, in ns.
 	crowdingEvery = int64(100 * time.Millisecond)

@@ -112,7 +112,8 @@ func (r *feedReader) reportReady(ctx context.Context) {
 			_ = within(ctx, time.Second, func(ctx context.Context) error { // on failure, the next attempt picks a member again
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
-					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)), (&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{transfer.AskReady}), 0)
+					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)),
+						(&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{transfer.AskReady}), 0)
 				}
 				return err
 			})

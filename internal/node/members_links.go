@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more than f members are faulty.
+// ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more members are faulty than the cluster
+// tolerates.
 var ErrTwoLinks = errors.New("peers show two different changes of the same list; this node follows neither")
 
 // maxLinks bounds an answer with links, in bytes.

@@ -7,14 +7,15 @@ import (
 	"sync"
 	"testing"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/txpool"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/fair"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 )
 
 func TestOneNode(t *testing.T) {
@@ -228,19 +229,14 @@ func TestForgedEventsAreDropped(t *testing.T) {
 	}
 }
 
-// TestMine tells the node's own connections from those of other nodes and boots.
-func TestMine(t *testing.T) {
+// TestFirstIncarnation: a node that has never run before submits its transactions as incarnation 1.
+func TestFirstIncarnation(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.start(0)
 	c.submit(0, 0, 0)
 	c.awaitAgreement(1, 0)
-	n := c.members[0].node
-	mine := func(c replica.Conn) bool { return c.Node == 0 && c.Incarnation == n.Pool().Incarnation() }
-	if !mine(replica.Conn{Node: 0, Incarnation: 1, Number: 1}) {
-		t.Error("not its own")
-	}
-	if mine(replica.Conn{Node: 1, Incarnation: 1}) || mine(replica.Conn{Node: 0, Incarnation: 2}) {
-		t.Error("takes others' for its own")
+	if got := c.members[0].node.Pool().Incarnation(); got != 1 {
+		t.Errorf("incarnation %d, want 1", got)
 	}
 }
 

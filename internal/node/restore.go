@@ -58,7 +58,8 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 		return n.enterNextEpoch(a)
 	}
 	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
-	if err := n.loadOldEvents(ctx, l); err != nil {
+	// The driver keeps older events for peers that lag.
+	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.Recollect); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
 	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)
@@ -164,11 +165,6 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 		n.replayed.Store(a.Machine().Index())
 	})
 	return events, err
-}
-
-// loadOldEvents gives the driver older events from the log, for peers that lag.
-func (n *Node) loadOldEvents(ctx context.Context, l *loop) error {
-	return n.readBatches(ctx, n.cfg.Disk.Old, l.driver.Recollect)
 }
 
 // readBatches decodes the events that read yields and passes them to f in batches, until ctx is done. The last batch may be empty.

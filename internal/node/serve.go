@@ -40,8 +40,7 @@ type server struct {
 	tails   transfer.Shelf[*tail]      // the logs that follow those checkpoints
 }
 
-// Serve answers a peer's request: for an offer of the last checkpoint, for its records, for the log after it, or about machine
-// levels, epochs and members.
+// Serve answers a peer's request. Package transfer lists the kinds.
 func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	switch {
 	case len(request) == 1 && request[0] == transfer.AskLevel:
@@ -123,8 +122,8 @@ func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) e
 	return w.End()
 }
 
-// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been lost, or
-// the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
+// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been
+// lost, or the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
 func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
 	n := s.node
 	if c, err := s.openCertified(round, n.ballots.Enough); c != nil || err != nil {

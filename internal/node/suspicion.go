@@ -87,9 +87,9 @@ func (l *loop) suspect(now int64) {
 	}
 }
 
-// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all others may
-// reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the suspicions, and a
-// lagging member still submits some.
+// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all
+// others may reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the
+// suspicions, and a lagging member still submits some.
 func (l *loop) submitSuspicion(slot int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.shared, Kind: tokenSuspect}) != nil {

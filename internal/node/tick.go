@@ -18,7 +18,8 @@ type deadline struct {
 	node int
 }
 
-// watchDeadline publishes the state machine's deadline. The applier calls it before handleOwnResults, so that a tick is not submitted twice.
+// watchDeadline publishes the state machine's deadline. The applier calls it before handleOwnResults, so that a tick is not submitted
+// twice.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -104,8 +105,8 @@ func (l *loop) tick(now int64) {
 	}
 }
 
-// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than one
-// client.
+// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than
+// one client.
 func (n *Node) submitTick() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full

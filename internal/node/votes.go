@@ -85,8 +85,8 @@ func (v *voter) receive(from int, votes []event.Vote) error {
 	return nil
 }
 
-// compare checks whether the members agree on a round. A node that is outvoted stops: at least one of the more than f members
-// that voted for the other state is correct.
+// compare checks whether the members agree on a round. A node that is outvoted stops: so many members voted for the other state that
+// at least one of them is correct.
 func (v *voter) compare(round uint64) {
 	n := v.node
 	switch n.ballots.Judge(round) {
@@ -116,8 +116,8 @@ func (v *voter) divergence(round uint64) error {
 // certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
 const certifiedWithin = time.Second
 
-// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate is
-// needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
+// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate
+// is needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
 // same round.
 func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
 	for end := time.Now().Add(certifiedWithin); ; {
@@ -144,9 +144,9 @@ func (v *voter) keepPosition(p *checkpoint.Position) {
 	v.voted.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
 }
 
-// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of members,
-// f+1 votes are enough, since one of them is from a correct member. The newcomer cannot vote yet, so faulty members could otherwise
-// keep it out by making events but not voting.
+// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of
+// members, it is enough that one of the votes must be from a correct member. The newcomer cannot vote yet, so faulty members could
+// otherwise keep it out by making events but not voting.
 func (v *voter) fallbackVotes() int {
 	if v.node.list.Number > 1 {
 		return v.node.ballots.Faults + 1

@@ -211,8 +211,8 @@ func (a *Applier) Replay(s *Stage) {
 	a.finishRound(s)
 }
 
-// LevelUnsupported reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or voted
-// on.
+// LevelUnsupported reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or
+// voted on.
 func (a *Applier) LevelUnsupported() bool { return a.machine.Level() > level.Highest }
 
 // batchCalls limits the calls served between two batches, because one call may take as long as a batch.

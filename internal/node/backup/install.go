@@ -22,8 +22,8 @@ func (f *File) Install(s *store.Store) error {
 	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.eachCertified)
 }
 
-// writeNotes stores the links to the backup's epoch. In a cluster of several members it also records that this member may have forgotten
-// events that it signed.
+// writeNotes stores the links to the backup's epoch. In a cluster of several members it also records that this member may have
+// forgotten events that it signed.
 func writeNotes(s *store.Store, links []epoch.Link, members int) error {
 	notes := epoch.Notes{Links: links, Forgotten: members > 1}
 	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // Meta is what is stored beside the records of a checkpoint.
@@ -69,44 +70,32 @@ var errMeta = errors.New("malformed checkpoint metadata")
 
 // DecodeMeta reads what Append wrote. The error wraps store.ErrVersion if a newer program is needed.
 func DecodeMeta(b []byte) (*Meta, error) {
-	m := &Meta{Level: level.First}
-	switch {
-	case len(b) > 0 && b[0] == metaFirst:
-		b = b[1:]
-	case len(b) > 8 && b[0] == metaLevel:
-		m.Level, b = binary.BigEndian.Uint64(b[1:]), b[9:]
-	case len(b) > 16 && b[0] == metaEpoch:
-		m.Epoch, m.Level, b = binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[17:]
-	case len(b) > 0 && b[0] > metaEpoch:
-		return nil, fmt.Errorf("checkpoint metadata: %w %d", store.ErrVersion, b[0])
-	default:
+	m, d := &Meta{Level: level.First}, codec.NewDecoder(b, errMeta)
+	number := func() uint64 { return binary.BigEndian.Uint64(d.Fixed(8)) }
+	hash := func() [sha256.Size]byte { return [sha256.Size]byte(d.Fixed(sha256.Size)) }
+	switch version := d.Byte(); version {
+	case 0:
 		return nil, errMeta
+	case metaFirst:
+	case metaLevel:
+		m.Level = number()
+	case metaEpoch:
+		m.Epoch, m.Level = number(), number()
+	default:
+		return nil, fmt.Errorf("checkpoint metadata: %w %d", store.ErrVersion, version)
 	}
 	if m.Level > level.Highest {
 		return nil, fmt.Errorf("checkpoint metadata: %w: %w", store.ErrVersion, level.ErrUnsupported)
 	}
 	if m.Level >= level.Queues {
-		if len(b) < leaf.HeadSize {
-			return nil, errMeta
-		}
-		m.Tree, b = leaf.DecodeHead([leaf.HeadSize]byte(b)), b[leaf.HeadSize:]
+		m.Tree = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
 	}
-	return m, m.decode(b)
-}
-
-// decode reads the part that is the same in all versions.
-func (m *Meta) decode(b []byte) error {
-	const fixed, each = 8 + chainSize + 2*sha256.Size, 8 + sha256.Size
-	if len(b) < fixed || (len(b)-fixed)%each != 0 || (len(b)-fixed)/each > VotesKept {
-		return errMeta
+	m.Round, m.Chain.Index, m.Chain.Hash, m.State, m.Digest = number(), number(), hash(), hash(), hash()
+	for d.Err == nil && len(d.Rest) > 0 && len(m.Votes) < VotesKept {
+		m.Votes = append(m.Votes, OwnVote{Round: number(), Digest: hash()})
 	}
-	m.Round, m.Chain = binary.BigEndian.Uint64(b), decodeChain(b[8:])
-	copy(m.State[:], b[8+chainSize:])
-	copy(m.Digest[:], b[8+chainSize+sha256.Size:])
-	for rest := b[fixed:]; len(rest) > 0; rest = rest[each:] {
-		v := OwnVote{Round: binary.BigEndian.Uint64(rest)}
-		copy(v.Digest[:], rest[8:])
-		m.Votes = append(m.Votes, v)
+	if d.Err != nil || len(d.Rest) > 0 {
+		return nil, errMeta
 	}
-	return nil
+	return m, nil
 }

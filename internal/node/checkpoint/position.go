@@ -56,9 +56,6 @@ type Chain struct {
 	Hash  [sha256.Size]byte
 }
 
-// chainSize is the length in bytes of an encoded Chain.
-const chainSize = 8 + sha256.Size
-
 // Next returns the chain extended by one event, whose last transaction has the index. The event's ID covers its transactions;
 // effects are their results, in canonical form.
 func (c *Chain) Next(o *consensus.Ordered, index uint64, effects []byte) *Chain {
@@ -75,11 +72,4 @@ func (c *Chain) Next(o *consensus.Ordered, index uint64, effects []byte) *Chain 
 
 func (c *Chain) append(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, c.Index), c.Hash[:]...)
-}
-
-// decodeChain reads a chain from the start of b, which is long enough.
-func decodeChain(b []byte) (c Chain) {
-	c.Index = binary.BigEndian.Uint64(b)
-	copy(c.Hash[:], b[8:])
-	return c
 }

@@ -33,8 +33,8 @@ type backupGroups struct {
 	unknown int   // how many have not reported
 }
 
-// groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another cluster's
-// backup, or has no events although a peer has a state. The caller holds mu.
+// groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another
+// cluster's backup, or has no events although a peer has a state. The caller holds mu.
 func (a *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 	var chosen *event.Stand
 	if a.JustRestored() {

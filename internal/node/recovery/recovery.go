@@ -44,15 +44,15 @@ const (
 type Node interface {
 	// DriverStatus returns the driver's latest status, nil before the first one.
 	DriverStatus() *driver.Status
-	// NextEpochStart returns the last round that was applied, and the digest of the state with which an epoch would begin after it. ok is
-	// false while rounds are being applied.
+	// NextEpochStart returns the last round that was applied, and the digest of the state with which an epoch would begin after it.
+	// ok is false while rounds are being applied.
 	NextEpochStart(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool)
 	// Level returns the state machine's level.
 	Level() uint64
 	// WriteNotes stores the epoch notes, and returns when they are durable.
 	WriteNotes(notes *epoch.Notes) error
-	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. old is true if the peer's program
-	// does not support epochs.
+	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. old is true if the peer's
+	// program does not support epochs.
 	ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
 	// ReceiveLinks receives links, beginning at the current epoch, that include a change of members. It must not call the Coordinator.
 	ReceiveLinks(peer int, links []epoch.Link)
@@ -150,8 +150,8 @@ func (a *Coordinator) Run(ctx context.Context) error {
 // Wake makes Run check at once.
 func (a *Coordinator) Wake() { a.news.Raise() }
 
-// updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever the
-// report commits the node to is written to disk first.
+// updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever
+// the report commits the node to is written to disk first.
 func (a *Coordinator) updateReport(ctx context.Context) (s event.Stand, concerned bool, err error) {
 	me := a.self(ctx)
 	a.mu.Lock()
@@ -317,8 +317,9 @@ func (a *Coordinator) storeFlags(forgotten, sealed bool) error {
 // eventPatience is how long a node without events waits for one, while a peer is ahead, before it fetches a checkpoint, in ns.
 const eventPatience = int64(3 * time.Second)
 
-// checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That is the case if
-// the others were restored from another cluster's backup: they begin with a state but without any event. The caller holds mu.
+// checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That
+// is the case if the others were restored from another cluster's backup: they begin with a state but without any event. The caller
+// holds mu.
 func (a *Coordinator) checkNeedsCheckpoint(peer *event.Stand, now int64) {
 	p := a.cfg.Node.DriverStatus()
 	switch {

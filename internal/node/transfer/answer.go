@@ -44,7 +44,8 @@ func Short(ctx context.Context, via Requester, peer int, request []byte, limit i
 	return io.ReadAll(io.LimitReader(answer, limit))
 }
 
-// Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it is more than Patience behind MinRate.
+// Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it is more than Patience behind
+// MinRate.
 func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &Answer{cancel: cancel, left: Patience}

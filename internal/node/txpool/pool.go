@@ -232,25 +232,20 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 }
 
 // Idle tells the pool that the applier has nothing to do, so the window may grow.
-func (p *Pool) Idle() {
-	if p.grow((*window).idle) {
-		p.wake()
-	}
-}
+func (p *Pool) Idle() { p.grow((*window).idle) }
 
 // Starved tells the pool that the applier is waiting for the transactions in flight, so the window may grow up to the size of the
 // pool.
-func (p *Pool) Starved() {
-	if p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) {
+func (p *Pool) Starved() { p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) }
+
+// grow calls by under the lock, and wakes the loop if that has opened the window.
+func (p *Pool) grow(by func(*window) bool) {
+	p.mu.Lock()
+	opened := by(&p.window)
+	p.mu.Unlock()
+	if opened {
 		p.wake()
 	}
-}
-
-// grow calls by under the lock, and reports whether the window has opened.
-func (p *Pool) grow(by func(*window) bool) (news bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return by(&p.window)
 }
 
 // Oldest returns the number of the oldest transaction, which changes whenever one is applied; false if there is none.

@@ -1,5 +1,7 @@
 package txpool
 
+import "time"
+
 // Bounds on the small transactions in flight, in bytes with overhead.
 const (
 	leastWindow  = 16 << 10  // some 50 small messages
@@ -54,4 +56,79 @@ func (w *window) grow(most int) bool {
 	w.size = min(2*w.size, most)
 	w.tight = false
 	return w.opens()
+}
+
+const (
+	// The smallest window is what floorRate, in bytes per second, transfers in the shortest flight, within these bounds. A busy
+	// computer delays flights of any size, so a smaller window would only cost throughput.
+	floorRate             = 1 << 30
+	leastFloor, mostFloor = 256 << 10, 2 << 20
+	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the shortest flight.
+	mostDelay = 40 * time.Millisecond
+	// delayFactor bounds that delay as a multiple of the shortest flight. It matters for a single node, whose flights are very
+	// short.
+	delayFactor = 20
+	// probeEvery is the age at which the shortest flight is measured again before the window shrinks.
+	probeEvery = 10 * time.Second
+	// The initial window is what firstRate, in bytes per second, transfers in the shortest flight, up to firstBulk. So distant
+	// members need not wait for the window to grow.
+	firstRate = 32 << 20
+	firstBulk = 8 << 20
+)
+
+// bulkWindow bounds the bytes of large transactions in flight. A flight is the time from entering an event to being applied.
+//
+// Nothing overtakes a transaction that is in an event, so the window adapts to the delay that large ones cause, as in LEDBAT (RFC
+// 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network may have become
+// slower, so the window sometimes drains and measures one transaction alone (a probe), as in BBR.
+type bulkWindow struct {
+	size     int           // 0 before its first use
+	used     int           // bytes in flight
+	filled   time.Duration // when the window was last full
+	shortest time.Duration // the shortest flight of any transaction since the last probe; 0: unknown
+	probing  bool
+	probed   time.Duration // when the last probe began
+}
+
+// shut reports whether a large transaction has to wait.
+func (w *bulkWindow) shut() bool { return w.used > 0 && (w.probing || w.used >= w.size) }
+
+func (w *bulkWindow) floor() int {
+	return int(min(max(w.shortest.Seconds()*floorRate, leastFloor), mostFloor))
+}
+
+// take counts bytes that begin their flight.
+func (w *bulkWindow) take(bytes int, now time.Duration) {
+	if w.size == 0 {
+		w.size, w.probed = max(w.floor(), int(min(w.shortest.Seconds()*firstRate, firstBulk))), now
+	}
+	if w.used += bytes; w.used >= w.size {
+		w.filled = now
+	}
+}
+
+// observe records the flight of a transaction of any size.
+func (w *bulkWindow) observe(flight time.Duration) {
+	if w.shortest == 0 || flight < w.shortest {
+		w.shortest = flight
+	}
+}
+
+// give records that bytes in flight since start were applied, and adapts the size. Within one flight the window grows by at most
+// half, or shrinks by at most a quarter.
+func (w *bulkWindow) give(bytes int, start, now time.Duration) {
+	w.used -= bytes
+	flight := now - start
+	allowed := w.shortest + w.shortest/2 + min(delayFactor*w.shortest, mostDelay)
+	switch {
+	case w.probing && start >= w.probed:
+		w.shortest, w.probing = flight, false
+	case w.probing, w.filled < start: // the window was not the bottleneck
+	case flight < allowed:
+		w.size += int(float64(bytes/2) * float64(allowed-flight) / float64(allowed-w.shortest))
+	case now >= w.probed+probeEvery:
+		w.probing, w.probed = true, now
+	default:
+		w.size = max(w.floor(), w.size-int(float64(bytes/4)*float64(flight-allowed)/float64(flight+1)))
+	}
 }
