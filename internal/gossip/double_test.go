@@ -22,10 +22,10 @@ func complaints(n *node) (all []string) {
 	return all
 }
 
-// TestANodeIsNotAlarmedByItself: nor by an address where nobody answers.
+// TestANodeIsNotAlarmedByItself: a node reports no double when it reaches itself, or when nobody answers at its address.
 func TestANodeIsNotAlarmedByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		book := newBook(members)
 		nodes := []*node{w.start(t, members, 0), run(t, Config{
 			Cluster: book, Book: at(book, 1, "10.0.0.9:19793"), Self: 1, Key: members[1].key, Conn: w.socket(t, members[1].addr),
@@ -74,7 +74,7 @@ func TestACopiedNodeAndItsOriginalSeeEachOther(t *testing.T) {
 // tell them about each other.
 func TestAnOldMachineThatWasNotStoppedIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 4)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 4)
 		book := newBook(members)
 		moved := at(book, 0, "10.0.0.9:19793")
 		var peers []*node
@@ -125,7 +125,7 @@ func TestOnePeerAloneCannotInventADouble(t *testing.T) {
 	}
 }
 
-// TestAnOldProgramGivesASignToo: but it does not say where the other process is.
+// TestAnOldProgramGivesASignToo: an old program also reports a double, but without the double's address.
 func TestAnOldProgramGivesASignToo(t *testing.T) {
 	n, members := besieged(t, Config{})
 	for i := range uint64(chanceBurst + 1) {
@@ -156,7 +156,7 @@ func TestSomebodyElseAtTheOwnAddressIsNamed(t *testing.T) {
 	}
 }
 
-// TestOldProgramsHearTheOldReason: byte for byte.
+// TestOldProgramsHearTheOldReason: old programs get exactly the close reason that they know.
 func TestOldProgramsHearTheOldReason(t *testing.T) {
 	for _, instance := range []uint64{1, 2} {
 		if got := (&link{instance: 1}).replaces(&link{instance: instance, protocol: 2}); got != "replaced by another connection" {

@@ -52,7 +52,7 @@ func (s *seeker) awaitFounded(t *testing.T) *addressbook.Book {
 	}
 }
 
-// town is a cluster whose members have moved since it was founded. All but the last one are running.
+// town is a cluster whose members have changed their addresses since it was founded. All but the last one are running.
 type town struct {
 	members       []member
 	founding, now *addressbook.Book
@@ -75,7 +75,7 @@ func (c *town) config(self int) Config {
 	return Config{Cluster: c.founding, Book: c.now, Self: self, Key: c.members[self].key, Listen: c.members[self].addr}
 }
 
-// TestANodeWithoutDataLearnsWhatItsClusterIs: f+1 members tell it, and it restarts as a member with another number.
+// TestANodeWithoutDataLearnsWhatItsClusterIs: enough members send it the founding book, and it restarts with another member number.
 func TestANodeWithoutDataLearnsWhatItsClusterIs(t *testing.T) {
 	c := newTown(t, 4)
 	m := c.now.Members
@@ -101,7 +101,7 @@ func TestANodeWithoutDataLearnsWhatItsClusterIs(t *testing.T) {
 	}
 }
 
-// TestWhoCannotBeReachedLearnsToo: the others dial.
+// TestWhoCannotBeReachedLearnsToo: a node that cannot dial its peers learns the founding book when they dial it.
 func TestWhoCannotBeReachedLearnsToo(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Book = at(c.now, 0, deadAddr(t))
@@ -112,7 +112,7 @@ func TestWhoCannotBeReachedLearnsToo(t *testing.T) {
 	}
 }
 
-// TestOneLiarDoesNotMislead: nor does it keep the node from learning the truth.
+// TestOneLiarDoesNotMislead: one false answer neither convinces the node nor keeps it from learning the right book.
 func TestOneLiarDoesNotMislead(t *testing.T) {
 	c := newTown(t, 4)
 	s := seek(t, c.last)
@@ -172,7 +172,7 @@ func TestBeforeTheFirstEventOneFollowsAllOthers(t *testing.T) {
 	}
 }
 
-// TestOfTwoWithoutEventsOneStays: otherwise they would swap clusters.
+// TestOfTwoWithoutEventsOneStays: of two nodes without events, only one adopts the other's book; otherwise they would swap clusters.
 func TestOfTwoWithoutEventsOneStays(t *testing.T) {
 	c := newTown(t, 2)
 	cfg := c.config(0)
@@ -193,7 +193,8 @@ func TestOfTwoWithoutEventsOneStays(t *testing.T) {
 	}
 }
 
-// TestTheLastOneWithEventsIsFollowed: once all members are up, and those without events have said so.
+// TestTheLastOneWithEventsIsFollowed: the only member with events is followed once all members are up, and the others have said that
+// they have none.
 func TestTheLastOneWithEventsIsFollowed(t *testing.T) {
 	c := newTown(t, 4)
 	c.last.Absent = func() []int { return []int{0, 1} }
@@ -247,7 +248,7 @@ func TestTwoHalvesWithoutEventsAgree(t *testing.T) {
 	}
 }
 
-// TestWhoHoldsEventsIsNotMovedToAnotherCluster: whatever the others say.
+// TestWhoHoldsEventsIsNotMovedToAnotherCluster: a node with events keeps its founding book, whatever the others say.
 func TestWhoHoldsEventsIsNotMovedToAnotherCluster(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Holds = func() bool { return true }
@@ -300,7 +301,7 @@ func TestAnOldProgramIsNotAsked(t *testing.T) {
 	}
 }
 
-// TestNonsenseAboutTheFoundingBookIsPunished: it is treated like any malformed message.
+// TestNonsenseAboutTheFoundingBookIsPunished: a malformed answer is treated like any malformed message.
 func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
@@ -335,7 +336,7 @@ func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 // up.
 func TestWaitingForTheFoundingBookCostsNobodyItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 4)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 4)
 		now := newBook(members)
 		founding := at(now, 0, "founder:1")
 		config := func(self int) Config {

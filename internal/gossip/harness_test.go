@@ -35,8 +35,8 @@ type call struct {
 	message *event.Message
 }
 
-// recorder is a handler that passes every call on, message by message, and stops passing on when it is told to. A message
-// that asks for the event forbidden is none that a correct peer sends.
+// recorder is a handler that forwards every call on channels until it is stopped. It treats a message that asks for the event
+// forbidden as a breach.
 type recorder struct {
 	calls chan call
 	quit  chan struct{}
@@ -65,8 +65,7 @@ func (r *recorder) Message(peer int, m *event.Message) error {
 	return nil
 }
 
-// recorder is a handler that forwards every call on channels until it is stopped. A message that asks for the event
-// forbidden is treated as a breach.
+// recorder is a transport under test, with its handler and its log.
 type node struct {
 	*Transport
 	*recorder
@@ -80,7 +79,7 @@ type member struct {
 	addr string
 }
 
-// newMembers makes keys, and a socket each on a free loopback port to learn an address that stays free enough.
+// newMembers makes keys, and opens a socket on a free loopback port for each member.
 func newMembers(tb testing.TB, n int) ([]member, []net.PacketConn) {
 	tb.Helper()
 	members, sockets := make([]member, n), make([]net.PacketConn, n)
@@ -221,7 +220,7 @@ func (n *node) awaitMessage(tb testing.TB, peer int) *event.Message {
 	return n.next(tb, func(c call) bool { return c.kind == "message" && c.peer == peer }).message
 }
 
-// babble writes raw bytes to a peer on the node's present connection.
+// babble writes raw bytes to a peer on the node's current connection.
 func (n *node) babble(tb testing.TB, peer int, b []byte) {
 	tb.Helper()
 	p := n.peers()[peer]

@@ -59,7 +59,7 @@ func FuzzPeer(f *testing.F) {
 	instance := uint64(0)
 	f.Fuzz(func(t *testing.T, messages, request []byte) {
 		want := deserves(messages, request)
-		for range hearings {
+		for range closeAttempts {
 			instance++
 			n.forgive()
 			conn, err := transport.Dial(t.Context(), remote, config, &quic.Config{})
@@ -80,15 +80,15 @@ func FuzzPeer(f *testing.F) {
 			}
 			return
 		}
-		t.Errorf("after messages %x and request %x: forgotten %d times, want code %d", messages, request, hearings, want)
+		t.Errorf("after messages %x and request %x: forgotten %d times, want code %d", messages, request, closeAttempts, want)
 	})
 }
 
-// hearings is how often to repeat a message until the node's reason for closing is received. If this process is delayed
+// closeAttempts is how often to repeat a message until the node's reason for closing is received. If this process is delayed
 // for several of QUIC's timeouts, it may first see the reset of a connection that the node has already forgotten.
-const hearings = 10
+const closeAttempts = 10
 
-// forgive removes all limits on connections and requests.
+// forgive resets all limits on connections and requests.
 func (n *node) forgive() {
 	p := n.peers()[1]
 	p.mu.Lock()

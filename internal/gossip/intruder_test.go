@@ -21,7 +21,7 @@ func intrude(t testing.TB, addr string, key *ecdsa.PrivateKey) (*quic.Conn, erro
 	return intrudeAs(t, addr, key, protocols...)
 }
 
-// intrudeAs is intrude with the given protocols.
+// intrudeAs opens a QUIC connection with the key and the given protocols, without sending a hello.
 func intrudeAs(t testing.TB, addr string, key *ecdsa.PrivateKey, protocols ...string) (*quic.Conn, error) {
 	t.Helper()
 	cert, err := tlsutil.Certificate(key, "intruder")

@@ -72,7 +72,7 @@ func TestTheFoundingBookHasTheSameMembers(t *testing.T) {
 // TestAMovedPeerIsDialledAtOnce: after a minute of failed attempts, and during one.
 func TestAMovedPeerIsDialledAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		book := newBook(members)
 		lost := at(book, 1, "10.0.0.99:19793")
 		n := run(t, Config{
@@ -103,7 +103,7 @@ func TestAMovedPeerIsDialledAtOnce(t *testing.T) {
 // TestAMoveKeepsConnections: the new address is used only once a connection has ended.
 func TestAMoveKeepsConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 3)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 3)
 		var nodes []*node
 		for i := range members {
 			nodes = append(nodes, w.start(t, members, i))
@@ -135,7 +135,7 @@ func TestAMoveKeepsConnections(t *testing.T) {
 	})
 }
 
-// TestMoveMayComeAnyTime: for the race detector.
+// TestMoveMayComeAnyTime: calls Move concurrently with other work, for the race detector.
 func TestMoveMayComeAnyTime(t *testing.T) {
 	nodes, members := newCluster(t, 2)
 	book := newBook(members)

@@ -30,7 +30,7 @@ func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	}
 }
 
-// listenAs has a program that speaks these protocols listen at the address with the key.
+// listenAs simulates a program that supports these protocols, listening at the address with the key.
 func listenAs(t *testing.T, addr string, key *ecdsa.PrivateKey, protocols ...string) *quic.Listener {
 	t.Helper()
 	cert, err := tlsutil.Certificate(key, "intruder")

@@ -23,10 +23,10 @@ func (f serverFunc) Serve(ctx context.Context, peer int, request []byte, answer 
 	return f(ctx, peer, request, answer)
 }
 
-// serves returns a change of the configuration that makes every node serve so.
+// serves returns a change of the configuration that makes f every node's server.
 func serves(f serverFunc) func(*Config) { return func(cfg *Config) { cfg.Server = f } }
 
-// endless writes until it cannot.
+// endless writes until a write fails.
 func endless(_ context.Context, _ int, _ []byte, answer io.Writer) error {
 	for chunk := make([]byte, 100_000); ; {
 		if _, err := answer.Write(chunk); err != nil {
@@ -285,7 +285,7 @@ func TestFewRequestsAreUnderWayAtATime(t *testing.T) {
 	kit.Await(t, "all that may be are under way", func() bool {
 		return len(nodes[0].serving) == moreRequests && len(nodes[0].peers()[3].serving) == 1
 	})
-	// One more of a peer with two under way has to wait for a stream; a second of another peer is refused.
+	// A peer with two requests in progress must wait for a stream; another peer's second request is refused.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := nodes[1].Request(ctx, 0, []byte("?")); !errors.Is(err, context.DeadlineExceeded) {
@@ -365,7 +365,7 @@ func FuzzAnswerStatus(f *testing.F) {
 // TestWhoAsksTooOftenIsHeardLater uses virtual time, so a busy machine does not matter.
 func TestWhoAsksTooOftenIsHeardLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		nodes := []*node{w.start(t, members, 0), w.start(t, members, 1)}
 		nodes[1].awaitConnected(t, 0)
 		nodes[0].awaitConnected(t, 1)

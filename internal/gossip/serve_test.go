@@ -20,7 +20,7 @@ import (
 func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 	const rate, size, delay = 1 << 20, 4 << 20, 10 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(delay), settlers(t, 2)
+		w, members := newWorld(delay), simulatedMembers(t, 2)
 		w.bandwidth = 2 * rate
 		server := serverFunc(func(_ context.Context, _ int, _ []byte, answer io.Writer) error {
 			_, err := answer.Write(make([]byte, size))
@@ -69,7 +69,7 @@ func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 // at full speed.
 func TestUnreadAnswersDoNotStopMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(50*time.Millisecond), settlers(t, 2)
+		w, members := newWorld(50*time.Millisecond), simulatedMembers(t, 2)
 		cfg := Config{Server: serverFunc(endless), ServeRate: 1 << 30, StallTimeout: time.Hour}
 		nodes := []*node{w.startWith(t, members, 0, cfg), w.startWith(t, members, 1, cfg)}
 		time.Sleep(time.Minute)
@@ -103,7 +103,7 @@ func TestUnreadAnswersDoNotStopMessages(t *testing.T) {
 
 func TestRequesterThatNeverReadsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		ended := make(chan error, 1)
 		server := serverFunc(func(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 			err := endless(ctx, peer, request, answer)
@@ -132,7 +132,7 @@ func TestRequesterThatNeverReadsIsGivenUp(t *testing.T) {
 	})
 }
 
-// enter says hello as member 1, and waits until the node takes it for connected.
+// enter sends a hello as member 1, and waits until the node reports it as connected.
 func enter(t *testing.T, n *node, members []member) (*quic.Conn, *quic.Stream) {
 	t.Helper()
 	conn, err := intrude(t, members[0].addr, members[1].key)
@@ -244,7 +244,7 @@ func TestResetRequestsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// The peer is asked, and what it says back is no answer.
+// The node sends a request, and the peer's answer is malformed.
 func TestMalformedAnswerEndsTheConnection(t *testing.T) {
 	for name, answer := range map[string][]byte{
 		"empty":           {},

@@ -94,7 +94,7 @@ func TestStrangersAreTurnedAwayAndCounted(t *testing.T) {
 	expectTalk(t, nodes)
 }
 
-// mutedConn is a socket that hears nothing.
+// mutedConn is a socket that receives nothing.
 type mutedConn struct {
 	net.PacketConn
 	closed chan struct{}
@@ -111,8 +111,8 @@ func (c *mutedConn) SetReadDeadline(time.Time) error {
 	return nil
 }
 
-// TestHalfOpenHandshakesAreBounded: from half of the limit on, a new connection must prove its address, which a client
-// that receives nothing cannot. When the attempts have timed out the places are free again.
+// TestHalfOpenHandshakesAreBounded: from half of the limit on, a new connection must prove its address, which a client that receives
+// nothing cannot do. The capacity is free again when the attempts have timed out.
 func TestHalfOpenHandshakesAreBounded(t *testing.T) {
 	nodes := newSiege(t, Config{HandshakeTimeout: time.Second})
 	cert, err := tlsutil.Certificate(newKey(t), "intruder")

@@ -62,7 +62,7 @@ func (n *node) spend() {
 	n.entrance.general.rate = rate.NewLimiter(0, 0)
 }
 
-// again starts a member anew, at the same address.
+// again restarts a member at the same address.
 func again(t *testing.T, old *node, members []member) *node {
 	t.Helper()
 	old.stop()
@@ -123,7 +123,7 @@ func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 	}
 }
 
-// TestReservedRoomIsBounded: connections from a member's address use only that member's reserved places.
+// TestReservedRoomIsBounded: connections from a member's address use only that member's reserve.
 func TestReservedRoomIsBounded(t *testing.T) {
 	var e entrance
 	e.resize(3)

@@ -101,8 +101,8 @@ func (w *world) socket(t *testing.T, addr string) net.PacketConn {
 	return c
 }
 
-// settlers returns the members of a cluster of n in a simulated network.
-func settlers(t *testing.T, n int) []member {
+// simulatedMembers returns the members of a cluster of n in a simulated network.
+func simulatedMembers(t *testing.T, n int) []member {
 	members := make([]member, n)
 	for i := range members {
 		members[i] = member{newKey(t), fmt.Sprintf("10.0.0.%d:19793", i+1)}
@@ -110,13 +110,13 @@ func settlers(t *testing.T, n int) []member {
 	return members
 }
 
-// start starts a member with the times of the real world.
+// start starts a member with the timeouts of a real deployment.
 func (w *world) start(t *testing.T, members []member, self int) *node {
 	t.Helper()
 	return w.startWith(t, members, self, Config{})
 }
 
-// startWith starts a member with some things configured.
+// startWith starts a member with the given configuration.
 func (w *world) startWith(t *testing.T, members []member, self int, cfg Config) *node {
 	t.Helper()
 	cfg.Book, cfg.Self, cfg.Key = newBook(members), self, members[self].key
@@ -136,7 +136,7 @@ func (w *world) kill(n *node) {
 
 func TestUnansweringPeerIsNoticedAndFoundAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 3)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 3)
 		var nodes []*node
 		for i := range members {
 			nodes = append(nodes, w.start(t, members, i))
@@ -174,7 +174,7 @@ func TestUnansweringPeerIsNoticedAndFoundAgain(t *testing.T) {
 func TestKilledPeerIsBackAtOnce(t *testing.T) {
 	for killed := range 2 {
 		synctest.Test(t, func(t *testing.T) {
-			w, members := newWorld(time.Millisecond), settlers(t, 2)
+			w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 			nodes := []*node{w.start(t, members, 0), w.start(t, members, 1)}
 			survivor := nodes[1-killed]
 			survivor.awaitConnected(t, killed)
@@ -199,10 +199,10 @@ func TestKilledPeerIsBackAtOnce(t *testing.T) {
 	}
 }
 
-// With 200 ms from one to the other, both dial before either has heard of the other's attempt.
+// With a delay of 200 ms, both nodes dial before either sees the other's attempt.
 func TestOfTwoCrossingConnectionsBothEndsKeepOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(200*time.Millisecond), settlers(t, 4)
+		w, members := newWorld(200*time.Millisecond), simulatedMembers(t, 4)
 		var nodes []*node
 		for i := range members {
 			nodes = append(nodes, w.start(t, members, i))
@@ -232,7 +232,7 @@ func TestOfTwoCrossingConnectionsBothEndsKeepOne(t *testing.T) {
 
 func TestIdleConnectionsCarryOnlyKeepAlives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		nodes := []*node{w.start(t, members, 0), w.start(t, members, 1)}
 		nodes[0].awaitConnected(t, 1)
 		time.Sleep(time.Minute) // until the packet size has been probed
@@ -247,10 +247,10 @@ func TestIdleConnectionsCarryOnlyKeepAlives(t *testing.T) {
 	})
 }
 
-// A peer that nobody finds is dialled less and less often, and the log stays short.
+// An unreachable peer is dialled less and less often, and the log stays short.
 func TestMissingPeerCostsLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		n := w.start(t, members, 0)
 		time.Sleep(time.Hour)
 		line := n.awaitLog(t, "peer cannot be reached")
@@ -263,10 +263,10 @@ func TestMissingPeerCostsLittle(t *testing.T) {
 	})
 }
 
-// While a peer serves its penalty it is neither dialled nor let in; then it is.
+// A blocked peer is neither dialled nor accepted until its penalty ends.
 func TestPenaltyEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		nodes := []*node{w.start(t, members, 0), w.start(t, members, 1)}
 		nodes[0].awaitConnected(t, 1)
 		time.Sleep(time.Second)
@@ -286,7 +286,7 @@ func TestPenaltyGrowsAndIsForgotten(t *testing.T) {
 		t.Errorf("by default from %v to %v", c.Penalty, c.MaxPenalty)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w, members := newWorld(time.Millisecond), settlers(t, 2)
+		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		cfg := Config{Penalty: 2 * time.Second, MaxPenalty: 12 * time.Second}
 		nodes := []*node{w.startWith(t, members, 0, cfg), w.start(t, members, 1)}
 		for _, step := range []struct{ behaves, penalty time.Duration }{

@@ -22,7 +22,7 @@ func (deaf) Request(context.Context, int, []byte) (io.ReadCloser, error) {
 	return nil, errors.New("not connected")
 }
 
-// laggard returns the loop of a node of which nothing runs, and a round of the weight.
+// laggard returns the loop of a node that is not running, and a round of the given weight.
 func laggard(t *testing.T, weight int) (*loop, []applier.Stage) {
 	t.Helper()
 	l := newLoop(newTestNode(t, 2, nil), deaf{})
@@ -31,7 +31,7 @@ func laggard(t *testing.T, weight int) (*loop, []applier.Stage) {
 	return l, []applier.Stage{{Round: consensus.Round{Events: []consensus.Ordered{{Event: heavy}}}}}
 }
 
-// awake reports whether the loop was told to take a turn.
+// awake reports whether the loop has been woken.
 func awake(l *loop) bool {
 	select {
 	case <-l.node.wakes:
@@ -41,7 +41,7 @@ func awake(l *loop) bool {
 	}
 }
 
-// While the applier lags, what clients submitted waits in the pool, which is bounded; then it goes into events again.
+// While the applier lags, submitted transactions wait in the bounded pool. Afterwards they go into events again.
 func TestLagHoldsBackPayload(t *testing.T) {
 	l, round := laggard(t, applier.SoftBacklog)
 	s := source{l.node}
@@ -62,7 +62,7 @@ func TestLagHoldsBackPayload(t *testing.T) {
 	}
 }
 
-// When it lags a lot, peers have to wait, too.
+// When the applier lags a lot, the peers have to wait too.
 func TestLagHoldsBackPeers(t *testing.T) {
 	l, round := laggard(t, applier.HardBacklog)
 	box := l.node.peers[1]

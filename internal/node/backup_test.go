@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// founded is a durable cluster with an address book.
+// founded returns a durable cluster with an address book.
 func founded(t testing.TB, size int) (*durable, *addressbook.Book) {
 	t.Helper()
 	d := newDurable(t, size)
@@ -31,7 +31,7 @@ func founded(t testing.TB, size int) (*durable, *addressbook.Book) {
 	return d, book
 }
 
-// backup takes one from a node.
+// backup takes a backup from a node.
 func (d *durable) backup(i int, book *addressbook.Book) []byte {
 	d.t.Helper()
 	var file bytes.Buffer
@@ -43,7 +43,7 @@ func (d *durable) backup(i int, book *addressbook.Book) []byte {
 	return file.Bytes()
 }
 
-// put has a backup take the place of what is on the disks of members, and starts them.
+// put replaces the data on the members' disks with a backup, and starts them.
 func (d *durable) put(file []byte, install func(b *backup.File, s *store.Store) error, members ...int) {
 	d.t.Helper()
 	for _, i := range members {
@@ -65,8 +65,8 @@ func (d *durable) put(file []byte, install func(b *backup.File, s *store.Store) 
 	}
 }
 
-// TestBackup: a backup has what was acknowledged before it was asked for, wherever that was. All members go on from it, and so
-// do those of other clusters.
+// TestBackup: a backup has everything that any node acknowledged before it was requested. All members can continue from it, and so
+// can the members of another cluster.
 func TestBackup(t *testing.T) {
 	d, book := founded(t, 4)
 	d.boot(0, 1, 2, 3)
@@ -111,7 +111,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestBackupOfASingleNode: it goes on from it at once, as there is nobody who might know more.
+// TestBackupOfASingleNode: a single node continues from its backup at once, since no peer can know more.
 func TestBackupOfASingleNode(t *testing.T) {
 	d, book := founded(t, 1)
 	d.boot(0)
@@ -139,7 +139,7 @@ func (p *purging) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestBackupReleasesTheCheckpoint: it is not kept open for what follows the records, which may be a long history.
+// TestBackupReleasesTheCheckpoint: the checkpoint is closed before the history is written, which may take long.
 func TestBackupReleasesTheCheckpoint(t *testing.T) {
 	d, book := founded(t, 1)
 	d.boot(0)
@@ -154,8 +154,8 @@ func anewFor(size int) func(*backup.File, *store.Store) error {
 	return func(b *backup.File, s *store.Store) error { return b.InstallAnew(s, size) }
 }
 
-// TestRestoredMembersServeOthers: who has lost everything is offered the checkpoint with which the others begin, and the log behind
-// it.
+// TestRestoredMembersServeOthers: a member that has lost everything is offered the checkpoint that the others were restored from,
+// and the log after it.
 func TestRestoredMembersServeOthers(t *testing.T) {
 	alone, book := founded(t, 1)
 	alone.boot(0)
@@ -176,7 +176,7 @@ func TestRestoredMembersServeOthers(t *testing.T) {
 	}
 }
 
-// TestOneIsLeftOutOfARestore: it fetches what the others begin with.
+// TestOneIsLeftOutOfARestore: a member that was not restored fetches the state that the others begin with.
 func TestOneIsLeftOutOfARestore(t *testing.T) {
 	alone, book := founded(t, 1)
 	alone.boot(0)
@@ -190,7 +190,7 @@ func TestOneIsLeftOutOfARestore(t *testing.T) {
 	}
 }
 
-// TestAlteredBackup: what is not as it was written is refused, and so is what others wrote than the members signed for.
+// TestAlteredBackup: a backup is refused if it was changed, or if its content is not what the members signed.
 func TestAlteredBackup(t *testing.T) {
 	d, book := founded(t, 1)
 	d.boot(0)

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// flaky is a disk on which what is asked for fails for as long as it is told to.
+// flaky is a disk whose operations fail until the test says otherwise.
 type flaky struct {
 	Disk // nil: what is not below is not asked for
 
@@ -56,7 +56,7 @@ func (f *flaky) Commit(c store.Checkpoint) error {
 	return f.committing
 }
 
-// look returns how often Commit was called, and what it was given that it took; from now on it fails with that error.
+// look returns how often Commit was called, and the checkpoints that it accepted. From now on Commit fails with the given error.
 func (f *flaky) look(from error) (commits int, committed []store.Checkpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -64,7 +64,7 @@ func (f *flaky) look(from error) (commits int, committed []store.Checkpoint) {
 	return f.commits, f.committed
 }
 
-// sealed returns an event of the node's.
+// sealed returns an event of the node.
 func sealed(t testing.TB, n *Node, seq uint64) *event.Event {
 	t.Helper()
 	e := &event.Event{Seq: 1, BirthRound: seq}
@@ -74,7 +74,7 @@ func sealed(t testing.TB, n *Node, seq uint64) *event.Event {
 	return e
 }
 
-// readyWith is what the driver has after a round with a snapshot.
+// readyWith returns the driver's output after a round with a snapshot.
 func readyWith(t testing.TB, n *Node, round uint64) *driver.Ready {
 	snapshot := driver.Snapshot{Snapshot: consensus.Snapshot{Round: round}}
 	return &driver.Ready{
@@ -84,8 +84,8 @@ func readyWith(t testing.TB, n *Node, round uint64) *driver.Ready {
 	}
 }
 
-// TestSegmentOfACheckpoint: it is begun before what comes with the snapshot is written, once however often that fails, and
-// never without anything that comes into it.
+// TestSegmentOfACheckpoint: the segment is begun before the snapshot's events are written, only once even if writing fails, and
+// never without events to put into it.
 func TestSegmentOfACheckpoint(t *testing.T) {
 	disk := &flaky{appending: errors.New("full")}
 	n := newTestNode(t, 1, func(c *Config) { c.Disk = disk })
@@ -114,7 +114,7 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 	}
 }
 
-// TestCheckpointsTakeAPartOfTheTime: the longer they take, the rarer they are, within bounds.
+// TestCheckpointsTakeAPartOfTheTime: the longer checkpoints take, the rarer they are, within bounds.
 func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 	for _, x := range []struct{ takes, pause time.Duration }{
 		{time.Millisecond, time.Second}, {300 * time.Millisecond, 3 * time.Second}, {time.Minute, 10 * time.Second},
@@ -137,7 +137,7 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 	}
 }
 
-// TestFailingCheckpointIsTriedAgain: nothing of it is lost, no other is begun, and the log does not grow without end.
+// TestFailingCheckpointIsTriedAgain: no change is lost, no other checkpoint is begun, and the log's growth is bounded.
 func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("full")
@@ -174,7 +174,8 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestDamagedStateEndsTheNode: it takes no checkpoint any more, and peers have it; where none may fail it goes on.
+// TestDamagedStateEndsTheNode: a node whose state file is damaged stops, since its peers have the state. It continues if the cluster
+// cannot do without it.
 func TestDamagedStateEndsTheNode(t *testing.T) {
 	for members, fatal := range map[int]bool{1: false, 3: false, 4: true} {
 		n := newTestNode(t, members, nil)
@@ -213,7 +214,7 @@ func TestStopWhileRestoring(t *testing.T) {
 	asked.Wait()
 }
 
-// longLog is a disk with a log that has no end; somebody stops the node when it has read 100 records.
+// longLog is a disk with an endless log. The node is stopped when it has read 100 records.
 type longLog struct {
 	Disk
 	event []byte

@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// machine is what a cluster's nodes run on, with a clock that may be wrong.
+// machine simulates the computer that a cluster's nodes run on, with a clock that may be wrong.
 type machine struct {
 	began  time.Time
 	passed time.Duration // while all nodes were stopped
@@ -28,7 +28,7 @@ func (m *machine) look() clock.Moment {
 	return clock.Moment{Wall: m.began.UnixNano() + uptime + int64(m.wrong), Boot: fmt.Sprint(m.boot), Uptime: uptime}
 }
 
-// restart stops all members, changes the machine, and starts them again.
+// restart stops all members, calls change, and starts them again.
 func (d *durable) restart(m *machine, change func()) {
 	d.t.Helper()
 	for i := range d.members {
@@ -43,7 +43,7 @@ func (d *durable) restart(m *machine, change func()) {
 	}
 }
 
-// anchored reports whether all members have written down what the time is.
+// anchored reports whether all members have stored the current time on disk.
 func (d *durable) anchored() bool {
 	for i := range d.members {
 		if _, err := os.Stat(filepath.Join(d.path(i), "CLOCK")); err != nil {
@@ -67,7 +67,7 @@ func (d *durable) do(commands ...replica.Command) {
 	eventually(d.t, "it is applied", func() bool { return n.Status().PoolCount == 0 })
 }
 
-// waits lists what waits for a time at the first member, of what wait has made.
+// waits lists which of the timers that wait has set up are still pending on the first member.
 func (d *durable) waits() (list []string) {
 	d.t.Helper()
 	err := d.members[0].node.Do(func(m *replica.Machine) {
@@ -98,7 +98,7 @@ func (d *durable) waits() (list []string) {
 	return list
 }
 
-// wait makes one of everything that waits for a time, for that long.
+// wait sets up one timer of each kind, with the given duration.
 func (d *durable) wait(long time.Duration) {
 	seconds := uint32(long / time.Second)
 	payload := []byte("x")
@@ -117,8 +117,8 @@ func (d *durable) wait(long time.Duration) {
 	)
 }
 
-// TestWrongClockIsCorrected: what waits for a time waits as long as it was to, though the system's clock was far off at
-// one start and right at the next.
+// TestWrongClockIsCorrected: timers run for the right duration, although the system clock was far off at one start and right at the
+// next.
 func TestWrongClockIsCorrected(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, members := range []int{1, 4} {
@@ -142,8 +142,8 @@ func TestWrongClockIsCorrected(t *testing.T) {
 	}
 }
 
-// TestClockIsCorrectedAtLevel2: the same if the machines are restarted in between, so that nobody knows how much time has
-// passed.
+// TestClockIsCorrectedAtLevel2: timers also run correctly if the computers reboot in between, so that no node knows how much time
+// has passed.
 func TestClockIsCorrectedAtLevel2(t *testing.T) {
 	const day = 24 * time.Hour
 	for name, wrong := range map[string]time.Duration{"fast": 30 * day, "slow": -30 * day} {
@@ -185,7 +185,7 @@ func TestClockIsCorrectedByAReboot(t *testing.T) {
 	eventually(t, "the cluster's time goes on", func() bool { return now() > first+int64(100*time.Millisecond) })
 }
 
-// TestWrongClockShows: a member whose clock is an hour behind says so of itself, and the others of it.
+// TestWrongClockShows: a member whose clock is an hour behind reports that, and so do its peers.
 func TestWrongClockShows(t *testing.T) {
 	start := time.Now()
 	c := newCluster(t, 4, func(i int, cfg *node.Config) {

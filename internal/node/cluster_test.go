@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must come at last. No test depends on how soon it comes.
+// patience is how long a test waits for something that must happen eventually. No test depends on how soon it happens.
 const patience = time.Minute
 
 // cluster is a number of nodes in this process, with a network of channels between them.
@@ -104,7 +104,7 @@ func newCluster(t testing.TB, n int, change func(i int, cfg *node.Config)) *clus
 	return c
 }
 
-// start runs the members and connects them with all that run already.
+// start runs the members and connects them to all that are already running.
 func (c *cluster) start(members ...int) {
 	for _, i := range members {
 		m := c.members[i]
@@ -244,7 +244,7 @@ func (n *network) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return r, nil
 }
 
-// record is a consumer that writes down what it is given.
+// record is a consumer that records the results.
 type record struct {
 	mu     sync.Mutex
 	lines  []string        // guarded by mu; all that was applied, but for what was ignored
@@ -281,7 +281,7 @@ func (r *record) Applied(results []replica.Result) {
 	r.grown = make(chan struct{})
 }
 
-// await waits until at least that many transactions have taken their numbers, and returns what was written down.
+// await waits until at least that many transactions have been applied, and returns the recorded results.
 func (r *record) await(t testing.TB, count int) []string {
 	t.Helper()
 	deadline := time.After(patience)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// What the publishers of BenchmarkDurability do.
+// The load of BenchmarkDurability's publishers.
 const (
 	benchPublishers = 100
 	benchInFlight   = 100 // messages of a publisher that are not applied yet
@@ -26,7 +26,7 @@ const (
 	benchMessages   = 4000 // of each publisher, in one run
 )
 
-// Where the nodes of BenchmarkDurability keep what they must not lose.
+// The kinds of storage that BenchmarkDurability compares.
 const (
 	inMemory = iota // nowhere
 	inHollow        // in a store that keeps nothing
@@ -35,10 +35,9 @@ const (
 	places
 )
 
-// BenchmarkDurability compares what a cluster costs that keeps nothing with one that writes, and one that syncs, what it
-// must not lose: the time and the processor's time of all nodes together until 100 publishers have had their messages
-// applied by their nodes. They take turns; what is reported are the medians of the ratios within a turn. -benchtime 7x is
-// seven turns.
+// BenchmarkDurability compares a cluster without a disk, one that writes its log, and one that syncs it. It measures the elapsed
+// time, and the processor time of all nodes, until the messages of 100 publishers are applied. Each iteration runs all kinds; the
+// medians of the ratios within an iteration are reported. -benchtime 7x runs seven iterations.
 func BenchmarkDurability(b *testing.B) {
 	for _, nodes := range []int{1, 4} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
@@ -57,11 +56,10 @@ func BenchmarkDurability(b *testing.B) {
 	}
 }
 
-// usage is what a run took.
+// usage is the time that a run took.
 type usage struct{ wall, cpu time.Duration }
 
-// ratio reports by how much more messages are applied in a second at one place than at the other, and how much more
-// processor time each of them takes.
+// ratio reports the ratios of throughput, and of processor time per message, between two kinds of storage.
 func ratio(b *testing.B, turns [][places]usage, name string, one, other int) {
 	var rates, costs []float64
 	for _, turn := range turns {
@@ -88,9 +86,9 @@ func runPublishers(b *testing.B, nodes, place int) usage {
 	return usage{time.Since(wall), processorTime() - cpu}
 }
 
-// warm has the machine hold as much free memory as the logs will take in so many bytes. A virtual machine may give back
-// to its host what has been free for some seconds, and to get it again takes ten times as long as to write to it. Under
-// a load that lasts, segments that go make room for those that come.
+// warm touches as much memory as the logs will need. A virtual machine may return memory to its host after some seconds, and getting
+// it back takes ten times as long as writing to it. Under lasting load that does not matter, because new segments reuse the memory
+// of deleted ones.
 func warm(b *testing.B, dir string, size int) {
 	name := filepath.Join(dir, "warm")
 	f, err := os.Create(name)
@@ -107,7 +105,7 @@ func warm(b *testing.B, dir string, size int) {
 	}
 }
 
-// window is a consumer that lets the publisher of each of the own results go on.
+// window is a consumer that lets a publisher continue for each of its results.
 type window struct{}
 
 func (window) Restored(*replica.Machine) {}

@@ -18,7 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// flip changes a bit of each place in a file that others have open where the text stands, and returns how many there are.
+// flip flips a bit in each occurrence of the text in a file that is in use, and returns the number of occurrences.
 func flip(t testing.TB, path, text string) int {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -41,8 +41,8 @@ func flip(t testing.TB, path, text string) int {
 	return count
 }
 
-// TestDamageOnTheDiskIsRepaired: a bit that turns in the state of a node that runs is found by the scrub, and the node
-// comes back with what the others have.
+// TestDamageOnTheDiskIsRepaired: the scrub finds a flipped bit in a running node's state file, and the node comes back with its
+// peers' state.
 func TestDamageOnTheDiskIsRepaired(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep = -1
@@ -79,8 +79,7 @@ func TestDamageOnTheDiskIsRepaired(t *testing.T) {
 	}
 }
 
-// TestDamageOfALoneNodeIsMended: a node that has nobody to fetch from writes its state anew from memory, though its clients
-// do nothing.
+// TestDamageOfALoneNodeIsMended: a node without peers rewrites its state from memory, even if its clients are idle.
 func TestDamageOfALoneNodeIsMended(t *testing.T) {
 	d := newDurable(t, 1)
 	d.boot(0)
@@ -117,7 +116,7 @@ func TestDamageOfALoneNodeIsMended(t *testing.T) {
 	}
 }
 
-// TestCheckpointOfTwoHalves: a state and a base that do not belong together are no state to go on from.
+// TestCheckpointOfTwoHalves: a checkpoint is refused if its state and its snapshot do not belong together.
 func TestCheckpointOfTwoHalves(t *testing.T) {
 	d := newDurable(t, 1)
 	d.boot(0)
@@ -152,7 +151,7 @@ func TestCheckpointOfTwoHalves(t *testing.T) {
 	}
 }
 
-// brokenDisk is one whose checkpoint cannot be read.
+// brokenDisk is a disk whose checkpoint cannot be read.
 type brokenDisk struct{ node.Disk }
 
 func (brokenDisk) Recovered() store.Recovered { return store.Recovered{} }
@@ -161,7 +160,7 @@ func (brokenDisk) View() (*store.View, error) {
 	return nil, &store.CorruptError{Path: "/home/somebody/data/0/state.db", What: "a page"}
 }
 
-// TestPeersAreNotToldOfTheDisk: what a peer is told that cannot be served says nothing of this machine.
+// TestPeersAreNotToldOfTheDisk: the error that a peer gets reveals nothing about this node's disk.
 func TestPeersAreNotToldOfTheDisk(t *testing.T) {
 	c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.Disk = brokenDisk{} })
 	offer := append([]byte{1}, make([]byte, 40)...)
@@ -171,8 +170,7 @@ func TestPeersAreNotToldOfTheDisk(t *testing.T) {
 	}
 }
 
-// TestPeersComeAndGoWhileTheDiskIsStuck: what a node is told meanwhile waits, and nothing of it is lost; and it stops when
-// it is to.
+// TestPeersComeAndGoWhileTheDiskIsStuck: connection changes wait and none is lost, and the node can still be stopped.
 func TestPeersComeAndGoWhileTheDiskIsStuck(t *testing.T) {
 	log := witness(t)
 	c := newCluster(t, 4, func(i int, cfg *node.Config) {

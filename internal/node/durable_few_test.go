@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// muffled is a network that loses the votes which its member sends before anybody has asked for a checkpoint.
+// muffled is a network that drops its member's votes until somebody has asked for a checkpoint.
 type muffled struct {
 	*network
 	asked *atomic.Bool // by any member
@@ -27,7 +27,7 @@ func (m *muffled) Send(to int, message *event.Message) bool {
 	return m.network.Send(to, message)
 }
 
-// Request implements node.Transport. The first who asks does not wait until others have said what they think.
+// Request implements node.Transport. The first request does not wait for the others' votes.
 func (m *muffled) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	if !m.asked.Swap(true) {
 		var leave context.CancelFunc
@@ -37,8 +37,7 @@ func (m *muffled) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return m.network.Request(ctx, peer, request)
 }
 
-// TestWipedNodeOfFew: a cluster that does nothing while one of it is gone gives it back what it has lost; also when the
-// votes on that have not come to the others.
+// TestWipedNodeOfFew: a small idle cluster gives a wiped member its state back, even if the votes on that state were lost.
 func TestWipedNodeOfFew(t *testing.T) {
 	for _, c := range []struct {
 		members int

@@ -22,7 +22,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// liars is a network on which what peers answer is changed on its way.
+// liars is a network that alters the peers' answers.
 type liars struct {
 	*network
 	lie func(peer int, records bool, answer []byte) []byte
@@ -46,7 +46,7 @@ func (l *liars) Request(ctx context.Context, peer int, request []byte) (io.ReadC
 	return io.NopCloser(bytes.NewReader(l.lie(peer, records, answer))), nil
 }
 
-// offered is an offer in its parts, as docs/wire.md has them.
+// offered holds the parts of an offer, as docs/wire.md describes them.
 type offered struct {
 	meta, votes, base []byte
 	records           uint64
@@ -76,7 +76,7 @@ func (o *offered) join() (b []byte) {
 	return b
 }
 
-// forge has one member sign for all.
+// forge replaces all votes with votes signed by one member.
 func (d *durable) forge(votes []byte) []byte {
 	m, err := event.DecodeMessage(votes, event.Domain{})
 	if err != nil {
@@ -91,8 +91,8 @@ func (d *durable) forge(votes []byte) []byte {
 	return m.Append(nil)
 }
 
-// TestLiarsAreRefused: whatever peers tell a node that has lost its disk, it takes nothing from them that is not certified,
-// and asks the next one, until one is honest.
+// TestLiarsAreRefused: a node that has lost its disk accepts nothing that is not certified, and asks one peer after another until
+// one is honest.
 func TestLiarsAreRefused(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep = -1
@@ -102,7 +102,7 @@ func TestLiarsAreRefused(t *testing.T) {
 		return func(b []byte) []byte { o := splitOffer(b); change(&o); return o.join() }
 	}
 	flip := func(b []byte, at int) { b[at] ^= 1 }
-	// Of each peer in turn, the offers or the records that are changed, and what the node says about it.
+	// For each peer: how its offers or records are altered, and what the node logs.
 	lies := []struct {
 		records bool
 		change  func([]byte) []byte
@@ -160,7 +160,8 @@ func TestLiarsAreRefused(t *testing.T) {
 	d.agree(0, 0, 1, 2, 3)
 }
 
-// TestOffersOfOthers: a peer gets the records of the checkpoint that it was offered, whoever was offered a later one since.
+// TestOffersOfOthers: a peer gets the records of the checkpoint that it was offered, even if another peer has since been offered a
+// later one.
 func TestOffersOfOthers(t *testing.T) {
 	d := newDurable(t, 4)
 	d.boot(0, 1, 2, 3)
@@ -188,7 +189,7 @@ func askOffer(round uint64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{1}, make([]byte, sha256.Size)...), round)
 }
 
-// round is that of the checkpoint; askRecords asks for all of its records.
+// round returns the checkpoint's round; askRecords returns the request for all its records.
 func (o offered) round() uint64 { return binary.BigEndian.Uint64(o.meta[1:]) }
 
 func (o offered) askRecords() []byte {
@@ -196,8 +197,7 @@ func (o offered) askRecords() []byte {
 	return append(append([]byte{1}, o.meta[digest:digest+sha256.Size]...), make([]byte, 8)...)
 }
 
-// archive is a network on which member 0, who lies, hands out checkpoints that it has kept for long: all of them were
-// certified once. It hands out no log.
+// archive is a network on which the faulty member 0 offers old checkpoints, all of which were once certified. It serves no log.
 type archive struct {
 	*network
 	kept  [][2][]byte // offers and their records, oldest first
@@ -227,8 +227,8 @@ func (a *archive) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return nil, errors.New("nothing left")
 }
 
-// TestOldCheckpointsDoNotKeepANodeAway: one liar hands out one old certified checkpoint after the other to a node that has
-// lost its disk. It does not fetch them all before it asks somebody else.
+// TestOldCheckpointsDoNotKeepANodeAway: a faulty member offers one old certified checkpoint after another to a node that has lost
+// its disk. The node asks another peer before it has fetched them all.
 func TestOldCheckpointsDoNotKeepANodeAway(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep = -1
@@ -281,8 +281,8 @@ type looked struct {
 
 func (l *looked) View() (*store.View, error) { l.views.Add(1); return l.Disk.View() }
 
-// TestWaitingForACheckpointReadsNothing: who asks for one that never comes does not make this node read its base from the disk
-// all the time.
+// TestWaitingForACheckpointReadsNothing: a peer that asks for a checkpoint that never comes does not make this node keep reading its
+// disk.
 func TestWaitingForACheckpointReadsNothing(t *testing.T) {
 	d := newDurable(t, 4)
 	d.boot(0, 1, 2, 3)

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// gated is a network on which answers with records wait until they are let go.
+// gated is a network that holds back answers with records until the test releases them.
 type gated struct {
 	*network
 	open chan struct{}
@@ -50,15 +50,14 @@ func (g *gated) asked() (offers, records, logs int) {
 	return g.offers, g.records, g.logs
 }
 
-// hurry makes a member's clock run so much faster: with 10 the member is soon out of patience, with 0.1 it never is.
+// hurry multiplies the speed of a member's clock: with 10 its timeouts pass quickly, with 0.1 they never do.
 func (d *durable) hurry(i int, factor float64) {
 	start := time.Now()
 	d.configs[i].Now = func() int64 { return start.UnixNano() + int64(factor*float64(time.Since(start))) }
 }
 
-// TestLogBehindACheckpoint: while a node that was wiped fetches a checkpoint, its peers do more than they keep in memory
-// for whoever lags, and more than they keep of the log before their last checkpoints. It comes back all the same, without
-// another one, and without waiting until it is lost again.
+// TestLogBehindACheckpoint: while a wiped node fetches a checkpoint, its peers order more than they normally keep in memory or in
+// their logs. The node still comes back, without a second checkpoint and without first becoming lost again.
 func TestLogBehindACheckpoint(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep = -1

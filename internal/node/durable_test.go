@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// durable is a cluster whose nodes have disks. One that is stopped can start again.
+// durable is a cluster whose nodes have disks, so a stopped node can start again.
 type durable struct {
 	*cluster
 	dir     string
@@ -83,7 +83,7 @@ func (d *durable) boot(members ...int) {
 	}
 }
 
-// runStore has a store sync its log in the background, until the function that is returned is called.
+// runStore has a store sync its log in the background, until the returned function is called.
 func runStore(s *store.Store) (end context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -153,7 +153,7 @@ func (d *durable) load(from, count int, members ...int) {
 	}
 }
 
-// agree waits until the members have come to the same mark, at an index or beyond, and have the same retained messages.
+// agree waits until the members have the same stream hash, at the index or beyond, and the same retained messages.
 func (d *durable) agree(index uint64, members ...int) node.Mark {
 	d.t.Helper()
 	mark := func(i int) node.Mark { return d.members[i].node.Status().Stream }
@@ -214,7 +214,7 @@ func TestAllRestart(t *testing.T) {
 	}
 }
 
-// TestOneRestartsAlone: a node without peers that restarts finds all that it had.
+// TestOneRestartsAlone: a node without peers has all its data after a restart.
 func TestOneRestartsAlone(t *testing.T) {
 	d := newDurable(t, 1)
 	d.boot(0)
@@ -268,8 +268,8 @@ func TestWipedNodeFetches(t *testing.T) {
 	d.agree(mark.Index+200, 0, 1, 2, 3)
 }
 
-// TestOneStateGoesWrong: a node in whose memory a byte has turned says something else than the others as soon as that
-// has an effect. It is fenced, and comes back with the cluster's state; the others are not disturbed.
+// TestOneStateGoesWrong: a node with a flipped byte in memory votes differently from the others as soon as that has an effect. It
+// stops, and comes back with the cluster's state; the others are not disturbed.
 func TestOneStateGoesWrong(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep = -1
@@ -298,7 +298,7 @@ func TestOneStateGoesWrong(t *testing.T) {
 	d.agree(0, 0, 1, 2, 3)
 }
 
-// startAfresh starts a member that was halted without what is on its disk, and again if it has fetched a checkpoint.
+// startAfresh starts a halted member with an empty disk, and restarts it once it has fetched a checkpoint.
 func (d *durable) startAfresh(i int) {
 	d.t.Helper()
 	if _, err := store.SetAside(d.path(i), "aside"); err != nil {

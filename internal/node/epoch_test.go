@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// copied stops a member, copies its data directory, and starts it again, as a backup is made.
+// copied stops a member, copies its data directory, and starts it again.
 func (d *durable) copied(i int) (dir string) {
 	d.t.Helper()
 	if err := d.halt(i); err != nil {
@@ -26,7 +26,7 @@ func (d *durable) copied(i int) (dir string) {
 	return dir
 }
 
-// restore puts a copy in the place of the data directory of a member that is halted.
+// restore replaces a halted member's data directory with a copy.
 func (d *durable) restore(i int, dir string) {
 	d.t.Helper()
 	if err := errors.Join(os.RemoveAll(d.path(i)), os.CopyFS(d.path(i), os.DirFS(dir))); err != nil {
@@ -34,8 +34,8 @@ func (d *durable) restore(i int, dir string) {
 	}
 }
 
-// tend starts members again that have ended by themselves, as the daemon does.
-func (d *durable) tend(members ...int) {
+// restartStopped restarts members that have stopped by themselves, as the daemon does.
+func (d *durable) restartStopped(members ...int) {
 	d.t.Helper()
 	for _, i := range members {
 		if !d.members[i].ended() {
@@ -59,7 +59,7 @@ func (d *durable) active(epoch uint64, members ...int) {
 	d.t.Helper()
 	for _, i := range members {
 		eventually(d.t, "a node takes part", func() bool {
-			d.tend(members...)
+			d.restartStopped(members...)
 			at, _ := d.members[i].node.Epoch()
 			return at == epoch && d.members[i].node.Status().State == "active"
 		})
@@ -99,8 +99,8 @@ func TestCopiesOfDifferentTimes(t *testing.T) {
 	}
 }
 
-// TestOneOfTheCopiesIsGone: three of four wait for the fourth, whose copy may be the newest, until each has been told to go on
-// without.
+// TestOneOfTheCopiesIsGone: three of four members wait for the fourth, whose copy may be the newest, until each has been told to go
+// on without it.
 func TestOneOfTheCopiesIsGone(t *testing.T) {
 	d := newDurable(t, 4)
 	d.boot(0, 1, 2, 3)
@@ -137,7 +137,7 @@ func TestOneOfTheCopiesIsGone(t *testing.T) {
 	}
 }
 
-// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, and the link vouches for the first.
+// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, so the epoch's link certifies the first one.
 func TestDisksAreLostAfterAnEpochBegan(t *testing.T) {
 	all := []int{0, 1, 2, 3}
 	d := newDurable(t, 4)

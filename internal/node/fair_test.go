@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// busy is a consumer that takes its time, and measures how long a client's transactions have taken.
+// busy is a slow consumer that measures the latency of one client's transactions.
 type busy struct {
 	each time.Duration // for each result
 
@@ -53,8 +53,8 @@ func client(i int) fair.Key {
 	return fair.Key{Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Client: uint64(i)}
 }
 
-// TestWhoPublishesLittleWaitsLittle lets clients publish as much as is taken, so that the pool is always full: that is the
-// work of at least 40 ms. Somebody else's messages are applied soon all the same, and the applier has always something to do.
+// TestWhoPublishesLittleWaitsLittle keeps the pool full, with at least 40 ms of work from clients that publish as fast as they can.
+// Another client's messages are still applied soon, and the applier is never idle.
 func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
 	for _, size := range []int{64, 10_000} {
 		t.Run(fmt.Sprint(size, " bytes"), func(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// newTestNode makes a node of a cluster of so many.
+// newTestNode makes a node of a cluster with that many members.
 func newTestNode(t testing.TB, members int, change func(*Config)) *Node {
 	t.Helper()
 	cfg := Config{Keys: make([]*ecdsa.PublicKey, members)}
@@ -73,7 +73,7 @@ func (p *peersOf) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return answer(ctx, peer)
 }
 
-// drip is an answer that brings so many bytes every so often, and nothing else, for ever.
+// drip is an endless answer that delivers a fixed number of bytes at a fixed interval.
 type drip struct {
 	ctx   context.Context
 	every time.Duration
@@ -94,8 +94,8 @@ func (d *drip) Read(b []byte) (int, error) {
 
 func (d *drip) Close() error { return nil }
 
-// TestPeerThatStalls: one that says nothing, one whose answer does not begin, and one that brings a byte now and then are
-// given up after a time, and the next is asked.
+// TestPeerThatStalls: the node gives up on a peer that is silent, whose answer does not begin, or that sends a byte now and then,
+// and asks the next.
 func TestPeerThatStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := &peersOf{}
@@ -127,8 +127,8 @@ func TestPeerThatStalls(t *testing.T) {
 	})
 }
 
-// TestSlowPeerIsWaitedFor: an answer may take long, if it keeps the least pace; one that trickles is given up, however
-// often something comes.
+// TestSlowPeerIsWaitedFor: an answer may take long if it keeps the minimum rate. A slower one is given up, however often bytes
+// arrive.
 func TestSlowPeerIsWaitedFor(t *testing.T) {
 	for _, c := range []struct {
 		every time.Duration
@@ -159,7 +159,7 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 	}
 }
 
-// TestPeerWithoutEndIsLeft: one that keeps the pace, and never comes to an end, is given up for the next.
+// TestPeerWithoutEndIsLeft: a peer whose answer keeps the minimum rate but never ends is given up for the next.
 func TestPeerWithoutEndIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, 3, nil)
@@ -186,7 +186,8 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 	})
 }
 
-// TestRecordsThatTheDiskRefusesAreThrownAway: they may be a liar's, and as many as fill the disk. Others would go on behind them.
+// TestRecordsThatTheDiskRefusesAreThrownAway: the records may come from a faulty peer and fill the disk. Another peer's transfer
+// would resume after them.
 func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 	disk, err := store.Open(store.Config{Dir: filepath.Join(t.TempDir(), "data")})
 	if err != nil {

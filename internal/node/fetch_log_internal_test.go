@@ -49,7 +49,7 @@ func (a *again) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// lostNode returns a node that is lost, whose peers answer as that function says, and what its loop is given.
+// lostNode returns a lost node whose peers answer as the function says, and a function that returns the events given to its loop.
 func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (n *Node, peers *peersOf, heard func() []*event.Event) {
 	t.Helper()
 	n = newTestNode(t, 5, nil)
@@ -77,8 +77,7 @@ func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (
 	}
 }
 
-// TestLogsOfLiars: one that sends garbage, one that forges, one that sends what is old, and one whose answer breaks off
-// are left, and no harm is done.
+// TestLogsOfLiars: the node stops reading, unharmed, if a peer sends garbage, forged events or old events, or breaks off.
 func TestLogsOfLiars(t *testing.T) {
 	lies := []struct {
 		answer func(n *Node) io.Reader
@@ -107,7 +106,7 @@ func TestLogsOfLiars(t *testing.T) {
 	}
 }
 
-// TestLogThatLeadsNowhere: one that sends the same for ever is left, too, but not while rounds are decided.
+// TestLogThatLeadsNowhere: the node stops reading a log that repeats for ever, but not while rounds are being decided.
 func TestLogThatLeadsNowhere(t *testing.T) {
 	n, _, heard := lostNode(t, nil)
 	defer heard()
@@ -156,7 +155,7 @@ func followAsksTheNext(t *testing.T) {
 	}
 }
 
-// TestFollowEndsWithTheNode: a node that stops does not wait until there is room in a mailbox that nobody reads any more.
+// TestFollowEndsWithTheNode: a stopping node does not wait for room in a mailbox that nobody reads any more.
 func TestFollowEndsWithTheNode(t *testing.T) {
 	n := newTestNode(t, 2, nil)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -191,8 +190,8 @@ func followGoesOn(t *testing.T) {
 	}
 }
 
-// TestFollowAfterAnInstall: a node that has installed a checkpoint does not wait until it is lost, nor does it stop when
-// it seems to take part because nobody has told it yet how far the others are. Once is enough.
+// TestFollowAfterAnInstall: after installing a checkpoint, a node reads a log without waiting to become lost. It does not stop just
+// because it looks active before any peer's message has arrived. One log is enough.
 func TestFollowAfterAnInstall(t *testing.T) { synctest.Test(t, followAfterAnInstall) }
 
 func followAfterAnInstall(t *testing.T) {
@@ -221,7 +220,7 @@ func followAfterAnInstall(t *testing.T) {
 	}
 }
 
-// TestFollowUntilItIsProved: a node that seems to take part for long, and of which the others order nothing, reads on.
+// TestFollowUntilItIsProved: a node that looks active keeps reading as long as none of its transactions is ordered.
 func TestFollowUntilItIsProved(t *testing.T) {
 	now := int64(1)
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })
@@ -245,7 +244,7 @@ func TestFollowUntilItIsProved(t *testing.T) {
 	}
 }
 
-// TestFollowAfterALiar: one that hands out an empty log after an install does not keep this node from asking the next.
+// TestFollowAfterALiar: a peer that serves an empty log after an installation does not keep this node from asking the next.
 func TestFollowAfterALiar(t *testing.T) { synctest.Test(t, followAfterALiar) }
 
 func followAfterALiar(t *testing.T) {
@@ -264,8 +263,8 @@ func followAfterALiar(t *testing.T) {
 	}
 }
 
-// TestAnotherPeerIsAskedFirstNextTime: one whose log leads on by a round each time, so that this node is lost again ten seconds
-// later, does not keep it from the others.
+// TestAnotherPeerIsAskedFirstNextTime: a peer whose log advances this node by only one round each time does not keep it from asking
+// the others.
 func TestAnotherPeerIsAskedFirstNextTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, peers, heard := lostNode(t, func(n *Node, _ int) (io.Reader, error) {

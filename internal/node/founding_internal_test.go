@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// Whom a node waits for is logged once, when that takes long, and not where all start at about the same time.
+// The members that a node waits for are logged once, and only if the wait is long.
 func TestWaitingToFoundIsLoggedOnce(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	var f foundingLog

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestThreeOfFourDisksAreLost: what was ordered comes back from the fourth, whether that runs on or starts last, and whether it has
-// all events or only a checkpoint to hand out. The three begin nothing beside it.
+// TestThreeOfFourDisksAreLost: the ordered data comes back from the fourth member, whether it keeps running or starts last, and
+// whether it has all events or only a checkpoint. The three others do not found a new cluster.
 func TestThreeOfFourDisksAreLost(t *testing.T) {
 	t.Run("the fourth runs on", func(t *testing.T) {
 		t.Parallel()
@@ -75,7 +75,7 @@ func (d *durable) awaitReason(i int, reason string) {
 	})
 }
 
-// found has a member found the cluster without those who are missing, as soon as enough are there.
+// found has a member found the cluster without the missing members, as soon as enough are connected.
 func (d *durable) found(i int) {
 	d.t.Helper()
 	eventually(d.t, "enough are there to found the cluster", func() bool {
@@ -84,8 +84,8 @@ func (d *durable) found(i int) {
 	})
 }
 
-// TestFoundedByTheOperatorsWord: a node is told to begin without those who are missing only if enough are there, and if it
-// waits for that.
+// TestFoundedByTheOperatorsWord: the operator's command is only accepted if enough members are connected, and the node is waiting to
+// found the cluster.
 func TestFoundedByTheOperatorsWord(t *testing.T) {
 	d := newDurable(t, 4)
 	d.boot(0, 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// loseAll loses the data of all members, which start again without, and returns where the data are.
+// loseAll moves all members' data aside, restarts them empty, and returns the directories with the old data.
 func (d *durable) loseAll() (aside []string) {
 	d.t.Helper()
 	for i := range d.members {
@@ -27,11 +27,11 @@ func (d *durable) loseAll() (aside []string) {
 	return aside
 }
 
-// goOn ends what they say then.
+// goOn is the end of the reason that such members give for not being ready.
 const goOn = "; restore it or a backup on all nodes, or run foxmq found to start empty"
 
-// TestNobodyHasTheData: the members begin nothing before an operator says so to one of them. Who comes with data from before is not
-// made to follow.
+// TestNobodyHasTheData: the members do not start empty until an operator tells one of them to. A member that then arrives with old
+// data is not made to follow them.
 func TestNobodyHasTheData(t *testing.T) {
 	for _, size := range []int{1, 2, 4} {
 		d := newDurable(t, size)
@@ -72,7 +72,7 @@ func TestNobodyHasTheData(t *testing.T) {
 	}
 }
 
-// TestDataAreFoundAgain: of members that have lost everything one gets its data back, and so all do.
+// TestDataAreFoundAgain: when one of the members that lost everything gets its data back, all do.
 func TestDataAreFoundAgain(t *testing.T) {
 	d := newDurable(t, 4)
 	all := d.all()
@@ -96,7 +96,7 @@ func TestDataAreFoundAgain(t *testing.T) {
 	}
 }
 
-// TestOneMemoryIsEnough: where one member knows that there were data, the others ask, too, though they do not know.
+// TestOneMemoryIsEnough: if one member knows that there was data, the others wait too, although they do not know it.
 func TestOneMemoryIsEnough(t *testing.T) {
 	d := newDurable(t, 4)
 	d.boot(0, 1, 3)

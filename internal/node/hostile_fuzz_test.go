@@ -6,9 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// FuzzHostilePeer has one member of four say what it likes to another, in messages that can be read: each is taken or is an
-// error, and the node stays within its bounds. Where the message has an event or a vote, it is signed first if sign says
-// so, as a member with a key can.
+// FuzzHostilePeer has one member of four send arbitrary well-formed messages to another. Each is accepted or gives an error, and the
+// node stays within its bounds. If sign is set, events and votes are signed first, as a faulty member could do.
 func FuzzHostilePeer(f *testing.F) {
 	p := newPuppet(f)
 	signed := p.event(event.Event{Seq: 1, BirthRound: 1})
@@ -41,7 +40,7 @@ func FuzzHostilePeer(f *testing.F) {
 	})
 }
 
-// sign puts the puppet's signature under all that is its own in a message.
+// sign signs all of the puppet's own events and votes in a message.
 func (p *puppet) sign(t *testing.T, m *event.Message) {
 	t.Helper()
 	for _, e := range m.Events {

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-// puppet is member 3 of four, which the test plays: it has its key, and says what the test wants.
+// puppet is member 3 of four. The test holds its key and sends its messages.
 type puppet struct {
 	*cluster
 	key  *ecdsa.PrivateKey
@@ -53,13 +53,13 @@ func newPuppet(t testing.TB) *puppet {
 	return p
 }
 
-// deafTo is a network that takes what is for the puppet and lets it go.
+// deafTo is a network that drops messages for the puppet.
 type deafTo struct{ *network }
 
 // Send implements node.Transport.
 func (d *deafTo) Send(to int, m *event.Message) bool { return to == 3 || d.network.Send(to, m) }
 
-// tell sends a message to the first three members, and returns what the last of them thinks of it.
+// tell sends a message to the first three members, and returns the last one's error.
 func (p *puppet) tell(m func() *event.Message) (err error) {
 	for _, member := range p.members[:3] {
 		err = member.node.Message(3, m())
@@ -90,7 +90,7 @@ func (p *puppet) vote(round uint64) event.Vote {
 	return v
 }
 
-// expectOrder has the three others order more, and checks that they take each other for honest.
+// expectOrder has the three others order more, and checks that they do not blame each other.
 func (p *puppet) expectOrder() {
 	p.t.Helper()
 	before := len(p.members[0].seen.await(p.t, 10))
@@ -105,10 +105,10 @@ func (p *puppet) expectOrder() {
 	}
 }
 
-// status returns what member 0 says of the puppet.
+// status returns member 0's status of the puppet.
 func (p *puppet) status() node.PeerStatus { return p.members[0].node.Status().Peers[2] }
 
-// TestForgeriesAreToldApart: what is forged is an error, for which the transport cuts the peer off.
+// TestForgeriesAreToldApart: a forged message gives an error, for which the transport disconnects the peer.
 func TestForgeriesAreToldApart(t *testing.T) {
 	p := newPuppet(t)
 	own := p.event(event.Event{Seq: 1, BirthRound: 1})
@@ -134,7 +134,7 @@ func TestForgeriesAreToldApart(t *testing.T) {
 	p.expectOrder()
 }
 
-// TestFarOffVotesHarmNobody: votes for a state that nobody has, on rounds that never come, and more than are kept.
+// TestFarOffVotesHarmNobody: sends votes for a state that nobody has, on rounds that never come, and more of them than are kept.
 func TestFarOffVotesHarmNobody(t *testing.T) {
 	p := newPuppet(t)
 	for i := range uint64(200) {
@@ -145,8 +145,8 @@ func TestFarOffVotesHarmNobody(t *testing.T) {
 	p.expectOrder()
 }
 
-// TestForksAreReported: of a member that makes hundreds of events where it may make one, few are taken in, one line is
-// logged, and the others go on.
+// TestForksAreReported: a member makes hundreds of events with one sequence number. Few are accepted, one line is logged, and the
+// others go on.
 func TestForksAreReported(t *testing.T) {
 	p := newPuppet(t)
 	for i := range 300 {
@@ -164,13 +164,13 @@ func TestForksAreReported(t *testing.T) {
 	eventually(t, "it is logged", func() bool { return p.logs.FilterMessage(says).Len() == 1 })
 }
 
-// id returns the id of an event that there is not.
+// id returns the id of an event that does not exist.
 func id(i int) event.ID {
 	return event.ID(sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i))))
 }
 
-// TestClaimsThatNeverComeAreGivenUp: tips of events that do not exist, by the thousand. At one peer's word no more than
-// fit into a message are asked for.
+// TestClaimsThatNeverComeAreGivenUp: a peer names thousands of events that do not exist. On one peer's claim, the node asks for no
+// more than fit into a message.
 func TestClaimsThatNeverComeAreGivenUp(t *testing.T) {
 	const honest = 64 // events that the honest ones may have told of meanwhile
 	p := newPuppet(t)
@@ -191,7 +191,7 @@ func TestClaimsThatNeverComeAreGivenUp(t *testing.T) {
 	eventually(t, "nothing is asked for any more", func() bool { return p.members[0].node.Status().Missing == 0 })
 }
 
-// TestEventsOfTheFutureDoNotPileUp: events whose parents nobody has, of rounds that are far away.
+// TestEventsOfTheFutureDoNotPileUp: sends events of distant rounds, whose parents nobody has.
 func TestEventsOfTheFutureDoNotPileUp(t *testing.T) {
 	p := newPuppet(t)
 	for i := range 10 * waitingLimit {
@@ -207,8 +207,8 @@ func TestEventsOfTheFutureDoNotPileUp(t *testing.T) {
 	}
 }
 
-// TestFloodIsReadSlowly: a peer that says what is known, or nothing, over and over has a share of the node's time and no
-// more. In virtual time, so that its pauses can be told from a machine that is busy.
+// TestFloodIsReadSlowly: a peer that keeps sending known events or empty messages gets only its share of the node's time. The test
+// uses virtual time, so that the pauses cannot be confused with a busy computer.
 func TestFloodIsReadSlowly(t *testing.T) {
 	for name, flood := range map[string]struct {
 		count int
@@ -276,8 +276,8 @@ func TestFloodOfQuestionsIsReadSlowly(t *testing.T) {
 	})
 }
 
-// TestFloodOfRefusedEventsIsReadSlowly: events that are new each time, bear good signatures, and are refused because they are
-// more than a member may make.
+// TestFloodOfRefusedEventsIsReadSlowly: the events are always new and correctly signed, but are refused because a member may not
+// make that many.
 func TestFloodOfRefusedEventsIsReadSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)

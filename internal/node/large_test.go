@@ -15,14 +15,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// The state of TestLargeState.
+// The size of TestLargeState's state.
 const (
 	largeRetained = 1_000_000
 	largeSessions = 100_000
 )
 
-// TestLargeState measures how long a node takes to restart with a large state, and how long one that was wiped takes to
-// fetch it, on the clock and of the processors' time, beside three others in the same process.
+// TestLargeState measures how long a node with a large state takes to restart, and how long a wiped node takes to fetch that state.
+// It reports elapsed and processor time, with three other nodes in the same process.
 func TestLargeState(t *testing.T) {
 	if os.Getenv("FOXMQ_LONG") == "" {
 		t.Skip("takes long; set FOXMQ_LONG")
@@ -62,7 +62,7 @@ func TestLargeState(t *testing.T) {
 	}
 }
 
-// measure logs what f takes.
+// measure logs how long f takes.
 func (d *durable) measure(what string, f func()) {
 	d.t.Helper()
 	wall, cpu := time.Now(), processorTime()
@@ -70,7 +70,7 @@ func (d *durable) measure(what string, f func()) {
 	d.t.Logf("%s: %.1f s, %.1f s of the processors", what, time.Since(wall).Seconds(), (processorTime() - cpu).Seconds())
 }
 
-// fill makes the members retain that many messages, and have that many sessions that sleep, each with a subscription.
+// fill makes the members retain that many messages, and hold that many offline sessions, each with a subscription.
 func (d *durable) fill(retained, sessions int) {
 	d.t.Helper()
 	var all sync.WaitGroup
@@ -131,7 +131,7 @@ func (d *durable) expectLarge(i int) (counts replica.Counts) {
 	return counts
 }
 
-// atLast is eventually with more patience.
+// atLast waits until the condition holds, with a timeout long enough for a large state.
 func (d *durable) atLast(what string, condition func() bool) {
 	d.t.Helper()
 	for deadline := time.Now().Add(20 * patience); !condition(); time.Sleep(10 * time.Millisecond) {

@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// versionFile is a disk that is asked for nothing but machine levels.
+// versionFile is a disk that only stores machine levels.
 type versionFile struct {
 	Disk
 	levels []uint64                 // as they were written
@@ -36,7 +36,7 @@ func (f *versionFile) SetLevel(level uint64) error {
 	return nil
 }
 
-// promising returns a lone node that may give its word.
+// promising returns a single node that may give a level promise.
 func promising(t *testing.T, disk Disk, log *zap.Logger) *Node {
 	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk, cfg.RiseAfter, cfg.Logger = disk, 1, log })
 	n.driverStatus.Store(&driver.Status{State: driver.Active})
@@ -44,7 +44,7 @@ func promising(t *testing.T, disk Disk, log *zap.Logger) *Node {
 	return n
 }
 
-// TestSlowDiskHidesNoStatus: while a node that is about to give its word waits for the disk, it tells how it is.
+// TestSlowDiskHidesNoStatus: Status returns while a level promise waits for the disk.
 func TestSlowDiskHidesNoStatus(t *testing.T) {
 	hung, release := make(chan struct{}), make(chan struct{})
 	n := promising(t, &versionFile{hook: func(uint64) error { close(hung); <-release; return nil }}, nil)
@@ -67,8 +67,8 @@ func TestSlowDiskHidesNoStatus(t *testing.T) {
 	}
 }
 
-// TestNoWordWithoutTheDisk: a node that cannot keep older programs out gives no word. It logs that once, and tells no peer what
-// the disk says.
+// TestNoWordWithoutTheDisk: a node that cannot lock older programs out gives no level promise. It logs that once, and does not pass
+// the disk's error to a peer.
 func TestNoWordWithoutTheDisk(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	disk := &versionFile{hook: func(uint64) error { return errors.New("/data/VERSION: no space") }}
@@ -87,7 +87,8 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 	}
 }
 
-// TestRiseWhileTheWayBackOpens: a cluster that rises without this member while its word lapses closes the way back.
+// TestRiseWhileTheWayBackOpens: if the level is raised without this member just as its promise expires, older programs are locked
+// out again.
 func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
@@ -103,8 +104,8 @@ func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	}
 }
 
-// TestPromiseOfBeforeTheStart: a node that starts does not know when it gave its word. What it has applied may be older than
-// that, for the disk may have lost the end of the stream.
+// TestPromiseOfBeforeTheStart: a starting node does not know when it gave its promise. Its applied state may be older than the
+// promise, because the disk may have lost the end of the stream.
 func TestPromiseOfBeforeTheStart(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
@@ -124,7 +125,7 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 	}
 }
 
-// TestFewWordsAreVerified: however often this node is asked, it gives few words, and each is verified once.
+// TestFewWordsAreVerified: however often this node is asked, it signs few promises, and each is verified once.
 func TestFewWordsAreVerified(t *testing.T) {
 	n := promising(t, &versionFile{}, nil)
 	words := map[int64]*event.Word{}
@@ -151,7 +152,7 @@ func TestFewWordsAreVerified(t *testing.T) {
 	}
 }
 
-// TestStartIsNoRise: a node that starts at a higher level does not say that the cluster rises.
+// TestStartIsNoRise: a node that starts at a higher level does not log that the level was raised.
 func TestStartIsNoRise(t *testing.T) {
 	for _, running := range []bool{false, true} {
 		core, logs := observer.New(zap.InfoLevel)

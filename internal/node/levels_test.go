@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-// version returns what keeps older programs out of a member's data directory.
+// version returns the version that keeps older programs out of a member's data directory.
 func (d *durable) version(i int) string {
 	d.t.Helper()
 	b, err := os.ReadFile(filepath.Join(d.path(i), "VERSION"))
@@ -26,7 +26,7 @@ func (d *durable) version(i int) string {
 	return string(b)
 }
 
-// until waits until it holds.
+// until waits until the condition holds.
 func until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
@@ -40,8 +40,8 @@ const firstVersion = "foxmq data 1\n"
 
 var secondVersion = fmt.Sprintf("foxmq data 2, level %d\n", level.Highest)
 
-// TestClusterRisesWhenAllSpeakTheLevel upgrades the last of four members, as it were, and then lets one that lost its disk
-// fetch a state of the new level.
+// TestClusterRisesWhenAllSpeakTheLevel simulates an upgrade of the last of four members. Then a member that lost its disk fetches a
+// state of the new level.
 func TestClusterRisesWhenAllSpeakTheLevel(t *testing.T) {
 	d := newDurable(t, 4)
 	var risen atomic.Int64
@@ -87,7 +87,7 @@ func TestClusterRisesWhenAllSpeakTheLevel(t *testing.T) {
 	d.agree(index, 0, 1, 2, 3)
 }
 
-// speechless is a network on which no member hears another's word for a level.
+// speechless is a network that drops all level promises.
 type speechless struct{ *network }
 
 func (s speechless) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
@@ -97,7 +97,7 @@ func (s speechless) Request(ctx context.Context, peer int, request []byte) (io.R
 	return s.network.Request(ctx, peer, request)
 }
 
-// TestWordLapses lets members give words that lead to nothing, and looks for the way back.
+// TestWordLapses lets members give promises that raise no level, and checks that older programs are let in again.
 func TestWordLapses(t *testing.T) {
 	d := newDurable(t, 2)
 	var later atomic.Int64
@@ -152,8 +152,8 @@ func TestMembersAreLeftOutByASupermajority(t *testing.T) {
 	}
 }
 
-// TestNoWordsInVain: where the cluster does not rise since one member is to wait for longer, or gives no word, the others
-// neither close their ways back for long nor keep an idle cluster busy.
+// TestNoWordsInVain: the level is not raised, because one member must wait longer or gives no promise. The others then neither lock
+// older programs out for long nor keep an idle cluster busy.
 func TestNoWordsInVain(t *testing.T) {
 	for name, c := range map[string]struct {
 		delay     time.Duration // of member 3

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestLevel1Engine: the rounds are decided with the settings that the recorded ones of package driver have.
+// TestLevel1Engine: rounds are decided with the same settings as the recordings in package driver.
 func TestLevel1Engine(t *testing.T) {
 	l := loop{node: &Node{}}
 	if got, want := l.config().Engine, (consensus.Config{SnapshotEvery: 32, Alone: true}); got != want {

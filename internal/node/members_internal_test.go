@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/transfer"
 )
 
-// founders returns member 0 of four, and a function that has so many of them vote for a list without one member.
+// founders returns member 0 of four, and a function that makes a link to a list without one member, with the given number of votes.
 func founders(t *testing.T) (*Node, func(without, votes int) []epoch.Link) {
 	book, keys, err := addressbook.Generate([]string{"a:1", "b:1", "c:1", "d:1"})
 	if err != nil {
@@ -92,7 +92,7 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	}
 }
 
-// The checkpoint with which the next list begins has the changes of one that the switch has interrupted.
+// The first checkpoint of the next list includes the changes of a checkpoint that the switch has interrupted.
 func TestInterruptedCheckpointIsNotLost(t *testing.T) {
 	c := &checkpointer{jobs: make(chan checkpointJob, 1)}
 	c.jobs <- checkpointJob{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}

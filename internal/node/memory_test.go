@@ -34,7 +34,7 @@ func (d *durable) submit(cmd replica.Command) {
 	}
 }
 
-// counts waits until the first member has applied all that it was given.
+// counts waits until the first member has applied everything submitted, and returns its counts.
 func (d *durable) counts() (counts replica.Counts) {
 	n := d.members[0].node
 	d.atLast("all is applied", func() bool { return n.Status().PoolCount == 0 })

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// said is a transport that keeps what it is given to send.
+// said is a transport that records the messages sent.
 type said struct{ messages []*event.Message }
 
 func (s *said) Send(_ int, m *event.Message) bool { s.messages = append(s.messages, m); return true }
@@ -22,7 +22,7 @@ func (s *said) take() []*event.Message {
 	return messages
 }
 
-// TestMute: while a log is read nothing is asked for, and the peers are told that this node observes when it has been.
+// TestMute: while a log is being read, the node sends nothing. Afterwards it tells its peers that it only observes.
 func TestMute(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	out := &said{}

@@ -39,7 +39,8 @@ func TestOneNode(t *testing.T) {
 	}
 }
 
-// TestFourNodesOneOrder submits at every node at once: all four see the same, and each its own in order.
+// TestFourNodesOneOrder submits on every node at once: all four see the same order, and each sees its own transactions in the order
+// submitted.
 func TestFourNodesOneOrder(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	c.start(0, 1, 2, 3)
@@ -166,7 +167,7 @@ func TestStaleEventsAreSubmittedAgain(t *testing.T) {
 	c.expectTokens(0, first)
 }
 
-// TestDoRunsBetweenTransactions: a function given to Do sees the machine exactly where the consumer is.
+// TestDoRunsBetweenTransactions: a function given to Do sees the state machine at exactly the index that the consumer has reached.
 func TestDoRunsBetweenTransactions(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.start(0)
@@ -208,7 +209,7 @@ func TestStopped(t *testing.T) {
 	}
 }
 
-// TestForgedEventsAreDropped: a peer that sends events with bad signatures is told apart, and harms nobody.
+// TestForgedEventsAreDropped: a peer that sends events with bad signatures is identified, and harms nobody.
 func TestForgedEventsAreDropped(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	c.start(0, 1, 2, 3)
@@ -240,7 +241,7 @@ func TestFirstIncarnation(t *testing.T) {
 	}
 }
 
-// witnessed is a disk that remembers the ids of the events that were written to it, and fails when it is told to.
+// witnessed is a disk that records the ids of the events written to it, and fails on command.
 type witnessed struct {
 	node.Disk
 	mu   sync.Mutex
@@ -317,8 +318,8 @@ func TestEventsAreInTheLogBeforeTheyLeave(t *testing.T) {
 	c.awaitAgreement(42, 0, 1, 2, 3)
 }
 
-// TestADiskThatFails: a node that cannot write takes no part and keeps what is submitted, the others go on, and when its
-// disk is well it goes on with them.
+// TestADiskThatFails: a node that cannot write stops taking part and keeps what is submitted. The others go on, and it rejoins them
+// when its disk works again.
 func TestADiskThatFails(t *testing.T) {
 	log := witness(t)
 	c := newCluster(t, 4, func(i int, cfg *node.Config) {

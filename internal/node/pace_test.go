@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// located is a Transport whose peers run on this machine, or do not.
+// located is a Transport that tells whether its peers run on the same computer.
 type located struct {
 	deaf
 	local bool

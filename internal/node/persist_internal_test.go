@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// urgency is a disk that remembers whether what it was last given to write was urgent.
+// urgency is a disk that records whether the last write was urgent.
 type urgency struct {
 	Disk
 	urgent bool
@@ -20,8 +20,8 @@ func (u *urgency) Append(_ []store.Record, urgent bool) error {
 	return nil
 }
 
-// TestOwnEventsOfBeforeAreNotUrgent: the first urgent event says to the disk that this node is sure of its own events. One that
-// it gets from a peer while it observes does not.
+// TestOwnEventsOfBeforeAreNotUrgent: the first urgent write tells the disk that this node knows all its own events. An own event
+// that a peer returns while the node observes must not do that.
 func TestOwnEventsOfBeforeAreNotUrgent(t *testing.T) {
 	for members, urgent := range map[int]bool{4: false, 1: true} {
 		disk := &urgency{}

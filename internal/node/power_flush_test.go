@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// lives returns how often the power goes in a test.
+// lives returns how many power failures a test simulates.
 func lives(few, many int) int {
 	if os.Getenv("FOXMQ_LONG") != "" {
 		return many
@@ -19,8 +19,8 @@ func lives(few, many int) int {
 	return few
 }
 
-// TestAllLosePowerUnsynced: all machines lose power at once, and each keeps another part of what it wrote since its log
-// was last synced in the background. What was synced everywhere is there, and all go on with one stream.
+// TestAllLosePowerUnsynced: all computers lose power at once, and each keeps a different part of what it wrote since the last
+// background sync. What was synced everywhere survives, and all continue with one stream.
 func TestAllLosePowerUnsynced(t *testing.T) {
 	d := newDurable(t, 4)
 	d.onFaultyDisks(store.Flush, 3)
@@ -44,9 +44,9 @@ func TestAllLosePowerUnsynced(t *testing.T) {
 	}
 }
 
-// TestOneKeepsMore: all machines lose power at once. One of them loses nothing, and comes back when the others have gone
-// on from what they had synced. It gives way: what they have done meanwhile stays, and all have one stream. At first it gets
-// the events from the beginning; after some lives the others have let go of these, and it fetches a checkpoint.
+// TestOneKeepsMore: all computers lose power at once. One loses nothing, but comes back after the others have continued from what
+// they had synced. It gives up its extra events, and all end with one stream. At first it gets the events from the beginning; after
+// some power failures the others have dropped those, and it fetches a checkpoint.
 func TestOneKeepsMore(t *testing.T) {
 	const last = 3
 	others := []int{0, 1, 2}
@@ -92,8 +92,8 @@ func TestOneKeepsMore(t *testing.T) {
 	}
 }
 
-// awaitSync waits until all that the members have written so far is on their disks: for two syncs, as names are synced
-// after what they name.
+// awaitSync waits until everything that the members have written is on their disks. That takes two syncs, because directory entries
+// are synced after their files.
 func (d *durable) awaitSync() {
 	d.t.Helper()
 	for range 2 {

@@ -25,7 +25,7 @@ func (d *durable) onFaultyDisks(durability store.Durability, seed uint64) {
 	}
 }
 
-// showLog makes the log's directory on the machine's own files, too, where the store looks whether there must be a state.
+// showLog also creates the log's directory in the real file system, where the store checks whether there must be a state.
 func (d *durable) showLog(i int) {
 	d.t.Helper()
 	if err := os.MkdirAll(filepath.Join(d.path(i), "log"), 0o700); err != nil {
@@ -69,7 +69,7 @@ func (d *durable) publishUntil(ctx context.Context, life, i int) {
 
 func topicOf(life, i, k int) string { return fmt.Sprintf("%d/%d/%d", life, i, k) }
 
-// published returns how many messages the node has seen applied that were published at it. Tokens of others are zero.
+// published returns how many of the messages published on this node it has applied. Other nodes' messages have zero tokens.
 func (m *member) published() (count int) {
 	for _, token := range m.seen.own() {
 		count = max(count, int(token.PacketID))
@@ -77,7 +77,7 @@ func (m *member) published() (count int) {
 	return count
 }
 
-// applied returns how many messages each member has seen applied of those that were published at it.
+// applied returns, for each member, how many of the messages published on it it has applied.
 func (d *durable) applied() []int {
 	counts := make([]int, len(d.members))
 	for i, m := range d.members {
@@ -86,7 +86,7 @@ func (d *durable) applied() []int {
 	return counts
 }
 
-// awaitMore waits until each of the members has seen that many messages applied more.
+// awaitMore waits until each of the members has applied that many more messages.
 func (d *durable) awaitMore(count int, members ...int) {
 	d.t.Helper()
 	before := d.applied()
@@ -97,7 +97,7 @@ func (d *durable) awaitMore(count int, members ...int) {
 	}
 }
 
-// assertKept fails unless a member retains so many of the messages that were published at each.
+// assertKept fails unless a member retains the given number of messages from each publishing member.
 func (d *durable) assertKept(life int, counts []int, member int) {
 	d.t.Helper()
 	retained := map[string]bool{}
@@ -114,7 +114,7 @@ func (d *durable) assertKept(life int, counts []int, member int) {
 	}
 }
 
-// pullPlugs lets nothing get to the members' disks any more.
+// pullPlugs stops all writes from reaching the members' disks.
 func (d *durable) pullPlugs(members ...int) {
 	for _, i := range members {
 		d.logs[i].SetHook(func(faultfs.Op) error { return faultfs.ErrPower })
@@ -141,7 +141,8 @@ func (d *durable) switchOff(members ...int) (applied []int) {
 	return applied
 }
 
-// cutPower is switchOff after which each of the members has lost some of what it had not synced.
+// cutPower lets the members lose power at once, and makes each lose part of what it had not synced. It returns the counts of
+// switchOff.
 func (d *durable) cutPower(members ...int) (applied []int) {
 	d.t.Helper()
 	applied = d.switchOff(members...)
@@ -161,11 +162,11 @@ func (d *durable) haltAll() {
 	}
 }
 
-// votingRounds is more rounds than pass between two at which members compare their states.
+// votingRounds is more than the number of rounds between two votes.
 const votingRounds = 40
 
-// reunite waits until all members take part and have one stream, and went on for so long that they have compared it. It
-// starts those again that end by themselves, as the program does, and returns why they did.
+// reunite waits until all members take part, have one stream, and have voted on it. It restarts members that stop by themselves, as
+// the daemon does, and returns their errors.
 func (d *durable) reunite() (ends []error) {
 	d.t.Helper()
 	from := uint64(0)
@@ -188,7 +189,7 @@ func (d *durable) reunite() (ends []error) {
 	return ends
 }
 
-// stir gives each member something to order that has nothing. So each of their votes is on rounds of which none is the last.
+// stir submits a transaction on each idle member, so that more rounds follow each vote.
 func (d *durable) stir() {
 	for _, m := range d.members {
 		if m.node.Status().PoolCount == 0 {
@@ -228,7 +229,7 @@ func (d *durable) startAgain(i int) error {
 	return why
 }
 
-// moveLog puts the log of an install in its place, on the disk where the store does not see to it.
+// moveLog moves the log of an installed checkpoint into position, which the store does not do on the simulated disk.
 func (d *durable) moveLog(i int) {
 	d.t.Helper()
 	files := d.logs[i]

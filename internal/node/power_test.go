@@ -6,8 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestAllLosePower: where logs are synced, nothing that any node has seen applied is lost with the power of all of them
-// at once.
+// TestAllLosePower: with synced logs, nothing that any node has applied is lost when all lose power at once.
 func TestAllLosePower(t *testing.T) {
 	d := newDurable(t, 4)
 	d.onFaultyDisks(store.Sync, 1)

@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// mute is a network on which its member says nothing while it is told so.
+// mute is a network that drops its member's messages on command.
 type mute struct {
 	*network
 	on atomic.Bool
@@ -41,7 +41,7 @@ func newWatched(t *testing.T) *watched {
 	return w
 }
 
-// says waits until the members say that they are not ready, for a reason that begins so.
+// says waits until the members are not ready, for a reason with that prefix.
 func (w *watched) says(reason string, members ...int) {
 	w.t.Helper()
 	for _, i := range members {
@@ -52,7 +52,7 @@ func (w *watched) says(reason string, members ...int) {
 	}
 }
 
-// ready waits until the members say that they are.
+// ready waits until the members are ready.
 func (w *watched) ready(members ...int) {
 	w.t.Helper()
 	for _, i := range members {
@@ -60,7 +60,7 @@ func (w *watched) ready(members ...int) {
 	}
 }
 
-// silence has members say nothing, or speak again: then they meet anew.
+// silence drops the members' messages, or stops doing so and reconnects them.
 func (w *watched) silence(on bool, members ...int) {
 	for _, i := range members {
 		w.silent[i].on.Store(on)
@@ -73,8 +73,7 @@ func (w *watched) silence(on bool, members ...int) {
 	}
 }
 
-// TestReadyShowsThatPeersTakePart: where nothing is submitted, a node finds out by itself that its peers are connected and
-// order nothing.
+// TestReadyShowsThatPeersTakePart: even if nothing is submitted, a node finds out that its peers are connected but order nothing.
 func TestReadyShowsThatPeersTakePart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -106,7 +105,7 @@ func TestReadyShowsThatPeersTakePart(t *testing.T) {
 	})
 }
 
-// TestNotReadyWhenPeersStartAgain: they may do so at once, and be connected again before anybody misses them.
+// TestNotReadyWhenPeersStartAgain: the peers may restart all at once, and reconnect before their absence is noticed.
 func TestNotReadyWhenPeersStartAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -125,7 +124,7 @@ func TestNotReadyWhenPeersStartAgain(t *testing.T) {
 	})
 }
 
-// TestReadyIsAboutOwnTransactions: a node whose events do not reach the others says so, whatever these have ordered.
+// TestReadyIsAboutOwnTransactions: a node whose events do not reach the others is not ready, whatever the others have ordered.
 func TestReadyIsAboutOwnTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -186,7 +185,7 @@ func (s *slowConsumer) Applied(results []replica.Result) {
 	<-s.lock
 }
 
-// TestNotReadyWhereTheStateIsOld: a node that applies what was ordered more slowly than it comes is behind.
+// TestNotReadyWhereTheStateIsOld: a node that applies more slowly than the cluster orders reports that it is behind.
 func TestNotReadyWhereTheStateIsOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -210,7 +209,7 @@ func TestNotReadyWhereTheStateIsOld(t *testing.T) {
 	})
 }
 
-// TestReadyLeavesAnIdleClusterAlone: nobody makes events because somebody asks all the time.
+// TestReadyLeavesAnIdleClusterAlone: calling Ready all the time causes no events.
 func TestReadyLeavesAnIdleClusterAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -228,8 +227,8 @@ func TestReadyLeavesAnIdleClusterAlone(t *testing.T) {
 	})
 }
 
-// TestReadyMeansUpToDate: a node that was away says that it is ready only when it has what was ordered meanwhile, though
-// the others need it to go on.
+// TestReadyMeansUpToDate: a node that was away is only ready once it has applied what was ordered meanwhile, even if the others need
+// it for their quorum.
 func TestReadyMeansUpToDate(t *testing.T) {
 	d := newDurable(t, 4)
 	for i := range d.configs {

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// notebook is a disk that remembers what the node noted, and when it was first given events to write.
+// notebook is a disk that records the node's epoch notes, and when events were first written.
 type notebook struct {
 	Disk
 	notes   epoch.Notes
@@ -34,8 +34,8 @@ func (d *notebook) Append(_ []store.Record, urgent bool) error {
 	return nil
 }
 
-// stand returns how the node stands, as it tells a member of a later epoch.
-func stand(t *testing.T, n *Node) event.Stand {
+// reportOf returns the recovery report that the node sends to a member of a later epoch.
+func reportOf(t *testing.T, n *Node) event.Stand {
 	t.Helper()
 	b, err := n.recovery.Answer(t.Context(), 0, []byte{9})
 	if err != nil {
@@ -48,8 +48,8 @@ func stand(t *testing.T, n *Node) event.Stand {
 	return s
 }
 
-// TestForgottenEventsAreNotedFirst: whoever is killed when it has written down what it had forgotten knows that after the start,
-// and still does when it is asked before it has read its log.
+// TestForgottenEventsAreNotedFirst: a node that is killed after storing events that it had forgotten still knows after the restart
+// that it had forgotten them, even before it has read its log.
 func TestForgottenEventsAreNotedFirst(t *testing.T) {
 	disk := &notebook{}
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
@@ -61,12 +61,13 @@ func TestForgottenEventsAreNotedFirst(t *testing.T) {
 		t.Fatalf("when the event is written the notes are %+v", disk.written)
 	}
 	n = newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
-	if s := stand(t, n); !s.Forgotten || !disk.notes.Forgotten {
+	if s := reportOf(t, n); !s.Forgotten || !disk.notes.Forgotten {
 		t.Errorf("after a start it says %+v", s)
 	}
 }
 
-// TestAStateThatIsSealedIsOnTheDisk: what leads to it must not wait in memory for the next own event, which does not come.
+// TestAStateThatIsSealedIsOnTheDisk: the events that lead to a sealed state must not wait in memory for the next own event, which
+// never comes.
 func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	disk := &notebook{notes: epoch.Notes{Forgotten: true}}
 	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk = disk })
@@ -78,7 +79,7 @@ func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	go func() { _ = n.newApplier(nil).Run(t.Context()) }()
 	n.driverStatus.Store(&driver.Status{Memory: driver.Forgotten, Pending: 1})
 	for !n.recovery.Sealing() {
-		stand(t, n) // has it look again
+		reportOf(t, n) // has it look again
 	}
 	if l.handleReady(); !disk.urgent {
 		t.Error("what was written before may still wait in memory")

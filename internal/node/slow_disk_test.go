@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestHungSyncInTheBackground: while a sync of one node's log hangs, which nothing waits for, all go on ordering, and that
-// node's own messages are among it.
+// TestHungSyncInTheBackground: while a background sync of one node's log hangs, all nodes keep ordering, including that node's own
+// messages.
 func TestHungSyncInTheBackground(t *testing.T) {
 	d := newDurable(t, 4)
 	d.onFaultyDisks(store.Flush, 5)
@@ -24,12 +24,12 @@ func TestHungSyncInTheBackground(t *testing.T) {
 	d.awaitMore(100, d.all()...)
 	release()
 	end()
-	d.settle()
+	d.awaitApplied()
 	d.agree(0, d.all()...)
 }
 
-// TestHungSyncBeforeAnEvent: while the sync hangs that one node does before its next event leaves, its own messages wait,
-// and the others' do not. Then all of it is ordered.
+// TestHungSyncBeforeAnEvent: while the sync before one node's next event hangs, its own messages wait and the others' do not.
+// Afterwards all are ordered.
 func TestHungSyncBeforeAnEvent(t *testing.T) {
 	d := newDurable(t, 4)
 	d.onFaultyDisks(store.Sync, 6)
@@ -48,12 +48,12 @@ func TestHungSyncBeforeAnEvent(t *testing.T) {
 	release()
 	d.awaitMore(1, 0)
 	end()
-	d.settle()
+	d.awaitApplied()
 	d.agree(0, d.all()...)
 }
 
-// holdSyncs lets syncs of the members' logs hang until release is called, and then end with the error; nil: they are done.
-// Hung is closed when one hangs.
+// holdSyncs makes syncs of the members' logs hang until release is called. They then fail with outcome, or succeed if it is nil.
+// hung is closed when a sync hangs.
 func (d *durable) holdSyncs(outcome error, members ...int) (hung <-chan struct{}, release func()) {
 	first, held := make(chan struct{}), make(chan struct{})
 	begin := sync.OnceFunc(func() { close(first) })
@@ -70,15 +70,15 @@ func (d *durable) holdSyncs(outcome error, members ...int) (hung <-chan struct{}
 	return first, sync.OnceFunc(func() { close(held) })
 }
 
-// settle waits until each member has seen applied all that was published at it.
-func (d *durable) settle() {
+// awaitApplied waits until each member has applied everything that was published on it.
+func (d *durable) awaitApplied() {
 	d.t.Helper()
 	for i, m := range d.members {
 		eventually(d.t, fmt.Sprintf("node %d has applied all", i), func() bool { return m.node.Status().PoolCount == 0 })
 	}
 }
 
-// awaitRounds waits until each of the members takes part and has decided so many rounds since.
+// awaitRounds waits until each of the members takes part and has decided that many more rounds.
 func (d *durable) awaitRounds(count uint64, members ...int) {
 	d.t.Helper()
 	for _, i := range members {

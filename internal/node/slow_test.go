@@ -25,8 +25,8 @@ func (g *gate) Applied(results []replica.Result) {
 	g.record.Applied(results)
 }
 
-// TestSlowApplierPushesBack: on a node that applies too slowly, clients are pushed back first. It still takes in
-// what the others order and makes the events that they need.
+// TestSlowApplierPushesBack: a node that applies too slowly first slows down its clients. It still receives what the others order,
+// and makes the events that they need.
 func TestSlowApplierPushesBack(t *testing.T) {
 	c := newCluster(t, 4, func(i int, cfg *node.Config) {
 		if i == 0 {

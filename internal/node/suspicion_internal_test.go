@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestWhatIsSaidOfPeers: node 0 of 4, for which node 3 is away for the time-out of 10 s or back, submits what it thinks.
+// TestWhatIsSaidOfPeers: node 0 of 4 suspects node 3 when it has been away for the timeout of 10 s, and withdraws that when it is
+// back.
 func TestWhatIsSaidOfPeers(t *testing.T) {
 	alive := memberState{incarnation: 7, connections: true}
 	blamed := memberState{incarnation: 7, connections: true, suspected: true, mine: true}
@@ -45,13 +46,13 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		for now := int64(1); now < 14*int64(time.Second); now += int64(time.Second) {
 			l.suspect(now)
 		}
-		if got := opinions(t, n); got != test.want {
+		if got := suspicions(t, n); got != test.want {
 			t.Errorf("%s: said %q, want %q", name, got, test.want)
 		}
 	}
 }
 
-// A peer that has just admitted its first clients may have recovered, and this node has not heard of it yet.
+// A peer that has just admitted its first clients may have recovered before this node knows of it.
 func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
 	keys := make([]*ecdsa.PublicKey, 4)
 	n := &Node{shared: newShared(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
@@ -69,13 +70,13 @@ func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
 			t.Fatalf("%d suspicions after %d s", count, second)
 		}
 	}
-	if got := opinions(t, n); got != "suspect 3@7" {
+	if got := suspicions(t, n); got != "suspect 3@7" {
 		t.Errorf("said %q", got)
 	}
 }
 
-// opinions returns what is in the pool: the loop waits for that before it says more.
-func opinions(t *testing.T, n *Node) (all string) {
+// suspicions returns the suspicions in the pool. The loop submits no more until they are applied.
+func suspicions(t *testing.T, n *Node) (all string) {
 	t.Helper()
 	e := &event.Event{Seq: 1, BirthRound: 1, Payload: n.pool.Fill(nil, 1, 1<<20)}
 	if err := e.Seal(event.Domain{}); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// mourning runs nodes that take a peer to be dead after 10 s, in virtual time.
-func mourning(t *testing.T, nodes int, script func(t *testing.T, c *cluster)) {
+// withNodeTimeout runs nodes with a node timeout of 10 s, in virtual time.
+func withNodeTimeout(t *testing.T, nodes int, script func(t *testing.T, c *cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nodes, func(_ int, cfg *node.Config) { cfg.NodeTimeout = 10 * time.Second })
@@ -53,7 +53,7 @@ func (c *cluster) wills(member int) (wills []string) {
 	return wills
 }
 
-// suspected returns who takes the member to be dead, as another one knows.
+// suspected returns who suspects the member, according to the member knows.
 func (c *cluster) suspected(member, knows int) (by string) {
 	if err := c.members[knows].node.Do(func(m *replica.Machine) { by = fmt.Sprint(m.Suspected(member)) }); err != nil {
 		c.t.Fatal(err)
@@ -63,7 +63,7 @@ func (c *cluster) suspected(member, knows int) (by string) {
 
 // TestTheDeadLeaveTheirWills: when a node is gone for the time-out, the others end its connections, and nobody else's.
 func TestTheDeadLeaveTheirWills(t *testing.T) {
-	mourning(t, 4, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
 		c.kill(3)
 		time.Sleep(9 * time.Second)
@@ -87,9 +87,9 @@ func TestTheDeadLeaveTheirWills(t *testing.T) {
 	})
 }
 
-// TestTwoOfSevenDie: those who are left are a supermajority, and enough for a verdict.
+// TestTwoOfSevenDie: the remaining members are a supermajority, which is enough to declare the two dead.
 func TestTwoOfSevenDie(t *testing.T) {
-	mourning(t, 7, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 7, func(t *testing.T, c *cluster) {
 		c.enter(5, 6)
 		c.kill(5)
 		c.kill(6)
@@ -102,9 +102,9 @@ func TestTwoOfSevenDie(t *testing.T) {
 	})
 }
 
-// TestAFalseVerdict: who was only cut off learns what the others have agreed on, and goes on with new connections.
+// TestAFalseVerdict: a node that was only cut off learns that it was declared dead, and goes on with new connections.
 func TestAFalseVerdict(t *testing.T) {
-	mourning(t, 4, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 1, 2, 3)
 		for i := range 3 {
 			c.disconnect(i, 3)
@@ -138,10 +138,10 @@ func TestAFalseVerdict(t *testing.T) {
 	})
 }
 
-// TestAloneNobodyIsBelieved: a node that one peer cannot reach is alive for the others; and who takes it to be dead does
-// not say so all the time.
+// TestAloneNobodyIsBelieved: a node that only one peer cannot reach stays alive, and that peer does not keep repeating its
+// suspicion.
 func TestAloneNobodyIsBelieved(t *testing.T) {
-	mourning(t, 4, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
 		before := c.members[1].node.Status().Index
 		c.disconnect(0, 3)
@@ -155,10 +155,10 @@ func TestAloneNobodyIsBelieved(t *testing.T) {
 	})
 }
 
-// TestBackInTime: a node that was away for less than the time-out is never suspected, and one of whom not all say so in
-// time is cleared when it is back.
+// TestBackInTime: a node that was away for less than the timeout is never suspected. A node that too few have suspected is cleared
+// when it is back.
 func TestBackInTime(t *testing.T) {
-	mourning(t, 4, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(3)
 		before := c.members[1].node.Status().Index
 		for range 10 {
@@ -195,9 +195,9 @@ func TestBackInTime(t *testing.T) {
 	})
 }
 
-// TestTheQuorumIsLostFirst: while too few nodes are connected no time counts.
+// TestTheQuorumIsLostFirst: absences do not count while there is no quorum.
 func TestTheQuorumIsLostFirst(t *testing.T) {
-	mourning(t, 4, func(t *testing.T, c *cluster) {
+	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(2, 3)
 		c.kill(2)
 		c.disconnect(0, 3)

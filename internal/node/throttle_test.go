@@ -7,11 +7,10 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A node that catches up may get so many answers of a peer for nothing, one behind the other, each of so many events as
-// driver.Limits lets one have.
+// A node that catches up may get this many useless answers from a peer in a row, each with as many events as driver.Limits allows.
 const answers, answerEvents = 12, 512
 
-// grownOld has the others order until what was born in the first round is ancient.
+// grownOld has the others order until the events of the first round are ancient.
 func (p *puppet) grownOld() {
 	p.t.Helper()
 	for from, ordered := 0, len(p.members[0].seen.await(p.t, 10)); p.members[0].node.Status().Round < 100; from++ {
@@ -21,8 +20,8 @@ func (p *puppet) grownOld() {
 	}
 }
 
-// A node that was away for long asks more than one peer for what it lacks, and again if it takes long. All that comes
-// twice is old by then. It reads on all the same, or it would have to ask again for what is on its way, without end.
+// A node that was away for long asks several peers for the missing events, and asks again if that takes long. The duplicates are old
+// when they arrive. The node must not throttle the peers for them, or it would keep asking for events that are on their way.
 func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -31,10 +30,10 @@ func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
 		for range answerEvents - 1 {
 			m.Events = append(m.Events, own)
 		}
-		p.hear(&event.Message{Events: m.Events[:1]})
+		p.deliver(&event.Message{Events: m.Events[:1]})
 		p.grownOld()
 		for range answers {
-			p.hear(m)
+			p.deliver(m)
 		}
 		if s := p.status(); s.Slowed > 0 {
 			t.Errorf("slowed by %v", s.Slowed)
@@ -52,7 +51,7 @@ func TestOldEventsAreReadSlowly(t *testing.T) {
 			for i := range answerEvents {
 				m.Events = append(m.Events, p.event(event.Event{Seq: 1, BirthRound: 1, Time: int64(k<<20 + i)}))
 			}
-			p.hear(m)
+			p.deliver(m)
 		}
 		if s := p.status(); s.Slowed == 0 {
 			t.Error("not slowed")
@@ -61,8 +60,8 @@ func TestOldEventsAreReadSlowly(t *testing.T) {
 	})
 }
 
-// hear has member 0 take in a message of the puppet.
-func (p *puppet) hear(m *event.Message) {
+// deliver delivers a message of the puppet to member 0.
+func (p *puppet) deliver(m *event.Message) {
 	p.t.Helper()
 	if err := p.members[0].node.Message(3, m); err != nil {
 		p.t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
-// TestNextTick: who submits a tick when, by its own clock.
+// TestNextTick: shows which node submits a tick when, by its own clock.
 func TestNextTick(t *testing.T) {
 	const at = 100 * tickInterval
 	for _, test := range []struct {

@@ -4,5 +4,5 @@ package node_test
 
 import "time"
 
-// processorTime is not known here.
+// processorTime is not available on this system.
 func processorTime() time.Duration { return 1 }

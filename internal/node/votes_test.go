@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
-// full is a transport on which messages to the first peer are lost for as long as it is told to.
+// full is a transport that drops messages to the first peer on command.
 type full struct {
 	Transport
 	on   bool
@@ -28,7 +28,7 @@ func (f *full) Send(to int, m *event.Message) bool {
 	return !f.on
 }
 
-// TestLostVoteIsSaidAgain: what was lost together with a vote, and the vote, come to the peer none the less.
+// TestLostVoteIsSaidAgain: a dropped vote, and what was dropped with it, still reach the peer.
 func TestLostVoteIsSaidAgain(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	transport := &full{on: true}
@@ -53,7 +53,7 @@ func TestLostVoteIsSaidAgain(t *testing.T) {
 	}
 }
 
-// TestOutvotedNodeSaysWhere: a node that is outvoted ends, and says how far it had applied the stream, if it had.
+// TestOutvotedNodeSaysWhere: an outvoted node stops, and its error says how far it had applied the stream.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
 		n := &Node{shared: &shared{applied: applier.NewProgress()}, ballots: checkpoint.NewBallots(0, 4), fatal: make(chan error, 1)}

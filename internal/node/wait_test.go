@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// leave has a client at node 0 connect, with a will that is delayed by so many seconds, and go: two transactions.
+// leave has a client connect to node 0 with a will delayed by that many seconds, and disconnect. That makes two transactions.
 func (c *cluster) leave(delay uint32) {
 	c.t.Helper()
 	for _, cmd := range []replica.Command{
@@ -39,7 +39,7 @@ func (c *cluster) expectWill(members ...int) {
 	}
 }
 
-// TestTimePassesWithoutTheOwner: the node whose client went is gone too, so another one sees to its will.
+// TestTimePassesWithoutTheOwner: the client's node is gone too, so another node submits the tick that publishes the will.
 func TestTimePassesWithoutTheOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -51,7 +51,7 @@ func TestTimePassesWithoutTheOwner(t *testing.T) {
 	})
 }
 
-// TestIdleUntilItIsTime: a will that goes in an hour is no reason to make events before, and then it goes.
+// TestIdleUntilItIsTime: a will that is due in an hour causes no events before then, and is published on time.
 func TestIdleUntilItIsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -78,8 +78,8 @@ func TestIdleUntilItIsTime(t *testing.T) {
 	})
 }
 
-// TestIdleHoursCount: from level 2 on the machine leaves out an hour in which nothing was ordered. While something waits,
-// members see to it that there is none.
+// TestIdleHoursCount: above the first level, the state machine skips an hour in which nothing was ordered. While a timer is pending,
+// the members keep such gaps from occurring.
 func TestIdleHoursCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.RiseAfter = time.Minute })

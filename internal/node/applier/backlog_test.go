@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// TestStagesOfManySnapshots: the segment leads on from the last one alone.
+// TestStagesOfManySnapshots: only the last snapshot gets the new segment.
 func TestStagesOfManySnapshots(t *testing.T) {
 	r := &driver.Ready{}
 	for round := uint64(30); round <= 70; round++ {

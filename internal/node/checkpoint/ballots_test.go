@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ballotsOf has members vote on round 32: each letter is what one of them says, a dot that it says nothing. The first is
-// this node.
+// ballotsOf returns votes on round 32. Each letter is the state that one member votes for; a dot is a missing vote. The first member
+// is this node.
 func ballotsOf(says string) *Ballots {
 	b := NewBallots(0, len(says))
 	for i, letter := range says {
@@ -20,8 +20,8 @@ func ballotsOf(says string) *Ballots {
 	return b
 }
 
-// TestVerdict shows when a node takes itself to be wrong: f others that lie never bring it there, and no more than one
-// that is correct among those who say the same is needed.
+// TestVerdict shows when a node considers itself outvoted. Faulty members alone can never cause that; one correct member that votes
+// with them is enough.
 func TestVerdict(t *testing.T) {
 	for says, want := range map[string]Verdict{
 		"A":       Agreed,
@@ -63,7 +63,7 @@ func TestCertificateTakesASupermajorityOrAllOthers(t *testing.T) {
 	}
 }
 
-// TestBallotsKeepTheLatest: a member that votes without end, or on rounds that are far away, displaces its own votes only.
+// TestBallotsKeepTheLatest: a member that sends endless votes, or votes on distant rounds, displaces only its own votes.
 func TestBallotsKeepTheLatest(t *testing.T) {
 	b := NewBallots(0, 4)
 	b.Add(event.Vote{Creator: 1, Round: 32, Digest: [sha256.Size]byte{1}})
@@ -83,7 +83,7 @@ func TestBallotsKeepTheLatest(t *testing.T) {
 	}
 }
 
-// TestVoteIsReplaced: a member that has fetched its state anew says something else than before.
+// TestVoteIsReplaced: a member that has fetched a new state may change its vote.
 func TestVoteIsReplaced(t *testing.T) {
 	b := ballotsOf("AAB.")
 	v := event.Vote{Creator: 2, Round: 32, Digest: [sha256.Size]byte{'A'}}

@@ -21,7 +21,7 @@ import (
 
 const timeout = 10 * time.Second
 
-// world is a cluster in virtual time, whose stream is the times at which its transactions were ordered.
+// world is a cluster in virtual time. Its stream is the list of times at which transactions were ordered.
 type world struct {
 	members []*member
 
@@ -107,7 +107,7 @@ func stuck() func(time.Time) time.Time {
 	return func(time.Time) time.Time { return since }
 }
 
-// run runs a script on a cluster that has ordered something and come to rest.
+// run runs a script on a cluster that has ordered something and is idle.
 func run(t *testing.T, size int, script func(*testing.T, *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

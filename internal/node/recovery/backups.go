@@ -20,9 +20,9 @@ const sameBackup = "restore the same backup on all nodes"
 var unreported [sha256.Size]byte
 
 // JustRestored reports whether the node was restored from another cluster's backup, and has ordered nothing since.
-func (a *Coordinator) JustRestored() bool {
-	p := a.cfg.Node.DriverStatus()
-	return a.cfg.NewClusterRound > 0 && a.members > 1 && p != nil && p.Pending == a.cfg.NewClusterRound+1
+func (c *Coordinator) JustRestored() bool {
+	p := c.cfg.Node.DriverStatus()
+	return c.cfg.NewClusterRound > 0 && c.members > 1 && p != nil && p.Pending == c.cfg.NewClusterRound+1
 }
 
 // backupGroups groups the members' slots by the state that they begin with.
@@ -35,15 +35,15 @@ type backupGroups struct {
 
 // groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another
 // cluster's backup, or has no events although a peer has a state. The caller holds mu.
-func (a *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
+func (c *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 	var chosen *event.Stand
-	if a.JustRestored() {
-		chosen = &a.report
-	} else if !a.hasNothing(p) {
+	if c.JustRestored() {
+		chosen = &c.report
+	} else if !c.hasNothing(p) {
 		return s
 	}
-	for member := range a.cfg.List.Members {
-		switch stand, known := a.rules.Known(member, a.cfg.Now()); {
+	for member := range c.cfg.List.Members {
+		switch stand, known := c.rules.Known(member, c.cfg.Now()); {
 		case !known || slices.Contains(p.Absent, member) || stand.Round == 0 && stand.State == unreported:
 			s.unknown++
 		case stand.Round == 0:
@@ -67,30 +67,30 @@ func differ(a, b *event.Stand) bool {
 
 // mismatch returns why the members cannot begin with the backups that they were restored from, and the remedy. It returns "" if they
 // can. The caller holds mu.
-func (a *Coordinator) mismatch(p *driver.Status) string {
-	s := a.groupByBackup(p)
+func (c *Coordinator) mismatch(p *driver.Status) string {
+	s := c.groupByBackup(p)
 	switch {
-	case slices.ContainsFunc(s.other, func(member int) bool { return !a.rules.GivenUp(member) }):
-		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup, a.name(s.same), a.name(s.other))
-		if len(s.same) >= a.members.Quorum() {
-			why += fmt.Sprintf(", or run foxmq found on %s to go on from theirs", a.name(s.same))
-		} else if len(s.other) >= a.members.Quorum() {
+	case slices.ContainsFunc(s.other, func(member int) bool { return !c.rules.GivenUp(member) }):
+		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup, c.name(s.same), c.name(s.other))
+		if len(s.same) >= c.members.Quorum() {
+			why += fmt.Sprintf(", or run foxmq found on %s to go on from theirs", c.name(s.same))
+		} else if len(s.other) >= c.members.Quorum() {
 			why += ", or start this node with an empty data directory"
 		}
 		return why
-	case len(s.empty) > 0 && len(s.same)+s.unknown < a.members.Certifying():
-		return fmt.Sprintf("too few nodes were restored from the backup: no data on %s; "+sameBackup, a.name(s.empty))
+	case len(s.empty) > 0 && len(s.same)+s.unknown < c.members.Certifying():
+		return fmt.Sprintf("too few nodes were restored from the backup: no data on %s; "+sameBackup, c.name(s.empty))
 	}
 	return ""
 }
 
 // refuse returns why foxmq found on this node cannot start a cluster whose members were restored, or nil.
-func (a *Coordinator) refuse(s *backupGroups) error {
+func (c *Coordinator) refuse(s *backupGroups) error {
 	switch {
-	case len(s.same) > 0 && len(s.same) < a.members.Quorum() && len(s.other)+len(s.empty) > 0:
-		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup, a.members.Quorum(), a.name(s.same))
-	case slices.Contains(s.empty, a.cfg.Self):
-		return fmt.Errorf("this node has no data, and fetches the backup that is on %s: run the command there", a.name(s.same))
+	case len(s.same) > 0 && len(s.same) < c.members.Quorum() && len(s.other)+len(s.empty) > 0:
+		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup, c.members.Quorum(), c.name(s.same))
+	case slices.Contains(s.empty, c.cfg.Self):
+		return fmt.Errorf("this node has no data, and fetches the backup that is on %s: run the command there", c.name(s.same))
 	}
 	return nil
 }

@@ -24,73 +24,73 @@ const AwaitsFound = "waiting for foxmq found on "
 const askOthers = "; if this lasts, see foxmq health on the others"
 
 // Reason returns what keeps a node with that driver status from making events, or "".
-func (a *Coordinator) Reason(p *driver.Status) string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (c *Coordinator) Reason(p *driver.Status) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if len(p.Absent) > 0 {
-		return cmp.Or(a.mismatch(p), "waiting for "+a.name(p.Absent)+" to found the cluster"+HowToFound)
+		return cmp.Or(c.mismatch(p), "waiting for "+c.name(p.Absent)+" to found the cluster"+HowToFound)
 	}
-	return a.reason()
+	return c.reason()
 }
 
 // reason returns why the node waits for recovery, or "". The caller holds mu.
-func (a *Coordinator) reason() string {
-	switch p := a.cfg.Node.DriverStatus(); {
-	case !a.report.Waits:
+func (c *Coordinator) reason() string {
+	switch p := c.cfg.Node.DriverStatus(); {
+	case !c.report.Waits:
 		return ""
-	case p != nil && a.mismatch(p) != "":
-		return a.mismatch(p)
-	case p != nil && a.hasNothing(p):
-		return a.lostAll(p)
+	case p != nil && c.mismatch(p) != "":
+		return c.mismatch(p)
+	case p != nil && c.hasNothing(p):
+		return c.lostAll(p)
 	}
-	if unasked := a.rules.Unasked(a.cfg.Now()); len(unasked) > 0 {
-		return AwaitsFound + a.name(unasked)
+	if unasked := c.rules.Unasked(c.cfg.Now()); len(unasked) > 0 {
+		return AwaitsFound + c.name(unasked)
 	}
 	const why = "waiting for %s: too many members have lost events that they signed"
-	if away := a.away(); len(away) > 0 {
-		return fmt.Sprintf(why+HowToFound, a.name(away))
+	if away := c.away(); len(away) > 0 {
+		return fmt.Sprintf(why+HowToFound, c.name(away))
 	}
-	if apart := a.rules.Awaited(a.cfg.Now()); len(apart) > 0 && len(apart) <= a.members.Faulty() {
-		return fmt.Sprintf(why+askOthers, a.name(apart)+" to catch up")
+	if apart := c.rules.Awaited(c.cfg.Now()); len(apart) > 0 && len(apart) <= c.members.Faulty() {
+		return fmt.Sprintf(why+askOthers, c.name(apart)+" to catch up")
 	}
 	return fmt.Sprintf(why+askOthers, "all members to catch up")
 }
 
 // lostAll returns the reason for a node that knows of no member with data; an operator may be able to restore some. It returns ""
 // until all members have reported that they have none.
-func (a *Coordinator) lostAll(p *driver.Status) string {
+func (c *Coordinator) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""
 	}
-	if seeds := a.groupByBackup(p); len(seeds.same) > 0 {
-		return "waiting for the state of " + a.name(seeds.same) + ", restored from a backup"
+	if seeds := c.groupByBackup(p); len(seeds.same) > 0 {
+		return "waiting for the state of " + c.name(seeds.same) + ", restored from a backup"
 	}
 	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
-	if a.cfg.Past != "" {
-		return fmt.Sprintf(AllLost+": node %d's was in %s"+remedy, a.cfg.List.Members[a.cfg.Self].Number, a.cfg.Past)
+	if c.cfg.Past != "" {
+		return fmt.Sprintf(AllLost+": node %d's was in %s"+remedy, c.cfg.List.Members[c.cfg.Self].Number, c.cfg.Past)
 	}
 	return AllLost + remedy
 }
 
 // logReason logs the reason whenever it changes. The caller holds mu.
-func (a *Coordinator) logReason() {
-	reason := a.reason()
-	if reason != "" && reason != a.lastLogged {
+func (c *Coordinator) logReason() {
+	reason := c.reason()
+	if reason != "" && reason != c.lastLogged {
 		why, remedy, found := strings.Cut(reason, "; ")
 		hint := zap.Skip()
 		if found {
 			hint = zap.String("hint", remedy)
 		}
-		a.cfg.Logger.Warn(why, hint)
+		c.cfg.Logger.Warn(why, hint)
 	}
-	a.lastLogged = reason
+	c.lastLogged = reason
 }
 
 // away returns the peers that are not connected.
-func (a *Coordinator) away() (members []int) {
-	if p := a.cfg.Node.DriverStatus(); p != nil {
+func (c *Coordinator) away() (members []int) {
+	if p := c.cfg.Node.DriverStatus(); p != nil {
 		for member := range p.Peers {
-			if member != a.cfg.Self && !p.Peers[member].Connected {
+			if member != c.cfg.Self && !p.Peers[member].Connected {
 				members = append(members, member)
 			}
 		}
@@ -99,8 +99,8 @@ func (a *Coordinator) away() (members []int) {
 }
 
 // name returns text such as "members 1, 2" for the members in these slots.
-func (a *Coordinator) name(slots []int) string {
-	members := a.cfg.List.Numbers(slots)
+func (c *Coordinator) name(slots []int) string {
+	members := c.cfg.List.Numbers(slots)
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = strconv.Itoa(m)

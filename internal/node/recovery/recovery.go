@@ -109,207 +109,207 @@ type Coordinator struct {
 
 // New returns a Coordinator. Run starts it.
 func New(cfg Config) *Coordinator {
-	a := &Coordinator{
+	c := &Coordinator{
 		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: pace.NewSignal(), acknowledged: make([]event.Domain, cfg.List.Size()),
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails
-	a.rules = epoch.New(cfg.Self, len(cfg.List.Members), cfg.Domain, cfg.Notes.Sealed, random)
-	a.waits.Store(cfg.Notes.Sealed)
-	return a
+	c.rules = epoch.New(cfg.Self, len(cfg.List.Members), cfg.Domain, cfg.Notes.Sealed, random)
+	c.waits.Store(cfg.Notes.Sealed)
+	return c
 }
 
 // Waits reports whether the node makes no events until the members have agreed.
-func (a *Coordinator) Waits() bool { return a.waits.Load() }
+func (c *Coordinator) Waits() bool { return c.waits.Load() }
 
 // Sealing reports whether the node has sealed a state or is about to. Everything that leads to that state must then be durable.
-func (a *Coordinator) Sealing() bool { return a.sealing.Load() }
+func (c *Coordinator) Sealing() bool { return c.sealing.Load() }
 
 // NeedsCheckpoint reports whether the node can reach its peers' state only by fetching a checkpoint.
-func (a *Coordinator) NeedsCheckpoint() bool { return a.needsCheckpoint.Load() }
+func (c *Coordinator) NeedsCheckpoint() bool { return c.needsCheckpoint.Load() }
 
 // Run exchanges recovery reports with the peers whenever this node or one of them needs recovery, until ctx is done.
-func (a *Coordinator) Run(ctx context.Context) error {
-	if !a.cfg.Durable {
+func (c *Coordinator) Run(ctx context.Context) error {
+	if !c.cfg.Durable {
 		return nil
 	}
-	for pause := time.Duration(0); a.news.Wait(ctx, pause); {
+	for pause := time.Duration(0); c.news.Wait(ctx, pause); {
 		pause = checkEvery
-		s, concerned, err := a.updateReport(ctx)
+		s, concerned, err := c.updateReport(ctx)
 		if err != nil {
-			a.cfg.Logger.Warn("cannot write epoch state to disk; retrying", zap.Error(err))
+			c.cfg.Logger.Warn("cannot write epoch state to disk; retrying", zap.Error(err))
 		} else if concerned {
 			pause = reportEvery
-			a.askAll(ctx, &s)
-			a.endEpochIfSealed()
+			c.askAll(ctx, &s)
+			c.endEpochIfSealed()
 		}
 	}
 	return nil
 }
 
 // Wake makes Run check at once.
-func (a *Coordinator) Wake() { a.news.Raise() }
+func (c *Coordinator) Wake() { c.news.Raise() }
 
 // updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever
 // the report commits the node to is written to disk first.
-func (a *Coordinator) updateReport(ctx context.Context) (s event.Stand, concerned bool, err error) {
-	me := a.self(ctx)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.left {
-		return a.report, false, nil
+func (c *Coordinator) updateReport(ctx context.Context) (s event.Stand, concerned bool, err error) {
+	me := c.self(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.left {
+		return c.report, false, nil
 	}
-	now := a.cfg.Now()
-	if a.ended {
+	now := c.cfg.Now()
+	if c.ended {
 		me.State = [sha256.Size]byte{}
 	}
-	s = a.rules.Stand(me, now)
-	if a.sealing.Swap(a.rules.Settled()) != a.rules.Settled() {
-		a.cfg.Node.Wake()
+	s = c.rules.Stand(me, now)
+	if c.sealing.Swap(c.rules.Settled()) != c.rules.Settled() {
+		c.cfg.Node.Wake()
 	}
-	if err := a.storeFlags(s.Forgotten && !me.Founding, a.notes.Sealed || s.Sealed()); err != nil {
+	if err := c.storeFlags(s.Forgotten && !me.Founding, c.notes.Sealed || s.Sealed()); err != nil {
 		return s, true, err
 	}
-	if err := s.Sign(a.cfg.Key, a.cfg.Domain); err != nil {
+	if err := s.Sign(c.cfg.Key, c.cfg.Domain); err != nil {
 		return s, true, err
 	}
-	a.report = s
-	begins, founds := s.Forgotten && a.rules.MayBegin(now), me.Founding && a.rules.MayFound(now)
-	changed := a.waits.Swap(s.Waits) != s.Waits
-	changed = a.mayBegin.Swap(begins) != begins || changed
-	if a.mayFound.Swap(founds) != founds || changed {
-		a.cfg.Node.Wake()
+	c.report = s
+	begins, founds := s.Forgotten && c.rules.MayBegin(now), me.Founding && c.rules.MayFound(now)
+	changed := c.waits.Swap(s.Waits) != s.Waits
+	changed = c.mayBegin.Swap(begins) != begins || changed
+	if c.mayFound.Swap(founds) != founds || changed {
+		c.cfg.Node.Wake()
 	}
-	a.logReason()
-	return s, a.rules.Concerned(now), nil
+	c.logReason()
+	return s, c.rules.Concerned(now), nil
 }
 
 // self describes this node's state for the rules. The state with which an epoch would begin is only computed while the node waits
 // for recovery.
-func (a *Coordinator) self(ctx context.Context) (me epoch.Self) {
-	a.mu.Lock()
-	waits, forgotten := a.report.Waits, a.notes.Forgotten
-	a.mu.Unlock()
-	p := a.cfg.Node.DriverStatus()
+func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
+	c.mu.Lock()
+	waits, forgotten := c.report.Waits, c.notes.Forgotten
+	c.mu.Unlock()
+	p := c.cfg.Node.DriverStatus()
 	if p == nil {
-		lost := a.cfg.Past != ""
+		lost := c.cfg.Past != ""
 		return epoch.Self{Forgotten: forgotten || lost, Unsettled: true, Founding: lost}
 	}
 	me = epoch.Self{
-		Forgotten: p.Memory == driver.Forgotten || a.cfg.LacksState && a.cfg.List.Number == 1 && a.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
-		Unsettled: p.Memory == driver.Unsettled, Founding: a.hasNothing(p), Resettled: a.JustRestored(), Round: p.Pending - 1,
+		Forgotten: p.Memory == driver.Forgotten || c.cfg.LacksState && c.cfg.List.Number == 1 && c.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
+		Unsettled: p.Memory == driver.Unsettled, Founding: c.hasNothing(p), Resettled: c.JustRestored(), Round: p.Pending - 1,
 	}
-	if !waits || a.cfg.LacksState {
+	if !waits || c.cfg.LacksState {
 		return me
 	}
-	if round, state, ok := a.cfg.Node.NextEpochStart(ctx); ok {
+	if round, state, ok := c.cfg.Node.NextEpochStart(ctx); ok {
 		me.Round, me.State = round, state
 	}
 	return me
 }
 
 // hasNothing reports whether the node has no data, and knows of no member that has.
-func (a *Coordinator) hasNothing(p *driver.Status) bool { return p.Founding && !a.cfg.LacksState }
+func (c *Coordinator) hasNothing(p *driver.Status) bool { return p.Founding && !c.cfg.LacksState }
 
 // endEpochIfSealed ends the epoch once all members have sealed this node's state, and a correct member has received this node's seal.
 // Without the second condition this node could be the only one to know of the new epoch. If it then went down, the others would
 // begin a different one.
-func (a *Coordinator) endEpochIfSealed() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	l, heard := a.rules.Link(&a.report), 0
-	for _, next := range a.acknowledged {
-		if next == a.report.Next {
+func (c *Coordinator) endEpochIfSealed() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l, heard := c.rules.Link(&c.report), 0
+	for _, next := range c.acknowledged {
+		if next == c.report.Next {
 			heard++
 		}
 	}
-	if l == nil || heard < min(a.members.Faulty()+1, len(a.acknowledged)-1) {
+	if l == nil || heard < min(c.members.Faulty()+1, len(c.acknowledged)-1) {
 		return
 	}
-	if err := a.leave([]epoch.Link{*l}); err != nil {
-		a.cfg.Logger.Warn("cannot write end of epoch to disk; retrying", zap.Error(err))
+	if err := c.leave([]epoch.Link{*l}); err != nil {
+		c.cfg.Logger.Warn("cannot write end of epoch to disk; retrying", zap.Error(err))
 	}
 }
 
 // leave stores the links to a later epoch, and stops the node. Only the first links that it stores count. The caller holds mu.
-func (a *Coordinator) leave(links []epoch.Link) error {
-	if a.left {
+func (c *Coordinator) leave(links []epoch.Link) error {
+	if c.left {
 		return nil
 	}
-	next, err := a.notes.Follow(links, a.cfg.Founders, a.cfg.First)
+	next, err := c.notes.Follow(links, c.cfg.Founders, c.cfg.First)
 	if err != nil {
 		return err
 	}
-	next.Behind = epoch.Changes(links) || a.cfg.LacksState && a.notes.Behind
+	next.Behind = epoch.Changes(links) || c.cfg.LacksState && c.notes.Behind
 	if links[0].Round() == 0 { // the others have started over without data
-		if p := a.cfg.Node.DriverStatus(); !a.cfg.Empty || p != nil && !p.Founding {
-			a.cfg.Node.Fail(ErrHistories)
+		if p := c.cfg.Node.DriverStatus(); !c.cfg.Empty || p != nil && !p.Founding {
+			c.cfg.Node.Fail(ErrHistories)
 			return nil
 		}
-		next.Anew = a.notes.Sealed && !next.Behind
+		next.Anew = c.notes.Sealed && !next.Behind
 	}
-	if err := a.cfg.Node.WriteNotes(&next); err != nil {
+	if err := c.cfg.Node.WriteNotes(&next); err != nil {
 		return err
 	}
-	a.left = true
-	a.cfg.Node.Fail(ErrEpoch)
+	c.left = true
+	c.cfg.Node.Fail(ErrEpoch)
 	return nil
 }
 
 // Leave stores the links to a later epoch, and stops the node. After its restart the node finds that epoch's state on its disk, or
 // fetches it.
-func (a *Coordinator) Leave(links []epoch.Link) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.leave(links)
+func (c *Coordinator) Leave(links []epoch.Link) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leave(links)
 }
 
 // End reports whether the node may vote for a change of members. If so, it keeps the node from sealing a state: an epoch must not
 // end by both a change and a recovery.
-func (a *Coordinator) End() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.ended = !a.notes.Sealed && !a.report.Sealed()
-	return a.ended
+func (c *Coordinator) End() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = !c.notes.Sealed && !c.report.Sealed()
+	return c.ended
 }
 
 // Switch stores the link of a change of members whose state the node has, and returns the notes of the next epoch.
-func (a *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.left {
+func (c *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.left {
 		return epoch.Notes{}, ErrEpoch
 	}
-	next, err := a.notes.Follow([]epoch.Link{l}, a.cfg.Founders, a.cfg.First)
+	next, err := c.notes.Follow([]epoch.Link{l}, c.cfg.Founders, c.cfg.First)
 	if err == nil {
-		err = a.cfg.Node.WriteNotes(&next)
+		err = c.cfg.Node.WriteNotes(&next)
 	}
-	a.left = err == nil
+	c.left = err == nil
 	return next, err
 }
 
 // Forbids reports whether the node may make no events.
-func (a *Coordinator) Forbids(p *driver.Status) bool {
-	return a.waits.Load() || p.Memory == driver.Forgotten && !a.mayBegin.Load() || p.Founding && !a.mayFound.Load()
+func (c *Coordinator) Forbids(p *driver.Status) bool {
+	return c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || p.Founding && !c.mayFound.Load()
 }
 
 // Forgot records that peers have returned events which this node made and had forgotten. That must be on disk before the events are;
 // otherwise, after a restart, the node would seem never to have lost them.
-func (a *Coordinator) Forgot() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.storeFlags(true, a.notes.Sealed)
+func (c *Coordinator) Forgot() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.storeFlags(true, c.notes.Sealed)
 }
 
 // storeFlags stores the two flags that the node needs after a restart, if they have changed. The caller holds mu.
-func (a *Coordinator) storeFlags(forgotten, sealed bool) error {
-	if a.left || a.notes.Forgotten == forgotten && a.notes.Sealed == sealed {
+func (c *Coordinator) storeFlags(forgotten, sealed bool) error {
+	if c.left || c.notes.Forgotten == forgotten && c.notes.Sealed == sealed {
 		return nil
 	}
-	next := epoch.Notes{Links: a.notes.Links, Forgotten: forgotten, Sealed: sealed, Behind: a.notes.Behind}
-	err := a.cfg.Node.WriteNotes(&next)
+	next := epoch.Notes{Links: c.notes.Links, Forgotten: forgotten, Sealed: sealed, Behind: c.notes.Behind}
+	err := c.cfg.Node.WriteNotes(&next)
 	if err == nil {
-		a.notes = next
+		c.notes = next
 	}
 	return err
 }
@@ -320,30 +320,30 @@ const eventPatience = int64(3 * time.Second)
 // checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That
 // is the case if the others were restored from another cluster's backup: they begin with a state but without any event. The caller
 // holds mu.
-func (a *Coordinator) checkNeedsCheckpoint(peer *event.Stand, now int64) {
-	p := a.cfg.Node.DriverStatus()
+func (c *Coordinator) checkNeedsCheckpoint(peer *event.Stand, now int64) {
+	p := c.cfg.Node.DriverStatus()
 	switch {
 	case peer.Round == 0 || p == nil || p.Pending > 1 || p.Waiting+p.Missing > 0:
-		a.behindSince = 0
-	case a.behindSince == 0:
-		a.behindSince = now
-	case now > a.behindSince+eventPatience && !a.needsCheckpoint.Swap(true):
-		a.cfg.Node.Wake()
+		c.behindSince = 0
+	case c.behindSince == 0:
+		c.behindSince = now
+	case now > c.behindSince+eventPatience && !c.needsCheckpoint.Swap(true):
+		c.cfg.Node.Wake()
 	}
 }
 
 // Connected records that a peer has connected.
-func (a *Coordinator) Connected(peer int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.rules.Came(peer, a.cfg.Now())
-	a.mayFound.Store(false)
-	a.Wake()
+func (c *Coordinator) Connected(peer int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rules.Came(peer, c.cfg.Now())
+	c.mayFound.Store(false)
+	c.Wake()
 }
 
 // Disconnected records that a peer has disconnected.
-func (a *Coordinator) Disconnected(peer int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.rules.Left(peer)
+func (c *Coordinator) Disconnected(peer int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rules.Left(peer)
 }

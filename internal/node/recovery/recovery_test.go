@@ -44,7 +44,8 @@ func (*lonely) Wake() {}
 
 func (l *lonely) Fail(err error) { l.ended = err }
 
-// TestAMemberLeavesWhenItsSealWasHeard: one that went alone, and never came back, would have taken the only link with it.
+// TestAMemberLeavesWhenItsSealWasHeard: a member that entered the next epoch alone, and never came back, would take the only link
+// with it.
 func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	keys, public := make([]*ecdsa.PrivateKey, 4), make([]*ecdsa.PublicKey, 4)
 	for i := range keys {

@@ -65,7 +65,7 @@ func TestShelf(t *testing.T) {
 	})
 }
 
-// TestShelfClosesOnce whatever happens at the same time.
+// TestShelfClosesOnce checks that an item is closed exactly once, whatever runs concurrently.
 func TestShelfClosesOnce(t *testing.T) {
 	s := Shelf[*item]{Keep: time.Hour}
 	items := make([]item, 1000)

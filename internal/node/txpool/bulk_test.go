@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// path is a network with a bottleneck, through which as much is sent as a window allows.
+// path is a network with a bottleneck. The test sends as much through it as the window allows.
 type path struct {
 	window    bulkWindow
 	now, free time.Duration
@@ -31,7 +31,7 @@ func (p *path) run(latency time.Duration, rate float64, length time.Duration) (r
 	return reached, flight
 }
 
-// The window uses the bottleneck with a bounded queue, also after many probes, and after the members have moved apart.
+// The window fills the bottleneck with a bounded queue, also after many probes, and after the latency has grown.
 func TestBulkFollowsThePath(t *testing.T) {
 	const rate = 100e6
 	var p path

@@ -16,7 +16,7 @@ import (
 
 const boot = 7 // the incarnation in these tests
 
-// publish makes a command that is told by its connection number.
+// publish makes a command that is identified by its connection number.
 func publish(i int) *replica.Publish {
 	return &replica.Publish{Connection: uint64(i), Message: replica.Message{Topic: "t"}}
 }
@@ -34,7 +34,7 @@ func mustSubmit(t *testing.T, p *Pool, numbers ...int) {
 	}
 }
 
-// pull fills one event of at most limit bytes and tells what it carries, each transaction as number:connection.
+// pull fills one event of at most limit bytes and returns its transactions, each as number:connection.
 func pull(t *testing.T, p *Pool, limit int) string {
 	t.Helper()
 	e := &event.Event{Seq: 1, BirthRound: 1, Payload: p.Fill(nil, boot, limit)}
@@ -117,7 +117,7 @@ func TestPoolFliesAgain(t *testing.T) {
 	want(t, "tokens", complete(p, 1, 2, 3, 4), "2 3 4 5")
 }
 
-// TestPoolCompletesWhileFlyingAgain: what is applied between Again and the next event is not sent once more.
+// TestPoolCompletesWhileFlyingAgain: a transaction that is applied between Resubmit and the next event is not sent again.
 func TestPoolCompletesWhileFlyingAgain(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3, 4)
@@ -158,7 +158,7 @@ func TestPoolKeepsToThePayloadLimit(t *testing.T) {
 	want(t, "the rest", pull(t, p, 1<<20), "2:3")
 }
 
-// TestLargeOnesKeepTheirContent: what is submitted next does not change what was submitted, of any size and kind.
+// TestLargeOnesKeepTheirContent: later submissions do not change earlier ones, of any size and kind.
 func TestLargeOnesKeepTheirContent(t *testing.T) {
 	p := testPool(16 << 20)
 	var want []string
@@ -187,7 +187,7 @@ func TestLargeOnesKeepTheirContent(t *testing.T) {
 	}
 }
 
-// TestPayloadIsNotLargerThanItsContent: events are kept for long, so one has no room for what others carry or what waits.
+// TestPayloadIsNotLargerThanItsContent: events are kept for long, so a payload must have no spare capacity.
 func TestPayloadIsNotLargerThanItsContent(t *testing.T) {
 	p := testPool(16 << 20)
 	large := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: make([]byte, 60<<10)}}
@@ -317,7 +317,7 @@ func TestPoolTakesManySizes(t *testing.T) {
 	})
 }
 
-// TestNewsWaitsForTheWindow: what comes while no more may fly is news when more may.
+// TestNewsWaitsForTheWindow: a transaction that arrives while the window is shut is reported by News when it opens.
 func TestNewsWaitsForTheWindow(t *testing.T) {
 	p := testPool(1 << 20)
 	sent := 0
@@ -338,8 +338,8 @@ func TestNewsWaitsForTheWindow(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsKeepsNoMemory: what waits keeps in memory what the pool says that it holds, and nothing of what came with it and
-// is applied.
+// TestWhoWaitsKeepsNoMemory: waiting transactions use only the memory that the pool reports, and do not keep that of applied ones
+// alive.
 func TestWhoWaitsKeepsNoMemory(t *testing.T) {
 	p := testPool(64 << 20)
 	const count, size = 200, 64 << 10
@@ -384,7 +384,7 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-// TestTheLeastPoolTakesTheLongestPacket: a configuration may have a pool of so many bytes more than a packet (internal/config).
+// TestTheLeastPoolTakesTheLongestPacket: the smallest pool that internal/config allows has room for the longest packet.
 func TestTheLeastPoolTakesTheLongestPacket(t *testing.T) {
 	const packet, overhead = 1 << 20, 320
 	const head = 4 + 2 + 1 + 2 + 1 // fixed header, topic and its length, packet identifier, no properties

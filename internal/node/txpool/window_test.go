@@ -2,8 +2,8 @@ package txpool
 
 import "testing"
 
-// fly lets as many transactions of that cost fly as may, again and again while the applier waits for them, and
-// returns how many that were in the end.
+// fly repeatedly fills the window with transactions of that cost while the applier waits for them, and returns how many fit in the
+// end.
 func fly(w *window, cost int) (flying int) {
 	for range 100 {
 		for flying = 0; !w.shut; flying++ {
@@ -20,7 +20,7 @@ func fly(w *window, cost int) (flying int) {
 	return flying
 }
 
-// TestWindowGrows: where the applier has nothing to do, the window grows until it has, or as large as it may.
+// TestWindowGrows: while the applier is idle, the window grows until the applier is busy or the limit is reached.
 func TestWindowGrows(t *testing.T) {
 	for _, c := range []struct{ cost, least, most int }{
 		{300, 100_000, 120_000},
@@ -32,7 +32,7 @@ func TestWindowGrows(t *testing.T) {
 	}
 }
 
-// TestWindowAlone: where what flies is applied as soon as it is in an event, the window grows no further than that costs little.
+// TestWindowAlone: if transactions are applied as soon as they are in an event, the window grows no further than plentyWindow.
 func TestWindowAlone(t *testing.T) {
 	w := &window{size: leastWindow}
 	for range 100 {
@@ -50,7 +50,7 @@ func TestWindowAlone(t *testing.T) {
 	}
 }
 
-// TestWindowShrinks: where the applier always has something to do, what flies gets less.
+// TestWindowShrinks: while the applier is always busy, the window shrinks.
 func TestWindowShrinks(t *testing.T) {
 	w := &window{size: 32 << 20}
 	for range 2000 {
