@@ -23,7 +23,7 @@ func marches() uint64 {
 	case *graphsFlag > 0:
 		return uint64(*graphsFlag)
 	case testing.Short():
-		return 2000
+		return 1000
 	case os.Getenv("FOXMQ_LONG") != "":
 		return 1_000_000
 	}

@@ -22,7 +22,7 @@ func TestEveryPoint(t *testing.T) {
 	every := map[int]int{1: 1, 4: 7} // a prime, so that no point of a repeating pattern is always skipped
 	switch {
 	case testing.Short():
-		every[4] = 31
+		every[1], every[4] = 7, 101
 	case long:
 		every[4] = 1
 	}

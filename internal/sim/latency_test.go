@@ -10,6 +10,7 @@ var latencyTable = flag.Bool("latency", false, "TestLatency measures every case 
 
 // TestLatency checks the ordering latency, in virtual time, against its goals. The cluster of 31 only runs with -latency.
 func TestLatency(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	cases := Goals()
 	if *latencyTable {

@@ -106,6 +106,9 @@ func TestMutations(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			t.Parallel()
 			for s := uint64(1); s <= mutationSeeds; s++ {
+				if s > 2 {
+					skipIfShort(t)
+				}
 				sc, err := Named(bug.kind, s*max(1, bug.every))
 				if err != nil {
 					t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 // TestShrinkKeepsInvariant plants a bug and shrinks what finds it: the smaller scenario still breaks the same
 // invariant, and the line that it prints repeats it.
 func TestShrinkKeepsInvariant(t *testing.T) {
+	skipIfShort(t)
 	if !consensus.MutationsBuilt {
 		t.Skip("needs -tags mutations")
 	}

@@ -30,7 +30,7 @@ func seedCount(short, full uint64) uint64 {
 	return full
 }
 
-// skipIfShort skips a test that cannot be made quick.
+// skipIfShort skips the rest of a slow test under -short.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -54,7 +54,7 @@ func TestSeeds(t *testing.T) {
 	}
 	n := *seeds
 	if testing.Short() {
-		n = min(n, 24)
+		n = min(n, 16)
 	}
 	for shard := range shards {
 		t.Run(fmt.Sprintf("shard %d", shard), func(t *testing.T) {

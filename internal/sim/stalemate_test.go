@@ -9,6 +9,7 @@ import (
 // TestElectionsReachTheCoin shows that the stalemate scenarios do prolong elections: beyond the second round of voting, in
 // which nearly all others end, and past the coin round.
 func TestElectionsReachTheCoin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var decided [64]int
 	for s := range uint64(20) {

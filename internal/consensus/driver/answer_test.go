@@ -66,7 +66,11 @@ func (c *cluster) lacks(whole []*event.Event, one, other int) (count int) {
 
 // Two nodes end up with the same events, whatever each had and whatever the message size limit.
 func TestCopiesCatchUp(t *testing.T) {
-	for seed := range uint64(1000) {
+	seeds := uint64(1000)
+	if testing.Short() {
+		seeds = 100
+	}
+	for seed := range seeds {
 		c, whole := copies(seed)
 		if c == nil {
 			continue

@@ -29,6 +29,9 @@ func wantBounded(t *testing.T, c *cluster) {
 // One of four is cut off for two hours in which the others order one transaction after another. It then cannot catch
 // up any more: its peers have let go of what it lacks.
 func TestPeerAwayForHours(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	c := startCluster(t, 4, 100*ms, Limits{KeptEvents: 1000})
 	c.cut[3] = true
 	c.submit(3, 1)

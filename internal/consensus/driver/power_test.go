@@ -142,6 +142,9 @@ func TestAllLoseTheEndsOfTheirLogs(t *testing.T) {
 	for _, members := range []int{4, 7} {
 		for _, seed := range seeds[members] {
 			t.Run(fmt.Sprintf("%d of %d", seed, members), func(t *testing.T) {
+				if testing.Short() && (members > 4 || seed > 41) {
+					t.Skip("left to make test-system")
+				}
 				t.Parallel()
 				o := newOutage(members, seed)
 				going := o.restart()

@@ -31,6 +31,9 @@ func checkAll(t *testing.T, g *graphtest.Graph) {
 
 // TestBytesReachEverything makes sure that something happens in graphs from bytes.
 func TestBytesReachEverything(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	var seen tally
 	for seed := range uint64(200) {
 		g := graphFromBytes(seed)

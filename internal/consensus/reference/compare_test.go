@@ -183,6 +183,9 @@ func TestPlantedBugsAreFound(t *testing.T) {
 func findBug(t *testing.T, bug consensus.Mutation, last uint64, graph func(seed uint64) *graphtest.Graph) {
 	t.Helper()
 	for seed := uint64(1); seed <= last; seed++ {
+		if testing.Short() && seed > 30 {
+			t.Skip("left to make test-system")
+		}
 		if err := compare(graph(seed), bug); err != nil {
 			t.Logf("found by seed %d: %v", seed, err)
 			return

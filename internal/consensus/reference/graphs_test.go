@@ -21,7 +21,7 @@ func graphs() int {
 	case *graphsFlag > 0:
 		return *graphsFlag
 	case testing.Short():
-		return 1000
+		return 200
 	case os.Getenv("FOXMQ_LONG") != "":
 		return 500_000
 	}
