@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
@@ -139,9 +138,6 @@ func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == mem
 func (m *Machine) Serves(member int) bool {
 	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }
-
-// KeepsBridges reports whether the state machine's level supports bridges.
-func (m *Machine) KeepsBridges() bool { return m.level >= level.Queues }
 
 // Bridges returns the bridges. It returns the same pointer until one of them changes.
 func (m *Machine) Bridges() *Bridges {

@@ -58,9 +58,6 @@ type parking struct {
 
 func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
 
-// Recalls reports whether the state machine's level lets persistent sessions read the history.
-func (m *Machine) Recalls() bool { return m.level >= level.Queues }
-
 // Reading returns the subscriptions of a persistent session that read the history, and their version.
 func (m *Machine) Reading(client string) (r Reading, version uint64) {
 	if s := m.sessions.byClient[client]; s != nil && s.bookmark != nil {

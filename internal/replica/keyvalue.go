@@ -138,9 +138,6 @@ func (m *Machine) put(c *Put, res *Result) Outcome {
 	return Applied
 }
 
-// KeepsEntries reports whether the state machine's level supports Put.
-func (m *Machine) KeepsEntries() bool { return m.level >= level.Queues }
-
 // Entries calls f for each entry, in no particular order.
 func (m *Machine) Entries(f func(*Entry)) {
 	for _, e := range m.keyValues.byKey {

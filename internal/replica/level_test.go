@@ -42,7 +42,7 @@ func TestRiseIsWrittenAndLoaded(t *testing.T) {
 	if got := risen(m, now+3, now-1, level.Queues, 3); got != replica.Invalid || m.Level() != level.Queues {
 		t.Errorf("the same level again: outcome %d, level %d", got, m.Level())
 	}
-	if after := changedBy(m); len(after) != len(before) {
+	if after := changedBy(m); len(after) != len(before)+1 { // the rise adds only the tree's record
 		t.Errorf("%d records have changed, %d before the rise", len(after), len(before))
 	}
 	var all [][2][]byte

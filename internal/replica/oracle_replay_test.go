@@ -42,6 +42,9 @@ func (o *oracle) sendBatch(s *oracleSession, r *oracleReplay) bool {
 			continue
 		}
 		kept := o.retained[i]
+		if o.level < level.Queues {
+			kept.place = replica.Place{}
+		}
 		d := replica.Delivery{
 			Message: kept.message, Number: r.next, Time: kept.since, IDs: appendID(nil, r.id), QoS: min(r.QoS, kept.message.QoS),
 			Retain: true, Order: r.Order, Place: kept.place,

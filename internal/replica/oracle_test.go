@@ -81,7 +81,7 @@ type oracleRetained struct {
 	message *replica.Message
 	since   int64
 	client  string
-	place   replica.Place
+	place   replica.Place // known at every level, but only sent from level.Queues on
 	user    string
 }
 
@@ -408,7 +408,7 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 		if len(others) == scriptLimits.Retained || !own && !o.mayHave(s.user, replica.PoolRetained, 1, 0) {
 			return false
 		}
-		others = append(others, oracleRetained{m, o.now, s.client, o.place(), s.user})
+		others = append(others, oracleRetained{m, o.now, s.client, replica.Place{Index: o.index, Gaps: o.gaps}, s.user})
 	}
 	o.retained = others
 	return true

@@ -2,9 +2,6 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// Places reports whether subscriptions may request positions.
-func (m *Machine) Places() bool { return m.level >= level.Queues }
-
 // Place is the position in the stream at which a message was published. Index is 0 if it is unknown, because the
 // message was queued before the state machine reached level.Queues.
 type Place struct {

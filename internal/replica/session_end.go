@@ -153,9 +153,6 @@ func (d *decoder) disconnect() *Disconnect {
 	return &Disconnect{ClientID: string(id)}
 }
 
-// Disconnects reports whether the state machine's level supports Disconnect.
-func (m *Machine) Disconnects() bool { return m.level >= level.Queues }
-
 // dismiss ends the client's connection as if its node had died: the will is published, and a persistent session is kept.
 func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {
 	s := m.sessions.byClient[c.ClientID]

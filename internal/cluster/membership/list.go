@@ -16,12 +16,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
-
-// Level equals level.Queues, from which on members can change.
-const Level = level.Queues
 
 // ErrRemoved means that a node was a member, but is not in the present list.
 var ErrRemoved = errors.New("this node was removed from the cluster")

@@ -2,13 +2,7 @@
 // the stream's Merkle tree. Members sign these hashes, so a change needs a new machine level. docs/receipts.md has the format.
 package leaf
 
-import (
-	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/util/merkle"
-)
-
-// Level equals level.Queues, from which on the stream has a tree.
-const Level = level.Queues
+import "github.com/foxmq/foxmq/internal/util/merkle"
 
 // Entry is what happened at one index. The index itself is the entry's position in the tree.
 type Entry struct {
