@@ -126,6 +126,7 @@ func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 // TestReservedRoomIsBounded: connections from a member's address use only that member's reserve.
 func TestReservedRoomIsBounded(t *testing.T) {
 	var e entrance
+	e.init()
 	e.resize(3)
 	now := time.Now()
 	for range reservedOpen {

@@ -122,7 +122,7 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newTestNode(t, 1, func(c *Config) { c.Disk = &flaky{takes: x.takes} })
 			l := newLoop(n, nil)
-			c := &checkpointer{node: n}
+			c := &n.checkpointer
 			if !c.write(t.Context(), &checkpointJob{segment: 1, base: &driver.Snapshot{}}) {
 				t.Fatal("the disk is well")
 			}
@@ -144,7 +144,7 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 		disk := &flaky{committing: full}
 		n := newTestNode(t, 1, func(c *Config) { c.Disk = disk })
 		l := newLoop(n, nil)
-		c := &checkpointer{node: n, jobs: make(chan checkpointJob, 1)}
+		c := &n.checkpointer
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		all.Go(func() { c.run(ctx) })
@@ -179,7 +179,7 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 func TestDamagedStateEndsTheNode(t *testing.T) {
 	for members, fatal := range map[int]bool{1: false, 3: false, 4: true} {
 		n := newTestNode(t, members, nil)
-		(&checkpointer{node: n}).failed(&store.CorruptError{Path: "state.db", What: "a page"})
+		n.checkpointer.failed(&store.CorruptError{Path: "state.db", What: "a page"})
 		select {
 		case err := <-n.fatal:
 			if damage := (*store.CorruptError)(nil); !fatal || !errors.As(err, &damage) {
