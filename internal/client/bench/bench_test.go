@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -43,11 +44,27 @@ func measure(t *testing.T, c Config) Result {
 func TestEveryWorkloadIsDelivered(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(w.Name, func(t *testing.T) {
-			r := measure(t, quick(w, startStub(t, nil)))
-			if r.Delivered == 0 || r.P50 == 0 || r.P50 > r.P99 || r.P99 > r.P999 || r.Note != "" {
-				t.Errorf("result %+v", r)
+			run := newRun(w, Broker{Addrs: []string{startStub(t, nil)}}, Config{Patience: time.Minute}.withDefaults())
+			run.config.Warmup = 30 * time.Millisecond
+			// Measure for a number of messages, not for a time. The margin is for each subscriber's latest message, which
+			// may not be counted yet.
+			run.config.During = func() {
+				enough := run.received() + uint64(200+w.Subscribers)
+				run.watch(t.Context(), math.MaxInt64, func() bool { return run.received() >= enough })
+			}
+			r, err := run.measure(t.Context())
+			if err != nil || r.Delivered < 200 || r.P50 == 0 || r.P50 > r.P99 || r.P99 > r.P999 || r.Note != "" {
+				t.Errorf("result %+v, error %v", r, err)
 			}
 		})
+	}
+}
+
+func TestARunMeasuresForItsWholeDuration(t *testing.T) {
+	c := quick(Workloads[0], startStub(t, nil))
+	c.Patience = time.Minute
+	if r := measure(t, c); r.Elapsed < c.Duration || r.Note != "" {
+		t.Errorf("result %+v", r)
 	}
 }
 
