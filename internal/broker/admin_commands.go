@@ -42,8 +42,8 @@ var (
 	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
 )
 
-// Disconnect closes a client's connection, on whichever node it is (0x98). It returns when that is ordered and has happened
-// here; after the error of ctx it may still happen.
+// Disconnect closes a client's connection, on any node, with reason code 0x98. It returns when this node has applied the command.
+// If ctx ends first, the client may still be disconnected.
 func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 	if err := b.requireLevel(level.Queues); err != nil {
 		return err
@@ -96,8 +96,8 @@ func (b *Broker) requireLevel(least uint64) error {
 	return err
 }
 
-// Put changes a key-value entry in the cluster's state. It returns the outcome when the change is ordered and was passed to
-// Config.Entries. After an error of ctx the change may still happen.
+// Put changes a key-value entry in the cluster's state. It returns the outcome once this node has applied the change and
+// passed it to Config.Entries. If ctx ends first, the change may still happen.
 func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
 	if err := b.requireLevel(level.Queues); err != nil {
 		return 0, err
@@ -109,8 +109,8 @@ func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, er
 	return d.outcome, nil
 }
 
-// Order submits commands that have no connection, and returns their outcomes when all have been applied. After an error, the first
-// ones may still take effect. It works as long as the node does, also after Run has returned.
+// Order submits commands that come from no MQTT connection, and returns their outcomes when all have been applied. After an error,
+// those already submitted may still take effect. It works until the node stops, even after Run has returned.
 func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
 	if len(commands) == 0 {
 		return nil, nil
@@ -129,7 +129,7 @@ func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.C
 	}
 }
 
-// commandBatch collects the outcomes of the commands of one Order.
+// commandBatch collects the outcomes of the commands of one call of Order.
 type commandBatch struct {
 	outcomes []replica.Outcome // its capacity is the number of commands
 	ordered  chan struct{}     // closed after the last one

@@ -9,8 +9,8 @@ import (
 // controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
-// streaming is the number of unapplied publishes from which a reader lets no other reader go first. Such a client sends a stream,
-// and does not coordinate with others.
+// A reader normally waits until input that arrived earlier on other connections is handled. It skips that wait once its client has
+// this many publishes that are not applied yet: such a client sends in bulk, and does not time its messages by other clients.
 const streaming = 32
 
 // Errors that end a connection without a reason code.
@@ -38,8 +38,8 @@ func (c *client) receive() error {
 	}
 }
 
-// afterConnect converts an error in a packet for DISCONNECT: an invalid second CONNECT is a protocol error, whatever
-// is wrong with it [MQTT-3.1.0-2] [MQTT-3.14.2-1], and so is an AUTH without a method.
+// afterConnect replaces reason codes that only CONNACK may carry, as the error will be sent in a DISCONNECT [MQTT-3.14.2-1]. A second
+// CONNECT [MQTT-3.1.0-2] and an AUTH without a method become protocol errors, unless they are malformed.
 func afterConnect(err error) error {
 	if bad, ok := errors.AsType[*mqtt.Error](err); ok && bad.Code != mqtt.MalformedPacket &&
 		(bad.Packet == mqtt.TypeConnect || bad.Code == mqtt.BadAuthenticationMethod) {

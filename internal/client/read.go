@@ -45,7 +45,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.release(p.PacketID)
 		return nil
 	case *mqtt.Pubcomp:
-		if p.Code == mqtt.PacketIdentifierNotFound { // it was released on an earlier connection
+		if p.Code == mqtt.PacketIdentifierNotFound { // the server got the PUBREL on an earlier connection
 			p.Code = mqtt.Success
 		}
 		return c.acknowledged(p.Type(), p.PacketID, p.Code)
@@ -124,7 +124,7 @@ func (l *liveness) begin() {
 
 func (l *liveness) end() { l.busy.Store(false) }
 
-// interval returns the keep alive; 0 means none.
+// interval returns the keep-alive interval, the server's if it has set one; 0 means none.
 func (c *Client) interval() time.Duration {
 	seconds := c.options.KeepAlive
 	if c.connack.HasServerKeepAlive {

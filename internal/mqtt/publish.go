@@ -24,7 +24,7 @@ type Publish struct {
 	Forward []byte
 }
 
-// The lower half of a PUBLISH's first byte.
+// Flags in the low four bits of a PUBLISH's first byte.
 const (
 	publishRetain = 1
 	publishQoS1   = 2
@@ -43,8 +43,8 @@ func (d *decoder) checkPublishFlags(flags byte) {
 	}
 }
 
-// maxSubscriptionIDs limits the subscription identifiers of a PUBLISH, which take several times their size on the wire
-// in memory. No real client has as many.
+// maxSubscriptionIDs limits the subscription identifiers of a PUBLISH, because they are several times larger in memory
+// than on the wire. No real client has that many.
 const maxSubscriptionIDs = 1 << 16
 
 // publish decodes a PUBLISH into p. All fields of p must be zero except Topic, which may hold the previous packet's topic to save a

@@ -22,11 +22,11 @@ type Import struct {
 	dir      string
 	identity []byte
 	state    *state
-	lastKey  []byte   // of the last record added; nil: none
-	records  uint64   // in the file
+	lastKey  []byte   // key of the last record added; nil: none
+	records  uint64   // number of committed records
 	batch    []change // not committed yet
 	size     int      // bytes of batch
-	done     func()   // from Store.use
+	done     func()   // lets Store.Purge touch the files again
 }
 
 // NewImport starts to collect the checkpoint with the given identity, or resumes an earlier attempt; parts of other
@@ -195,7 +195,7 @@ func (i *Import) remove() error {
 	return errors.Join(err, os.RemoveAll(i.dir))
 }
 
-// Close ends the Import. Committed records are kept for the next one, or installed by the next Open.
+// Close ends the Import. Committed records are kept for the next Import; after Install, the next Open puts them to use.
 func (i *Import) Close() error {
 	defer i.done()
 	return i.closeState()
@@ -208,7 +208,7 @@ func (i *Import) closeState() error {
 	return i.state.close()
 }
 
-// writeMarker marks the checkpoint in fetch as complete. From then on every Open continues the install.
+// writeMarker marks the fetched checkpoint as complete. From then on every Open continues the install.
 func writeMarker(dir string) error {
 	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
 }

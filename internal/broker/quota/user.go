@@ -75,8 +75,8 @@ type Users struct {
 	byUser map[replica.Holder]*User // guarded by mu
 }
 
-// NewUsers returns an empty Users, whose accounts are in the ledger. LimitsOf returns a user's limits, given those that its last
-// login has set.
+// NewUsers returns an empty Users, whose accounts are in the ledger. The function limitsOf returns a user's limits, given those
+// that its last login has set.
 func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits) *Users {
 	return &Users{ledger: ledger, limitsOf: limitsOf, byUser: map[replica.Holder]*User{}}
 }

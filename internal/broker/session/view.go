@@ -5,7 +5,8 @@ import "iter"
 // Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
 func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
 
-// Unconfirmed returns how many messages without a delivery number were sent, but have got neither PUBACK nor PUBREC.
+// Unconfirmed returns how many messages were sent and still wait for PUBACK or PUBREC. It leaves out those that the
+// state machine has numbered for a persistent session.
 func (s *Session[M]) Unconfirmed() (count int) {
 	for _, cell := range s.out.cells.taken {
 		if _, numbered := s.out.numbers[cell.id]; !numbered && (cell.state == awaitsAck || cell.state == awaitsRec) {
@@ -35,8 +36,8 @@ func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
 // Flight is a message that the client has not acknowledged.
 type Flight struct {
 	PacketID uint16
-	Awaits   string // the packet that comes next
-	Number   uint64 // the delivery number; only with Numbered
+	Awaits   string // the next packet of the exchange, such as "PUBACK"
+	Number   uint64 // the state machine's number for the delivery; only with Numbered
 	Numbered bool
 }
 

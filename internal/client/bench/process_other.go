@@ -4,8 +4,8 @@ package bench
 
 import "time"
 
-// CPUTime is not supported here.
+// CPUTime returns 0: only Linux is supported.
 func CPUTime(...int) time.Duration { return 0 }
 
-// peakMemory is not supported here.
+// peakMemory returns 0: only Linux is supported.
 func peakMemory(...int) uint64 { return 0 }

@@ -15,6 +15,7 @@ import (
 )
 
 // Ordered receives the result of a PUBLISH: the reason code and, on success, the message's position and time in the stream.
+// The position is the index of the transaction, and the number of the message within it.
 type Ordered = func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 
 // New returns the two ends of a new connection for the named program. If the name is empty, the broker treats the program as an
@@ -42,7 +43,7 @@ type BrokerEnd struct {
 	peer    *ProgramEnd
 }
 
-// Program returns the name of the program at the other end. The broker trusts a client with a name.
+// Program returns the name of the program at the other end. A program with a name needs no login or permissions.
 func (e *BrokerEnd) Program() string { return e.program }
 
 // Ordered reports the result of the next PUBLISH to the program. It does not block.

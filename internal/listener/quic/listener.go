@@ -8,8 +8,8 @@
 //
 // # Concurrency
 //
-// Run accepts connections, with a goroutine for each from the start of its handshake to its end, and returns after the
-// last one. A Listener's other methods may be called from any goroutine. A Conn is used like any net.Conn.
+// Run accepts connections, starts a goroutine for each that lasts from handshake to close, and returns when all have
+// ended. A Listener's other methods may be called from any goroutine. A Conn is used like any net.Conn.
 package quic
 
 import (
@@ -38,11 +38,11 @@ type Listener struct {
 	mu      sync.Mutex
 	running bool // Run was called, and will close the socket; guarded by mu
 
-	waiting         atomic.Int64 // connections without a stream
+	waiting         atomic.Int64 // connections that have not opened their stream yet
 	acceptors       atomic.Int64 // goroutines waiting for a connection, besides Run's
 	refused         atomic.Uint64
 	refusedStreams  atomic.Uint64
-	connectionGroup sync.WaitGroup // goroutines of present and expected connections
+	connectionGroup sync.WaitGroup // goroutines that serve a connection or wait for one
 }
 
 // Stats has a Listener's counters.
@@ -67,8 +67,8 @@ func Listen(addr string, config Config) (*Listener, error) {
 	return l, nil
 }
 
-// Run accepts connections until Close is called or ctx ends, which is not an error, or the socket fails. After Close it
-// waits for all connections to end; when ctx ends, it ends them after a short grace period. It is called once and
+// Run accepts connections until Close is called, ctx ends or the socket fails. Only the last is an error. After Close, Run
+// waits for all connections to end; once ctx ends, it closes them after a short grace period. Call it only once: it
 // closes the listener.
 func (l *Listener) Run(ctx context.Context) error {
 	if !l.begin() {
@@ -94,7 +94,7 @@ func (l *Listener) Run(ctx context.Context) error {
 	return fmt.Errorf("listen for QUIC on %s: %w", l.Addr(), err)
 }
 
-// begin reports whether Run may start, because the listener is not closed.
+// begin marks the listener as running, or returns false if it is closed already.
 func (l *Listener) begin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

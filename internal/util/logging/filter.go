@@ -19,7 +19,7 @@ var levels = map[string]zapcore.Level{
 	"trace": Trace,
 }
 
-// Filter is the lowest level written for each target.
+// Filter holds the lowest level that is logged for each target. A target names a part of the program, such as foxmq::gossip.
 type Filter struct {
 	level   zapcore.Level // for targets without a directive
 	targets []directive
@@ -44,7 +44,7 @@ func FromEnvironment(getenv func(string) string) (Filter, error) {
 }
 
 // ParseFilter parses a list of levels and target=level, such as "info,foxmq::gossip=debug,foxmq::mqtt=off". A target
-// without a level means all levels. The longest matching target decides.
+// without a level is logged at all levels. The longest matching target decides.
 func ParseFilter(s string) (Filter, error) {
 	f := Filter{level: zapcore.InfoLevel}
 	for part := range strings.SplitSeq(s, ",") {
