@@ -109,7 +109,8 @@ func TestLimitsPage(t *testing.T) {
 	rows := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, " | ")
-		if len(cells) < 4 || defaults[cells[1]] == "" {
+		// The rows of a node's pools give a user's share of the setting, not its default.
+		if len(cells) < 4 || defaults[cells[1]] == "" || strings.HasPrefix(line, "| `node_") {
 			continue
 		}
 		rows++
@@ -139,7 +140,7 @@ func written(f reflect.StructField) string {
 		case unit == "h":
 			return grouped(n*3600) + " s"
 		}
-		return digits + " " + unit
+		return grouped(n) + " " + unit
 	}
 	if n, err := strconv.Atoi(text); err == nil {
 		return grouped(n)
