@@ -2,8 +2,11 @@ package speed
 
 import (
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -35,16 +38,16 @@ var rules = [][]rule{{
 	{"sign", regexp.MustCompile(`(ecdsa|foxmq/internal/)\S*\.[sS]ign(ASN1)? `)},
 	{"verify", regexp.MustCompile(`ecdsa\.Verify`)},
 }, {
-	{"read", regexp.MustCompile(`/broker/(receive|input|read\w*|arrivals\w*)\.go`)},
+	{"read", regexp.MustCompile(`/broker/receive\w*\.go|/netio/arrivals\.go|/netio/buffer\.go|/netio/poll\w*\.go`)},
 	{"pool", regexp.MustCompile(`internal/node/txpool/|/driver/create\.go`)},
-	{"log", regexp.MustCompile(`internal/store/|/node/(persist|checkpointer)\.go`)},
+	{"log", regexp.MustCompile(`internal/store/|/node/persist\.go|/node/checkpointer\.go`)},
 	{"send", regexp.MustCompile(`/gossip\.\S*(?i:send|write)|quic-go\.\S*(sendQueue|triggerSending)`)},
 	{"receive", regexp.MustCompile(`/gossip\.\S*(?i:receive|read)|quic-go\.\S*(listen|handlePackets)`)},
 	{"verify", regexp.MustCompile(`internal/consensus/verify/`)},
-	{"decide", regexp.MustCompile(`/consensus/(election|order|recompute|preview)\.go`)},
-	{"insert", regexp.MustCompile(`/consensus/(engine|driver/intake)\.go`)},
-	{"apply", regexp.MustCompile(`/apply/\w+\.go|/replica/machine\.go|/broker/dispatch\.go`)},
-	{"write", regexp.MustCompile(`/broker/write\w*\.go`)},
+	{"decide", regexp.MustCompile(`/consensus/election\.go|/consensus/order\.go`)},
+	{"insert", regexp.MustCompile(`/consensus/engine\.go|/driver/intake\.go`)},
+	{"apply", regexp.MustCompile(`/node/applier/|/replica/machine\.go|/broker/dispatch\w*\.go`)},
+	{"write", regexp.MustCompile(`/broker/outbox_write\.go`)},
 	{nodeLoop, regexp.MustCompile(`/node/loop\w*\.go`)},
 }, {
 	{"read", regexp.MustCompile(`internal/broker/`)},
@@ -57,7 +60,7 @@ var rules = [][]rule{{
 var across = []rule{
 	{"… of this in system calls", regexp.MustCompile(`Syscall| runtime\.(futex|usleep|osyield|madvise|tgkill|write1|read) `)},
 	{"… in P-256", regexp.MustCompile(`nistec|ecdsa|[pP]256`)},
-	{"… in SHA-256", regexp.MustCompile(`sha256|multisha`)},
+	{"… in SHA-256", regexp.MustCompile(`sha256|util/merkle`)},
 	{"… in copying and allocating", regexp.MustCompile(` runtime\.(memmove|mallocgc)`)},
 }
 
@@ -99,6 +102,25 @@ func stageCells(stacks []stack, perMessage float64) (cells []cell) {
 		cells = append(cells, cell{name, text})
 	}
 	return append(cells, cell{"samples", count(samples[all])})
+}
+
+// TestRulesNameSourceFiles fails if a file or folder that a rule names has been renamed: its time would move to another row unnoticed.
+func TestRulesNameSourceFiles(t *testing.T) {
+	var paths []string
+	check(t, filepath.WalkDir("../../internal", func(path string, _ fs.DirEntry, err error) error {
+		paths = append(paths, filepath.ToSlash(path))
+		return err
+	}))
+	for _, r := range slices.Concat(rules...) {
+		for part := range strings.SplitSeq(r.frames.String(), "|") {
+			if !strings.HasSuffix(part, `\.go`) && !strings.HasSuffix(part, "/") {
+				continue // it names a function
+			}
+			if !slices.ContainsFunc(paths, regexp.MustCompile(part).MatchString) {
+				t.Errorf("row %q: no source file matches %s", r.row, part)
+			}
+		}
+	}
 }
 
 func TestStageOf(t *testing.T) {

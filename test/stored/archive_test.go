@@ -18,12 +18,14 @@ import (
 type report struct {
 	Stream cluster.Mark
 	Bans   string // as the admin listener lists them
+
+	// From level 6 on.
+	Pages   map[string]json.RawMessage `json:",omitempty"` // answers of the API, by path
+	Receipt json.RawMessage            `json:",omitempty"` // what foxmq receipt verify printed
 }
 
 // reportFile is the file of an archive that holds it.
 const reportFile = "report.json"
-
-func archive(name string) string { return filepath.Join("testdata", name+".tar.gz") }
 
 // pack writes an archive of a configuration directory with the data in it.
 func pack(t *testing.T, file, dir string, r report) {
@@ -47,9 +49,9 @@ func pack(t *testing.T, file, dir string, r report) {
 }
 
 // unpack copies an archive's directory for this test.
-func unpack(t *testing.T, name string) (dir string, r report) {
+func unpack(t *testing.T, file string) (dir string, r report) {
 	t.Helper()
-	in, err := os.Open(archive(name))
+	in, err := os.Open(file)
 	if err != nil {
 		t.Fatal(err)
 	}

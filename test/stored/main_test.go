@@ -1,8 +1,9 @@
-// Package stored opens with the program under test what the program of commit 2afcfe3 stored, and looks for all of it:
-// testdata/README.md says what that is.
+// Package stored checks that the program under test opens everything that the releases stored: data directories, backups and
+// receipts. testdata/README.md lists the contents.
 package stored
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/foxmq/foxmq/test/cluster"
@@ -11,4 +12,37 @@ import (
 func TestMain(m *testing.M) {
 	m.Run()
 	cluster.Cleanup()
+}
+
+// release is a released program whose data is in testdata.
+type release struct {
+	commit  string
+	program func(testing.TB) string // builds it; only TestRecord needs that
+	level6  bool                    // it has queues, users, bridges, a history and receipts
+
+	// firstPort is the UDP port of the first member in the recorded address book; the others have the next ones.
+	// These ports are privileged, so that no other test takes them.
+	firstPort int
+}
+
+var (
+	first    = release{commit: "2afcfe3", program: cluster.Release, firstPort: 1011}
+	second   = release{commit: "0058777", program: cluster.SecondRelease, level6: true, firstPort: 1015}
+	releases = []release{first, second}
+)
+
+// archive returns the path of one of the release's archives: alone or cluster.
+func (r release) archive(name string) string {
+	return filepath.Join("testdata", r.commit, name+".tar.gz")
+}
+
+// eachRelease runs a test for all releases in parallel.
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
 }

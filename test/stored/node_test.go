@@ -1,41 +1,76 @@
 package stored
 
 import (
+	"bytes"
 	"fmt"
+	"net/http"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
-// newNode prepares the node of that number. The cluster's listener is at udp, wherever the address book says that it is;
-// without, the node has no address book.
-func newNode(t *testing.T, program, dir string, number int, udp string) *cluster.Node {
+// newScript prepares a node for each UDP address, wherever the address book in dir says that it is. A node without an address
+// book has the address "".
+func newScript(t *testing.T, r release, program, dir string, addrs []string) *script {
 	t.Helper()
-	flags := []string{"--max-session-expiry", "4294967295s"}
-	if udp != "" {
-		flags = append(flags, "--cluster-addr", udp, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", number)))
+	s := &script{t: t, release: r, program: program, dir: dir}
+	for i, udp := range addrs {
+		flags := []string{"--max-session-expiry", "4294967295s"}
+		if r.level6 {
+			flags = append(flags, "--keep-stream", "1GiB") // no time limit, or the history would expire
+		}
+		if udp != "" {
+			flags = append(flags, "--cluster-addr", udp, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)))
+		}
+		s.nodes = append(s.nodes, cluster.NewNode(t, dir, cluster.Program{Path: program}, flags...))
 	}
-	return cluster.NewNode(t, dir, cluster.Program{Path: program}, flags...)
+	return s
 }
 
-// stream returns how far a node has applied the stream, and the hash of that. One that does not answer yet has applied nothing.
+func (s *script) start(flags ...string) {
+	for _, n := range s.nodes {
+		n.Start(flags...)
+	}
+}
+
+func (s *script) waitReady() {
+	for _, n := range s.nodes {
+		n.WaitReady()
+	}
+}
+
+// awaitLevel waits until all nodes are at a machine level.
+func (s *script) awaitLevel(level uint64) {
+	for _, n := range s.nodes {
+		n.Await(fmt.Sprint("level ", level), func() bool {
+			status, _ := n.Status()
+			return status.Node.Level.Level == level
+		})
+	}
+}
+
+// stream returns how far a node has applied the stream, and the hash of that. It is zero while the node does not answer.
 func stream(n *cluster.Node) cluster.Mark {
 	s, _ := n.Status()
 	return s.Node.Stream
 }
 
-// agree reports whether all nodes have applied the same.
-func agree(nodes []*cluster.Node) bool {
-	for _, n := range nodes {
-		if stream(n) != stream(nodes[0]) {
-			return false
+// awaitOneStream waits until all nodes have applied the same transactions.
+func (s *script) awaitOneStream() {
+	kit.Await(s.t, "all nodes have one stream", func() bool {
+		for _, n := range s.nodes {
+			if stream(n) != stream(s.nodes[0]) {
+				return false
+			}
 		}
-	}
-	return true
+		return true
+	})
 }
 
-// get returns a page of a node that runs.
+// get returns a page that needs no token.
 func get(t *testing.T, n *cluster.Node, path string) []byte {
 	t.Helper()
 	_, body, err := n.Get(path)
@@ -43,4 +78,31 @@ func get(t *testing.T, n *cluster.Node, path string) []byte {
 		t.Fatal(err)
 	}
 	return body
+}
+
+// request sends a request to a node's API, and fails the test unless it succeeds. The first release has no tokens.
+func (s *script) request(node int, method, path string, body any) []byte {
+	s.t.Helper()
+	n, token := s.node(node), ""
+	if s.level6 {
+		token = n.Token()
+	}
+	code, answer := n.Request(token, method, path, body)
+	if code >= http.StatusMultipleChoices {
+		s.t.Fatalf("%s %s: %d %s", method, path, code, answer)
+	}
+	return answer
+}
+
+// foxmq runs a command of the nodes' program, and returns its standard output.
+func (s *script) foxmq(args ...string) []byte {
+	s.t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(kit.Context(s.t), s.program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		s.t.Fatalf("foxmq %q: %v\n%s", args, err, &stderr)
+	}
+	return out
 }

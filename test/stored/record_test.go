@@ -2,9 +2,9 @@ package stored
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/json"
+	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,70 +15,99 @@ import (
 	"github.com/foxmq/foxmq/test/level1"
 )
 
-// TestRecord makes the archives that are missing, with the program of commit 2afcfe3, if it is run with -record.
+// TestRecord makes the missing archives with the programs of the releases, if it is run with -record.
 func TestRecord(t *testing.T) {
 	if !level1.Recording() {
 		t.Skip("-record is not set")
 	}
-	for name, members := range map[string]int{"alone": 1, "cluster": 4} {
-		if _, err := os.Stat(archive(name)); os.IsNotExist(err) {
-			t.Run(name, func(t *testing.T) { record(t, name, members) })
+	for _, r := range releases {
+		for name, members := range map[string]int{"alone": 1, "cluster": 4} {
+			if _, err := os.Stat(r.archive(name)); os.IsNotExist(err) {
+				t.Run(r.commit+"/"+name, func(t *testing.T) {
+					t.Parallel()
+					record(t, r, name, members)
+				})
+			}
 		}
 	}
 }
 
-// firstPort is that of the first member, the others have those behind it. They are where nobody listens, and take a
-// privilege: whoever reads the archive dials them at first.
-const firstPort = 1011
-
-// record starts nodes of the release, has clients do what the script says, kills all at once and packs what is left.
-func record(t *testing.T, name string, members int) {
-	program, dir := cluster.Release(t), filepath.Join(t.TempDir(), "foxmq.d")
+// record starts nodes of a release, runs the script, kills all nodes at once and packs what is left.
+func record(t *testing.T, r release, name string, members int) {
+	dir, addrs := filepath.Join(t.TempDir(), "foxmq.d"), []string{""}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s := &script{t: t}
-	for i, addr := range foundCluster(t, program, dir, members) {
-		s.nodes = append(s.nodes, newNode(t, program, dir, i, addr))
-		s.nodes[i].Start()
+	if members > 1 {
+		addrs = r.addrs()
 	}
-	for _, n := range s.nodes {
-		n.WaitReady()
+	s := newScript(t, r, r.program(t), dir, addrs)
+	if members > 1 {
+		s.foxmq(append([]string{"address-book", "from-list", "--force", "--output-dir", dir}, addrs...)...)
+	}
+	s.start()
+	s.waitReady()
+	if r.level6 {
+		s.awaitLevel(6)
 	}
 	s.begin()
 	s.awaitCheckpoint()
 	checkpoints := s.checkpoints()
 	s.goOn()
-	kit.Await(t, "all nodes have one stream", func() bool { return agree(s.nodes) })
-	said := report{Stream: stream(s.nodes[0]), Bans: string(get(t, s.nodes[0], "/v1/bans"))}
-	if now := s.checkpoints(); now != checkpoints {
+	if r.level6 {
+		if s.checkpoints() != checkpoints { // the machine was slow; at least the next part is to be in the log
+			t.Log("the last checkpoint holds what goOn did")
+			s.awaitCheckpoint()
+			checkpoints = s.checkpoints()
+		}
+		s.goOnLevel6()
+	}
+	s.awaitOneStream()
+	said := report{Stream: stream(s.nodes[0]), Bans: string(get(t, s.nodes[0], "/v1/bans")), Pages: map[string]json.RawMessage{}}
+	for _, path := range pages {
+		if r.level6 {
+			said.Pages[path] = s.request(0, http.MethodGet, path, nil)
+		}
+	}
+	if s.checkpoints() != checkpoints {
 		t.Fatal("a checkpoint came too early; record again")
 	}
+	if stream(s.nodes[0]) != said.Stream {
+		t.Fatal("the stream has moved on since the report; record again")
+	}
 	cluster.Kill(s.nodes...)
+	if r.level6 {
+		said.Receipt = s.recordBackupAndReceipts(addrs)
+	}
 	if members > 1 {
 		dropOldLog(t, dir)
 	}
-	pack(t, archive(name), dir, said)
+	pack(t, r.archive(name), dir, said)
 }
 
-// foundCluster makes the address book of a cluster and returns where the members listen. One alone has none.
-func foundCluster(t *testing.T, program, dir string, members int) []string {
-	addrs := make([]string, members)
-	if members == 1 {
-		return addrs
+// recordBackupAndReceipts writes these files into the configuration directory, and returns what the receipts prove. The nodes run on a
+// copy, because a backup takes a checkpoint, and the archive is to have a log behind its last one.
+func (s *script) recordBackupAndReceipts(addrs []string) (proven []byte) {
+	file := filepath.Join(s.t.TempDir(), "copy.tar.gz")
+	pack(s.t, file, s.dir, report{})
+	dir, _ := unpack(s.t, file)
+	copied := newScript(s.t, s.release, s.program, dir, addrs)
+	if err := os.WriteFile(filepath.Join(s.dir, payloadFile), bid(2).Payload, 0o600); err != nil {
+		s.t.Fatal(err)
 	}
-	for i := range addrs {
-		addrs[i] = fmt.Sprintf("127.0.0.1:%d", firstPort+i)
-	}
-	args := append([]string{"address-book", "from-list", "--force", "--output-dir", dir}, addrs...)
-	if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return addrs
+	copied.start()
+	defer cluster.Kill(copied.nodes...)
+	copied.waitReady()
+	n := copied.node(0)
+	s.foxmq("backup", filepath.Join(s.dir, backupFile), "--admin-addr", n.Admin)
+	position := strings.Fields(string(s.foxmq("sub", "bid/2", "--from", "0", "--order", "-C", "1", "--server", n.MQTT)))[0]
+	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, receiptFile))
+	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, detachedFile), "--detached")
+	return s.verify(receiptFile)
 }
 
-// dropOldLog removes the segments of the log before the checkpoint, as nodes do when these grow large: they are for peers
-// that lag. What the cluster has of them four times would be most of the archive.
+// dropOldLog removes the log segments before the checkpoint, as nodes do when these grow large. Only lagging peers need them,
+// and they would be most of the archive.
 func dropOldLog(t *testing.T, dir string) {
 	bases, err := filepath.Glob(filepath.Join(dir, "data", "*", "log", "*.base"))
 	if err != nil {

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"net/http"
@@ -14,16 +15,20 @@ import (
 // never is the longest interval that MQTT knows, and as the expiry of a session none.
 const never = math.MaxUint32
 
-// script is what clients do before the nodes are killed.
+// script drives nodes: it stores things with a release, and checks them with the program under test.
 type script struct {
+	release   // whose data it writes or checks
 	t         *testing.T
+	program   string // that the nodes run
+	dir       string // their configuration directory, with the data
 	nodes     []*cluster.Node
 	publisher *peer // receives the wills by which it knows that a client is gone
+	alice     *peer // a user who may publish to $to
 }
 
 func (s *script) node(i int) *cluster.Node { return s.nodes[i%len(s.nodes)] }
 
-// session connects a client with a session that lasts.
+// session connects a client with a persistent session.
 func (s *script) session(i int, client string, subscriptions ...mqtt.Subscription) *peer {
 	p, _ := connect(s.t, s.node(i), mqtt.Connect{
 		ClientID: client, SessionExpiry: never, Will: &mqtt.Will{Topic: "gone", Payload: []byte(client)},
@@ -113,6 +118,9 @@ func (s *script) begin() {
 	s.ban(0, `{"kind": "client", "value": "mallory", "reason": "sends nonsense"}`)
 	s.ban(1, `{"kind": "address", "value": "192.0.2.0/24", "seconds": 4294967295}`)
 	s.ban(2, `{"kind": "user", "value": "eve"}`)
+	if s.level6 {
+		s.beginLevel6()
+	}
 }
 
 // goOn makes what stands in the log behind the checkpoint. It must be quick: a second later there may be another one.
@@ -135,30 +143,13 @@ func (s *script) goOn() {
 	s.publish(message("late/1", "connected when the nodes die", 1))
 	cut.MustNext()
 	s.ban(3, `{"kind": "user", "value": "oscar"}`)
-	s.lift(0, "/user/eve")
+	s.request(0, http.MethodDelete, "/v1/bans/user/eve", nil)
 }
 
 const tailLength = 200
 
 func tailText(i int) string { return fmt.Sprintf("%d %s", i, strings.Repeat("tail ", 100)) }
 
-func (s *script) ban(node int, body string) { s.administer(node, http.MethodPost, "", body) }
-
-func (s *script) lift(node int, target string) { s.administer(node, http.MethodDelete, target, "") }
-
-func (s *script) administer(node int, method, target, body string) {
-	s.t.Helper()
-	req, err := http.NewRequest(method, "http://"+s.node(node).Admin+"/v1/bans"+target, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	req.Header.Set("Content-Type", "application/json")
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if res.StatusCode >= 300 {
-		s.t.Fatalf("%s %s: %s", method, target, res.Status)
-	}
+func (s *script) ban(node int, body string) {
+	s.request(node, http.MethodPost, "/v1/bans", json.RawMessage(body))
 }

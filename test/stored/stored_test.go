@@ -1,53 +1,82 @@
 package stored
 
 import (
-	"bytes"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestAlone opens what a node without an address book stored.
+// TestAlone opens what a node without an address book stored. The data of level 6 is checked after the rise to the highest level.
 func TestAlone(t *testing.T) {
-	dir, reported := unpack(t, "alone")
-	n := newNode(t, cluster.Binary(t), dir, 0, "")
-	n.Start()
-	n.WaitReady()
-	look(t, []*cluster.Node{n}, reported)
+	eachRelease(t, func(t *testing.T, r release) {
+		dir, reported := unpack(t, r.archive("alone"))
+		s := newScript(t, r, cluster.Binary(t), dir, []string{""})
+		if r.level6 {
+			s.start("--level-delay", "1s")
+			s.awaitLevel(level.Highest)
+		} else {
+			s.start()
+		}
+		s.waitReady()
+		s.checkDataDirs(reported)
+	})
 }
 
-// TestCluster opens what a cluster of four stored. At first no member finds another one, since none is where the address
-// book says: then each has exactly the stream that it had. Then the address book says where they are.
+// TestCluster opens what a cluster of four stored. At first the nodes listen elsewhere than the address book says, so each has
+// exactly the stream that it stored. Then the address book is corrected, and they find each other.
 func TestCluster(t *testing.T) {
-	dir, reported := unpack(t, "cluster")
-	var nodes []*cluster.Node
-	var moves []string
-	for i := range 4 {
-		udp := kit.FreeAddr(t, "udp")
-		nodes = append(nodes, newNode(t, cluster.Binary(t), dir, i, udp))
-		moves = append(moves, fmt.Sprintf("127.0.0.1:%d", firstPort+i), udp)
-	}
-	for _, n := range nodes {
-		n.Start()
-	}
-	for i, n := range nodes {
-		kit.Await(t, fmt.Sprintf("node %d has the stream up to %v", i, reported.Stream), func() bool { return stream(n) == reported.Stream })
-	}
-	move(t, filepath.Join(dir, "address-book.toml"), moves)
-	for _, n := range nodes {
-		n.WaitReady()
-	}
-	look(t, nodes, reported)
-	kit.Await(t, "all nodes have one stream", func() bool { return agree(nodes) })
+	eachRelease(t, func(t *testing.T, r release) {
+		dir, reported := unpack(t, r.archive("cluster"))
+		book := filepath.Join(dir, "address-book.toml")
+		var addrs, moves []string
+		for _, recorded := range r.addrs() {
+			udp := kit.FreeAddr(t, "udp")
+			addrs, moves = append(addrs, udp), append(moves, occupy(t, book, recorded), udp)
+		}
+		s := newScript(t, r, cluster.Binary(t), dir, addrs)
+		s.start()
+		for i, n := range s.nodes {
+			n.Await(fmt.Sprintf("node %d to have the stream up to %v", i, reported.Stream), func() bool { return stream(n) == reported.Stream })
+		}
+		move(t, book, moves)
+		s.waitReady()
+		s.checkDataDirs(reported)
+		s.awaitOneStream()
+	})
 }
 
-// move replaces addresses in an address book: each by the one behind it.
+// addrs returns the members' addresses in the recorded address book.
+func (r release) addrs() (addrs []string) {
+	for i := range 4 {
+		addrs = append(addrs, kit.Loopback(r.firstPort+i))
+	}
+	return addrs
+}
+
+// occupy opens a silent socket at an address of the book, so that the nodes dial nobody else. If the test may not listen there, it
+// gives the book another address. It returns the socket's address.
+func occupy(t *testing.T, book, addr string) string {
+	t.Helper()
+	socket, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		if socket, err = net.ListenPacket("udp", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+		move(t, book, []string{addr, socket.LocalAddr().String()})
+	}
+	t.Cleanup(func() { socket.Close() })
+	return socket.LocalAddr().String()
+}
+
+// move replaces addresses in an address book. addrs has pairs of an old and a new one.
 func move(t *testing.T, book string, addrs []string) {
 	t.Helper()
 	before, err := os.ReadFile(book)
@@ -59,22 +88,33 @@ func move(t *testing.T, book string, addrs []string) {
 	}
 }
 
-// look fails the test unless the nodes have all that the script left behind.
-func look(t *testing.T, nodes []*cluster.Node, reported report) {
-	s := &script{t: t, nodes: nodes}
-	for i, n := range nodes {
-		if bans := get(t, n, "/v1/bans"); !bytes.Equal(bans, []byte(reported.Bans)) {
-			t.Errorf("node %d has the bans %s, want %s", i, bans, reported.Bans)
+// checkDataDirs fails the test unless the nodes have everything that the script left in their data directories.
+func (s *script) checkDataDirs(reported report) {
+	s.check(reported)
+	if s.level6 {
+		s.checkHistory()
+		s.checkReceipts(reported)
+	}
+}
+
+// check fails the test unless the nodes have the replicated state that the script left.
+func (s *script) check(reported report) {
+	if s.level6 {
+		s.checkPages(reported.Pages)
+		s.checkLevel6()
+	} else {
+		for i, n := range s.nodes {
+			s.want(fmt.Sprint("bans of node ", i), string(get(s.t, n, "/v1/bans")), reported.Bans)
 		}
 	}
 	_, answer := connect(s.t, s.node(0), mqtt.Connect{ClientID: "mallory", CleanStart: true})
 	s.want("a banned client", answer, "CONNACK 8a")
 	s.publisher, _ = connect(s.t, s.node(0), mqtt.Connect{ClientID: "publisher", CleanStart: true})
-	s.lookForRetained()
+	s.checkRetained()
 	s.publish(message("work/6", "", 1))
-	s.lookForQueues()
-	s.lookForUnreleased()
-	s.lookForWill()
+	s.checkSessions()
+	s.checkUnreleased()
+	s.checkWill()
 }
 
 func (s *script) want(what, got, want string) {
@@ -86,23 +126,27 @@ func (s *script) want(what, got, want string) {
 
 const allProperties = `with "\x01\x01\x03\x00\ntext/plain\b\x00\vanswer/here\t\x00\x03\x00\x01\xff&\x00\x01k\x00\x01v&\x00\x01k\x00\x01w"`
 
-func (s *script) lookForRetained() {
+func (s *script) checkRetained() {
 	p, _ := connect(s.t, s.node(1), mqtt.Connect{ClientID: "newcomer", CleanStart: true})
 	p.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}}})
 	s.publish(message("end", "", 0))
-	s.want("retained messages", p.until("end"), strings.Join([]string{
+	want := []string{
 		`PUBLISH queue/7 "waits" retain expires ` + allProperties,
 		`PUBLISH retained/changed "new" retain`,
 		`PUBLISH retained/everything "at 2" retain expires ` + allProperties,
 		`PUBLISH retained/late "late" retain`,
 		`PUBLISH retained/` + strings.Repeat("long", 200) + ` "long" retain`,
 		`PUBLISH retained/zero "at 0" retain`,
-	}, "\n"))
+	}
+	for i := 0; s.level6 && i < shelfLength; i++ {
+		want = append(want, fmt.Sprintf(`PUBLISH %s "x" retain`, shelf(i)))
+	}
+	s.want("retained messages", p.until("end"), strings.Join(want, "\n"))
 }
 
-// lookForQueues has the clients come back to their sessions. Another message to the shared subscription shows whose turn it
-// was.
-func (s *script) lookForQueues() {
+// checkSessions has the clients come back to their sessions. Another message to the shared subscription shows which member
+// was next.
+func (s *script) checkSessions() {
 	reader := []string{
 		`PUBLISH queue/2 "sent" q1 #2 dup id=7`, `PUBREL #3`, `PUBLISH queue/4 "sent" q2 #4 dup id=7`,
 		`PUBLISH queue/6 "waits" q1 #5 id=7`, `PUBLISH queue/7 "waits" q2 #6 retain id=7 expires ` + allProperties,
@@ -132,8 +176,8 @@ func (s *script) lookForQueues() {
 	}
 }
 
-// lookForUnreleased publishes once more what was published at QoS 2 and not released: nobody gets it.
-func (s *script) lookForUnreleased() {
+// checkUnreleased publishes once more what was published at QoS 2 and not released: nobody gets it.
+func (s *script) checkUnreleased() {
 	p, _ := connect(s.t, s.node(2), mqtt.Connect{ClientID: "watcher", CleanStart: true})
 	p.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "written/#"}}})
 	writer, answer := connect(s.t, s.node(3), mqtt.Connect{ClientID: "writer", SessionExpiry: never})
@@ -146,8 +190,8 @@ func (s *script) lookForUnreleased() {
 	s.want("written", p.until("written/end"), "")
 }
 
-// lookForWill ends a session whose will waits: so it goes.
-func (s *script) lookForWill() {
+// checkWill ends a session whose will waits: so it goes.
+func (s *script) checkWill() {
 	p, _ := connect(s.t, s.node(1), mqtt.Connect{ClientID: "mourner", CleanStart: true})
 	p.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "will", QoS: 1}}})
 	connect(s.t, s.node(0), mqtt.Connect{ClientID: "ghost", CleanStart: true})

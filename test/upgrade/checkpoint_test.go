@@ -11,9 +11,17 @@ import (
 // It still has the sessions and messages that the release has stored.
 func TestCheckpoints(t *testing.T) {
 	t.Parallel()
-	release, today := cluster.Program{Path: cluster.Release(t)}, cluster.Program{}
+	eachRelease(t, exchangeCheckpoints)
+}
+
+func exchangeCheckpoints(t *testing.T, from release) {
+	release, today := from.Program, cluster.Program{}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, release}})
-	names := store(t, c.Nodes[3])
+	var reserved []string
+	if from.level == 1 {
+		reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"} // ordinary topics in the first release only
+	}
+	names := store(t, c.Nodes[3], reserved)
 	c.Flood(0)
 	fetch(t, c, 3)
 	for i := range 2 {
@@ -27,7 +35,7 @@ func TestCheckpoints(t *testing.T) {
 	c.Stop(2)
 	c.Restart(2)
 	c.WaitReady(2)
-	assertStored(t, c.Nodes[2], names)
+	assertStored(t, c.Nodes[2], names, reserved)
 }
 
 // fetch lets a node lose its data, and fails unless it fetches a checkpoint.

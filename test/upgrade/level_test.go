@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/test/chaos/trial"
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// levels returns what the nodes say of their machine levels. The release says nothing.
+// levels returns what the nodes say of their machine levels. The first release says nothing.
 func levels(s *trial.Trial) (all []cluster.Level) {
 	for i := range s.Nodes {
 		all = append(all, s.AwaitStatus(i).Node.Level)
@@ -21,25 +22,25 @@ func levels(s *trial.Trial) (all []cluster.Level) {
 }
 
 // assertNotRisen fails if a node is beyond the release's level.
-func assertNotRisen(t *testing.T, s *trial.Trial) {
+func assertNotRisen(t *testing.T, s *trial.Trial, old uint64) {
 	t.Helper()
 	for i, l := range levels(s) {
-		if l.Level > 1 {
+		if l.Level > old {
 			t.Errorf("node %d is at level %d, and the release runs on another one", i, l.Level)
 		}
 	}
 }
 
-// awaitRise waits until all nodes are at the highest level that they speak. They go there from the first in one step.
-func awaitRise(t *testing.T, s *trial.Trial) {
+// awaitRise waits until all nodes are at the highest level that they support. They go there from the old level in one step.
+func awaitRise(t *testing.T, s *trial.Trial, old uint64) {
 	t.Helper()
 	s.Until("the machine has risen", func() bool {
 		risen := 0
 		for i, l := range levels(s) {
-			if l.Level == l.Speaks {
+			if l.Level == level.Highest {
 				risen++
-			} else if l.Level > 1 {
-				t.Errorf("node %d is at level %d on its way to %d", i, l.Level, l.Speaks)
+			} else if l.Level > old {
+				t.Errorf("node %d is at level %d on its way to %d", i, l.Level, level.Highest)
 			}
 		}
 		return risen == len(s.Nodes)
@@ -49,18 +50,17 @@ func awaitRise(t *testing.T, s *trial.Trial) {
 
 // assertNoWayBack fails unless the release refuses to run on a node's data, says why, and leaves all as it is. Then today's
 // program goes on.
-func assertNoWayBack(t *testing.T, s *trial.Trial, node int, release, today cluster.Program) {
+func assertNoWayBack(t *testing.T, s *trial.Trial, node int, from release, today cluster.Program) {
 	t.Helper()
 	s.Stop(node)
 	data := files(t, s.DataDir(node))
-	s.Use(node, release)
+	s.Use(node, from.Program)
 	s.Restart(node)
 	if code := s.Nodes[node].WaitEnd(); code == 0 {
 		t.Error("the release ends well on data of a higher level")
 	}
-	const why = "this foxmq reads format 1 only; use the foxmq that wrote it"
-	if log := s.Nodes[node].Said(); !strings.Contains(log, why) {
-		t.Errorf("the release says %q, and not %q", log, why)
+	if log := s.Nodes[node].Said(); !strings.Contains(log, from.refusal) {
+		t.Errorf("the release says %q, and not %q", log, from.refusal)
 	}
 	if !maps.Equal(files(t, s.DataDir(node)), data) {
 		t.Error("the release has changed data that it refuses")

@@ -1,4 +1,4 @@
-// Package upgrade replaces the program of a cluster under load, node by node: nodes of the last release and of the program
+// Package upgrade replaces the program of a cluster under load, node by node: nodes of a release and of the program
 // under test make one cluster, in which faults happen as in any other.
 //
 // make upgrade-soak SEED=7 MINUTES=10 lets faults drawn from the seed happen for that long while both programs run.
@@ -7,10 +7,30 @@ package upgrade
 import (
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
 func TestMain(m *testing.M) {
 	m.Run()
 	cluster.Cleanup()
+}
+
+// release is a released program.
+type release struct {
+	cluster.Program
+	level   uint64 // the highest that it supports
+	refusal string // what it says about the data of a higher level
+}
+
+// eachRelease runs a test for both releases in parallel. It skips a release that cannot be built, as in a shallow clone.
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Run("2afcfe3", func(t *testing.T) {
+		t.Parallel()
+		test(t, release{cluster.Program{Path: cluster.Release(t)}, 1, "this foxmq reads format 1 only; use the foxmq that wrote it"})
+	})
+	t.Run("0058777", func(t *testing.T) {
+		t.Parallel()
+		test(t, release{cluster.Program{Path: cluster.SecondRelease(t)}, level.Queues, "this foxmq speaks up to 6; use a newer one"})
+	})
 }

@@ -14,16 +14,15 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// reserved are topics that are ordinary ones in the release only.
-var reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"}
-
 // store leaves a sleeping session, and retains messages that wait for it. It returns their topics.
-func store(t *testing.T, n *cluster.Node) []string {
+func store(t *testing.T, n *cluster.Node, reserved []string) []string {
 	t.Helper()
 	sleeper := resume(t, n, false)
-	sleeper.Expect("SUBACK 01 01 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
-		{Filter: "t/#", QoS: 1}, {Filter: "$to/#", QoS: 1}, {Filter: "$queue/#", QoS: 1},
-	}})
+	sleeper.Subscribe("t/#", 1)
+	if len(reserved) > 0 {
+		sleeper.Subscribe("$to/#", 1)
+		sleeper.Subscribe("$queue/#", 1)
+	}
 	sleeper.Close()
 	names := slices.Clone(reserved)
 	for i := range 70 { // more than a block
@@ -37,14 +36,14 @@ func store(t *testing.T, n *cluster.Node) []string {
 }
 
 // assertStored fails unless a node has all that store has left, and can delete what is retained on reserved topics.
-func assertStored(t *testing.T, n *cluster.Node, names []string) {
+func assertStored(t *testing.T, n *cluster.Node, names, reserved []string) {
 	t.Helper()
 	kit.Publish(t, kit.Dial(t, n.MQTT, client.Options{ClientID: "pub"}), "t/new", "x", 1, false)
 	sleeper := resume(t, n, true)
 	for _, name := range append(names, "t/new") {
 		sleeper.Expect("PUBLISH " + name + ` "x" q1`)
 	}
-	kit.ExpectRetained(t, n.MQTT, "$to/nobody", "x")
+	kit.ExpectRetained(t, n.MQTT, names[0], "x")
 	for _, name := range reserved {
 		for _, want := range []int{http.StatusNoContent, http.StatusNotFound} {
 			if code, text := n.Request(n.Token(), "DELETE", "/v1/retained/"+url.PathEscape(name), nil); code != want {

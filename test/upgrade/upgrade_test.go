@@ -15,21 +15,25 @@ var (
 	minutes = flag.Float64("minutes", 0, "for how long random faults happen while both programs run")
 )
 
-// A cluster of the release gets today's program node by node. Halfway each node is killed, and one goes back to the release
-// and forth again. When the last one has the new program, the machine rises to the next level, on all nodes and once; then
+// A cluster of a release gets today's program node by node. Halfway each node is killed, and one goes back to the release
+// and forth again. When the last one has the new program, the machine rises to the highest level, on all nodes and once; then
 // the release does not start any more, and leaves the data as it is.
 //
 // Nothing that was acknowledged is lost, everybody receives the same in one order, all nodes come to one state, and no
 // client notices more of a replacement or the rise than that it has to reconnect.
-func TestUpgrade(t *testing.T) {
-	release := cluster.Program{Path: cluster.Release(t)}
+func TestUpgrade(t *testing.T) { eachRelease(t, upgrade) }
+
+func upgrade(t *testing.T, from release) {
+	release := from.Program
 	today := cluster.Program{Path: cluster.Binary(t), Flags: []string{"--level-delay", "2s"}}
 	s := trial.Start(t, trial.Config{Config: cluster.Config{
 		Seed: *seed, Programs: []cluster.Program{release, release, release, release},
 	}})
 	s.AwaitProgress()
+	queue := newFullQueue(t, s, from)
 	replace(s, 3, today)
 	replace(s, 2, today)
+	queue.assertDrops(3)
 	for i := range s.Nodes {
 		s.Inject(trial.Fault{Kind: trial.Kill, Order: []int{i}})
 		s.AwaitProgress()
@@ -42,12 +46,13 @@ func TestUpgrade(t *testing.T) {
 	replace(s, 2, today)
 	replace(s, 0, today)
 	s.AwaitOneStream()
-	assertNotRisen(t, s)
+	assertNotRisen(t, s, from.level)
 	replace(s, 1, today)
 	s.AssertOnlyReconnects(func() {
-		awaitRise(t, s)
-		assertNoWayBack(t, s, 0, release, today)
+		awaitRise(t, s, from.level)
+		assertNoWayBack(t, s, 0, from, today)
 	})
+	queue.assertCanRefuse()
 	s.Finish()
 }
 

@@ -1,7 +1,6 @@
 package roam
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"slices"
@@ -39,7 +38,7 @@ func TestEveryPayloadTellsWhatItIs(t *testing.T) {
 // stub is a node's end of a connection.
 type stub struct {
 	t      *testing.T
-	reader *mqtt.Reader
+	reader *kit.Peer
 }
 
 // connect returns a link, and what its node reads.
@@ -63,7 +62,7 @@ func connect(t *testing.T) (*link, *stub) {
 		node.Close()
 	})
 	node.SetReadDeadline(time.Now().Add(time.Minute))
-	return &link{conn: kit.NewPeer(client, mqtt.V5)}, &stub{t, mqtt.NewReader(bufio.NewReader(node), mqtt.V5, maxPacket)}
+	return &link{conn: kit.NewPeer(client, mqtt.V5)}, &stub{t, kit.NewPeer(node, mqtt.V5)}
 }
 
 // expect reads packets and compares them.
