@@ -98,7 +98,8 @@ func TestTheClusterSharesItsTimeWithNoSourceBehindIt(t *testing.T) {
 		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1'\n")
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		if _, err := s.Authenticate(ctx, &Login{User: "alice", Cluster: cluster}, nobody); ctx.Err() == nil {
+		_, err := s.Authenticate(ctx, &Login{User: "alice", Cluster: cluster}, nobody)
+		if end, _ := ctx.Deadline(); time.Now().Before(end) { // not ctx.Err: the source's timer for the same moment may fire first
 			t.Errorf("the login has ended before its time: %v", err)
 		}
 	})
