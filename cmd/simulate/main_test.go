@@ -25,6 +25,9 @@ func TestSeeds(t *testing.T) {
 		{"-seeds", "4", "-kind", "storm", "-members", "5"},
 		{"-minutes", "0.01"},
 	} {
+		if testing.Short() && args[0] == "-minutes" {
+			t.Skip("left to make test-system")
+		}
 		table := filepath.Join(t.TempDir(), "table.md")
 		out, err := simulate(t, append(args, "-out", table)...)
 		if err != nil {

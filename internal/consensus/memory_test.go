@@ -28,6 +28,9 @@ func TestMemory(t *testing.T) {
 // TestForever inserts many events into one engine, ten million in a long run. A round takes two events of each member, which
 // bounds what the engine may hold. The time per event is only logged.
 func TestForever(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	const (
 		n        = 4
 		batch    = 1000

@@ -55,10 +55,16 @@ func TestCrashKinds(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			lives, full := 0, false
-			for s := uint64(1); s <= seedCount(1, 5); s++ {
+			for s := uint64(1); s <= 5; s++ {
+				if testing.Short() && (lives > 0 || full) {
+					break
+				}
 				sc, err := Named(k.name, s)
 				if err != nil {
 					t.Fatal(err)
+				}
+				if testing.Short() {
+					sc.Rounds = 10
 				}
 				w := New(sc)
 				if _, failure := w.Run(); failure != nil {

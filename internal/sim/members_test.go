@@ -5,7 +5,7 @@ import "testing"
 // TestMembersChange runs a few seeds with changes of members. Each that heals must have come to its last list.
 func TestMembersChange(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= seedCount(4, 30); seed++ {
+	for seed := uint64(1); seed <= seedCount(2, 30); seed++ {
 		sc, err := Named("members", seed)
 		if err != nil {
 			t.Fatal(err)

@@ -106,7 +106,7 @@ func TestMutations(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			t.Parallel()
 			for s := uint64(1); s <= mutationSeeds; s++ {
-				if s > 2 {
+				if s > 1 || bug.kind == "upgrades" {
 					skipIfShort(t)
 				}
 				sc, err := Named(bug.kind, s*max(1, bug.every))

@@ -25,7 +25,7 @@ func TestRoundRobinHalvesTheEvents(t *testing.T) {
 
 func TestRoundRobinUnderFaults(t *testing.T) {
 	t.Parallel()
-	for seed := range seedCount(4, 40) {
+	for seed := range seedCount(2, 40) {
 		sc, err := Named("turns", seed)
 		if err != nil {
 			t.Fatal(err)

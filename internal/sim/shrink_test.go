@@ -77,6 +77,7 @@ func TestScenarioLine(t *testing.T) {
 
 // TestOnceFailed repeats shrunk scenarios that found bugs.
 func TestOnceFailed(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for what, line := range map[string]string{
 		"a checkpoint was committed with the state of a later round": "seed=9011 kind=slow_apply members=4 rounds=4 " +

@@ -54,7 +54,7 @@ func TestSeeds(t *testing.T) {
 	}
 	n := *seeds
 	if testing.Short() {
-		n = min(n, 16)
+		n = min(n, 8)
 	}
 	for shard := range shards {
 		t.Run(fmt.Sprintf("shard %d", shard), func(t *testing.T) {
@@ -87,7 +87,7 @@ func runSeed(t *testing.T, seed uint64) {
 // TestTrace runs seeds twice: one seed is one trace.
 func TestTrace(t *testing.T) {
 	t.Parallel()
-	for s := range seedCount(2, 10) {
+	for s := range seedCount(1, 10) {
 		first, failure := New(Random(s)).Run()
 		second, again := New(Random(s)).Run()
 		if failure != nil || again != nil {

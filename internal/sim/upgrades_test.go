@@ -10,7 +10,7 @@ import (
 // TestUpgrades replaces programs in one cluster after another, and looks whether they rise at all.
 func TestUpgrades(t *testing.T) {
 	t.Parallel()
-	risen, upgradeSeeds := uint64(0), seedCount(4, 12)
+	risen, upgradeSeeds := uint64(0), seedCount(2, 12)
 	for s := uint64(1); s <= upgradeSeeds; s++ {
 		sc, err := Named("upgrades", s)
 		if err != nil {
@@ -24,7 +24,7 @@ func TestUpgrades(t *testing.T) {
 			risen++
 		}
 	}
-	if t.Logf("%d of %d clusters have risen", risen, upgradeSeeds); risen < upgradeSeeds/4 {
+	if t.Logf("%d of %d clusters have risen", risen, upgradeSeeds); risen < max(1, upgradeSeeds/4) {
 		t.Error("hardly any cluster rises")
 	}
 }

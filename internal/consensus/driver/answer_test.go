@@ -125,6 +125,9 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 // A node started from an old copy, with an event that no other node has, is sent each missing event once, even if they are far
 // more than its buffer for waiting events.
 func TestOldCopyIsHandedAllOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
 	var log []*event.Event
 	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }

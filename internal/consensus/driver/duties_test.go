@@ -87,6 +87,9 @@ func TestNoQuorumForHours(t *testing.T) {
 // Events that a node creates while it is cut off go stale if the others order long enough without it. Each one with payload is
 // reported once, in the order of creation.
 func TestStaleEventsComeBackOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	c := startCluster(t, 4, 10*ms, Limits{})
 	c.cut[3] = true
 	c.submit(3, 3)
