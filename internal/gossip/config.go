@@ -31,8 +31,8 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
-// Questions answers the requests of package rpc. They come more often than other requests, so it limits their rate itself. Only
-// members may send them, and Serve is given the member number.
+// Questions answers the requests of package rpc. They are more frequent than others, so the transport leaves it to Questions to limit
+// their rate. Only members may send them, and Serve is given the member number.
 type Questions interface {
 	Server
 	// Takes reports whether a request is such a question.
@@ -59,8 +59,8 @@ type Config struct {
 	// them and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, Empty decides.
 	Empty bool
 	Holds func() bool
-	// Absent returns the members that have not told this node, over this transport, that they have no event. Nil means
-	// all others.
+	// Absent returns the members that have not yet reported over this transport that they have no events. If it is nil, all
+	// other members count as absent.
 	Absent func() []int
 
 	Self      int               // this node's index in the book
@@ -76,11 +76,11 @@ type Config struct {
 	// QueueMessages and QueueBytes limit what waits to be sent to one peer. Beyond either, the whole queue is dropped.
 	// Defaults 4,096 and 64 MiB.
 	QueueMessages, QueueBytes int
-	// MinBackoff and MaxBackoff are the first and the last step of the pauses between attempts to reach a peer. Each
-	// step is twice the one before, and the pause is drawn from its upper half. Defaults 50 ms and 2 s.
+	// MinBackoff and MaxBackoff bound the pause between attempts to reach a peer. It doubles with each attempt, and is
+	// shortened at random by up to half. Defaults 50 ms and 2 s.
 	MinBackoff, MaxBackoff time.Duration
-	// KeepAlive is how long a connection may be silent before it is probed, and IdleTimeout before it is closed. Defaults 1 s and 5
-	// s.
+	// KeepAlive is how long a connection may be silent before it is probed, and IdleTimeout before it is closed.
+	// Defaults 1 s and 5 s.
 	KeepAlive, IdleTimeout time.Duration
 	// HandshakeTimeout limits the TLS handshake, and then the exchange of hellos. Default 3 s.
 	HandshakeTimeout time.Duration

@@ -39,7 +39,7 @@ const foundingRequest = "foxmq founding address book"
 // maxFounding limits that answer, in bytes.
 const maxFounding = 128 << 10
 
-// How often a peer may be asked, which is more than two correct nodes need.
+// How often a peer may be asked for the founding book. Correct nodes stay below these limits.
 const (
 	questionBurst     = 16
 	questionPerSecond = 2
@@ -67,13 +67,13 @@ func (t *Transport) seeksFoundingBook() bool { return t.cfg.Empty && !t.hasEvent
 
 // compareBooks lets whichever side has no events ask the other one for the founding book. It returns the error with which to
 // end the connection.
-func (p *peer) compareBooks(conn *quic.Conn, stray *otherBookError) error {
+func (p *peer) compareBooks(conn *quic.Conn, other *otherBookError) error {
 	p.t.wg.Go(func() { p.serveFoundingBook(conn) })
 	if !p.t.seeksFoundingBook() || !p.mayBeAsked() {
 		p.t.linger(conn)
-		return stray
+		return other
 	}
-	book, holds, err := p.askFoundingBook(conn, stray.book)
+	book, holds, err := p.askFoundingBook(conn, other.book)
 	switch {
 	case errors.Is(err, errAnswer):
 		return err
@@ -82,7 +82,7 @@ func (p *peer) compareBooks(conn *quic.Conn, stray *otherBookError) error {
 	default:
 		p.recordFoundingBook(book, holds)
 	}
-	return stray
+	return other
 }
 
 // mayBeAsked reports whether the peer may be asked now, and counts it.
@@ -112,8 +112,8 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 	})
 }
 
-// askFoundingBook asks the peer for its founding book, which must have the hash of its hello, and whether it has events. The
-// error wraps errAnswer if the answer is malformed.
+// askFoundingBook asks the peer for its founding book and whether it has events. The book must have the hash that the peer's
+// hello named. The error wraps errAnswer if the answer is malformed.
 func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	ctx, cancel := context.WithTimeout(conn.Context(), p.t.cfg.HandshakeTimeout)
 	defer cancel()
@@ -164,14 +164,14 @@ func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 // credible returns the smallest number of peers among which at least one must be correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// adoptsBook reports whether this node should adopt that founding book although too few members with events have named it to be
-// credible. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members
+// adoptsBook reports whether this node should adopt that founding book although fewer than credible() members with events have named
+// it. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members
 // have events, as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its
 // book; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
-	apart := t.unconfirmed()
-	same, holders, others, complete := t.bookAnswers.count(apart, book)
-	switch left := len(t.members()) - len(apart); {
+	unconfirmed := t.unconfirmed()
+	same, holders, others, complete := t.bookAnswers.count(unconfirmed, book)
+	switch left := len(t.members()) - len(unconfirmed); {
 	case !complete || others > 0:
 		return false
 	case holders > 0 || same > left:
@@ -202,7 +202,7 @@ type bookAnswers struct {
 
 type bookAnswer struct {
 	book      [sha256.Size]byte
-	hasEvents bool // the member has events
+	hasEvents bool
 }
 
 // add records a member's answer, and returns how many members with events have named the same book.
@@ -243,7 +243,7 @@ func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holder
 	return same, holders, others, complete
 }
 
-// forget drops a member's answer, since it belongs to this node's cluster now.
+// forget drops the answer of a member that has now connected with this node's founding book.
 func (f *bookAnswers) forget(member int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

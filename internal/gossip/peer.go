@@ -25,17 +25,17 @@ type peer struct {
 	role      atomic.Pointer[role]
 	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.rosterMu
 	handlerMu sync.Mutex         // held while the handler's Connected or Disconnected is called
-	announced *role              // the role whose handler was told Connected; guarded by handlerMu
+	announced *role              // the role with which Connected was last called; guarded by handlerMu
 
 	location atomic.Pointer[location]
-	moved    pace.Signal // raised for dial when the location has changed
+	moved    pace.Signal // wakes dial when the location has changed
 
-	wake    pace.Signal   // raised for serve when link was set
+	wake    pace.Signal   // wakes serve when there is a new link
 	lost    chan ending   // how the last link ended, for dial
 	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
 
 	mu           sync.Mutex
-	link         *link         // in use, or about to be; guarded by mu
+	link         *link         // the connection that is in use, or about to be; guarded by mu
 	queue        *queue        // of the link in use, or nil; guarded by mu
 	generation   uint64        // the highest generation of any link; guarded by mu
 	arrivals     *rate.Limiter // limits new links; guarded by mu
@@ -43,9 +43,9 @@ type peer struct {
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
 	blockedUntil time.Time     // the peer is blocked until then; guarded by mu
 	penalty      pace.Backoff  // how long the next offence blocks the peer; guarded by mu
-	replaced     *rate.Limiter // tolerates a few links that the peer replaced; guarded by mu
-	returns      *rate.Limiter // tolerates a few returns of the peer's previous process; guarded by mu
-	former       uint64        // instance of the peer's previous process, guarded by mu
+	replaced     *rate.Limiter // how often the peer may replace a link before this node's key seems in use twice; guarded by mu
+	returns      *rate.Limiter // how often its previous process may reconnect before its key seems in use twice; guarded by mu
+	former       uint64        // random ID of the peer's previous process; guarded by mu
 	stopped      bool          // no more links are accepted; guarded by mu
 	changed      time.Time     // when the peer last connected or disconnected; guarded by mu
 	cancelDial   func()        // aborts the current attempt to reach the peer, or does nothing; guarded by mu
@@ -57,13 +57,13 @@ type peer struct {
 	notices notices
 }
 
-// notices are the kinds of log lines about one peer.
+// notices limit the rate of each kind of log line about one peer.
 type notices struct {
 	connected, disconnected, unreachable, wrongKey, refusesUs, differs, malformed, breach, crowds, blocksUs, oversized,
 	founding, double notice
 }
 
-// How often a peer may open a connection, which is more than restarts and bad networks need.
+// How often a peer may open a connection. Restarts and bad networks stay below these limits.
 const (
 	arrivalBurst     = 30
 	arrivalPerSecond = 0.5
@@ -86,7 +86,7 @@ func newPeer(t *Transport, m membership.Member) *peer {
 	return p
 }
 
-// offer makes a new link the peer's current one if it beats the old one, and closes it otherwise.
+// offer makes a new link the peer's current one if it takes precedence over the old one, and closes it otherwise.
 func (p *peer) offer(l *link) {
 	old, no := p.adopt(l)
 	if no == crowding {

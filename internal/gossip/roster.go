@@ -17,7 +17,7 @@ import (
 
 // Roster lists the nodes that a transport connects to, and who handles their messages and requests.
 type Roster struct {
-	// Epoch is the number of the graph whose messages are exchanged, and Domain the one under which its events are signed.
+	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is the value that its events' signatures cover.
 	Epoch  uint64
 	Domain event.Domain
 	// Peers may connect, and are dialled if they have an address. Methods, Handler and Server identify them by their index here.
@@ -46,7 +46,7 @@ type role struct {
 func (s *role) member() bool { return s.index < s.Members }
 
 // SetRoster replaces the roster, before Run or while it runs. Connections to peers that are in both rosters stay. If the handler
-// changes, the new one is told of those connections, and the old one must no longer block.
+// changes, the new one is told of those connections, and the old one's methods must no longer block.
 func (t *Transport) Seat(r Roster) *View {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()
@@ -113,8 +113,8 @@ func (v *View) peer(index int) *peer {
 	return v.peers[index]
 }
 
-// announce returns the peer's role. If the peer is a connected member, it first makes sure that the role's handler has been told
-// Connected.
+// announce returns the peer's role. If the peer is a connected member, it first makes sure that Connected has been called on
+// the role's handler.
 func (p *peer) announce() *role {
 	p.handlerMu.Lock()
 	defer p.handlerMu.Unlock()
@@ -126,7 +126,7 @@ func (p *peer) announce() *role {
 	return s
 }
 
-// announceEnd calls Disconnected on the handler that was told Connected, if any.
+// announceEnd calls Disconnected on the handler on which Connected was called, if any.
 func (p *peer) announceEnd() {
 	p.handlerMu.Lock()
 	defer p.handlerMu.Unlock()
@@ -148,7 +148,8 @@ func (t *Transport) founder(key *ecdsa.PublicKey) int {
 	return newcomer
 }
 
-// rank compares a peer with this node, in an order on which both agree: negative if the peer is the lower one.
+// rank orders a peer and this node by founder number, then by key, so that both get the same order. It is negative if the peer
+// comes first.
 func (t *Transport) rank(key *ecdsa.PublicKey) int {
 	own := &t.cfg.Key.PublicKey
 	theirs, _ := key.Bytes() // fails only for a key that no parser returns

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach extra bytes, roughly
-	// what arrives while its signature is verified.
+	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach extra bytes, for the
+	// time that it takes to verify its signature.
 	idleLog  = 512 << 20
 	idleEach = 4 << 10
-	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than it needs,
-	// because gossip has meanwhile moved it further. And it asks for a log again if the last one advanced it this much.
+	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than those it
+	// needs, which happens when gossip has brought newer ones. And it asks for a log again if the last read gained this many rounds.
 	farBehind = 64
-	// activePatience is how long a node without Config.Prove must be active before it stops reading a log, in ns.
+	// activePatience is how long a node without Config.Prove must be active (see Node.active) before it stops reading a log, in ns.
 	activePatience = int64(time.Second)
 )
 
@@ -36,8 +36,8 @@ var (
 	errPassed = errors.New("this node is already past the peer's log")
 )
 
-// readLogs reads the logs of peers, one after the other, if this node is lost or has installed a checkpoint. The peers need not
-// be trusted: the driver treats the events as if they came by gossip.
+// readLogs reads the logs of peers, one after the other, while needsLog is true. The peers need not be trusted:
+// the driver treats the events as if they came by gossip.
 func (f *fetcher) readLogs(ctx context.Context) {
 	for _, peer := range f.peersToAsk() {
 		if !f.needsLog() || ctx.Err() != nil {
@@ -49,8 +49,8 @@ func (f *fetcher) readLogs(ctx context.Context) {
 	}
 }
 
-// needsLog reports whether this node lacks events that peers may no longer have in memory: it is lost, or it has installed a
-// checkpoint. After an installation it may look active until a peer's message shows how far behind it is.
+// needsLog reports whether this node lacks events that peers may no longer have in memory: gossip cannot catch it up, or it has
+// installed a checkpoint. After an installation it may seem up to date until a peer's message shows how far behind it is.
 func (f *fetcher) needsLog() bool {
 	return !f.node.lacksState() && (f.lost() || f.installed.Load())
 }

@@ -24,8 +24,8 @@ const (
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.
 	answerWithin = 5 * time.Second
-	// raiseStagger staggers the members, in ns: each waits this much longer than the one in the slot before it until it raises the
-	// level.
+	// raiseStagger is how much longer each member waits than the one in the slot before it, before it proposes to raise the
+	// level, in ns.
 	raiseStagger = int64(15 * time.Second)
 	// startupGrace is how long after the start the log first names the members that hold the level back, in ns.
 	startupGrace = int64(15 * time.Second)
@@ -204,7 +204,7 @@ func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int
 	return w
 }
 
-// advanceTime has a transaction ordered. Promises contain the consensus time, which stands still in an idle cluster.
+// advanceTime submits ticks until a transaction is applied. Promises contain the consensus time, which stands still in an idle cluster.
 func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {

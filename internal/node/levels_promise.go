@@ -16,8 +16,7 @@ import (
 // errNotReady is the answer to a peer that asks too early for this node's promise.
 var errNotReady = errors.New("this node is not ready for that machine level")
 
-// renewEvery is how long, in consensus time, this node hands out the same promise. That keeps the number of signatures to verify
-// low.
+// renewEvery is how long, in consensus time, this node hands out the same promise, so that members verify few signatures.
 const renewEvery = level.Lifetime / 4
 
 // signPromise returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
@@ -62,11 +61,11 @@ type promiseState struct {
 	required uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
 	latest   *event.Word // the latest promise since the start; guarded by mu
 	given    int64       // consensus time of the latest promise; 0: unknown; guarded by mu
-	failed   bool        // it has been logged that the data directory cannot be written; guarded by mu
+	failed   bool        // the last write of the level failed, and that was logged; guarded by mu
 	since    uint64      // the applied index at the start; set before anybody reads it
 }
 
-// requireLocked locks programs out of the data directory that do not support the level. The caller holds promise.mu.
+// requireLocked locks programs that do not support the level out of the data directory. The caller holds promise.mu.
 func (v *levels) requireLocked(least uint64) error {
 	if v.promise.required >= least {
 		return nil
@@ -147,8 +146,6 @@ func (v *levels) setLevel(to uint64) {
 	}
 	if to >= level.Queues {
 		n.pool.Salt()
-	}
-	if to >= level.Queues {
 		n.pool.Split()
 	}
 	_ = v.require(to) // on failure, the next checkpoint tries again

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Requests about machine levels; docs/wire.md describes them. The first release refuses them, so a peer that does supports only
-// the first level.
+// Requests about machine levels; docs/wire.md describes them. The first release does not know them, so a peer that refuses
+// them as malformed supports only level.First.
 
 // maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
 const maxLevelAnswer = 4 << 10
@@ -30,7 +30,7 @@ type levelAnswer struct {
 	clock *time.Duration // how far its system clock is ahead of this node's; nil: unknown
 }
 
-// appendAnswer appends this node's answer to an requestLevel request.
+// appendAnswer appends this node's answer to a transfer.AskLevel request.
 func (v *levels) appendAnswer(dst []byte) []byte {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -47,8 +47,8 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 	return dst
 }
 
-// decodeLevelAnswer decodes the answer to an requestLevel request, with the peer's clock. It ignores extra bytes, which later
-// programs may append.
+// decodeLevelAnswer decodes the answer to a transfer.AskLevel request, with the peer's clock. It ignores extra bytes,
+// which later programs may append.
 func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
 	d := codec.NewDecoder(b, codec.ErrMalformed)
 	s.level, s.Speaks, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
@@ -73,7 +73,7 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 	return s, err
 }
 
-// requestPromise asks a peer for its level promise. The peer answers once it has reached the consensus time now.
+// requestPromise asks a peer for its level promise. The peer answers once its consensus time is at least now.
 func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
 	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)

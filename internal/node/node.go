@@ -55,21 +55,21 @@ var (
 // ErrStopped is returned by methods of a node that stops or has stopped.
 var ErrStopped = txpool.ErrStopped
 
-// Node is a member of one list of members, or a non-member that follows that list's graph. Fields are immutable unless they are
-// atomic or their comment says otherwise.
+// Node runs this process's part in the cluster for as long as one list of members is in force. It is a member, or else only follows
+// the members' hashgraph. Fields are immutable unless they are atomic or their comment says otherwise.
 type Node struct {
 	*shared
-	cfg         Config // Self and Keys are slots of the current list; Self is -1 for a non-member
+	cfg         Config // Keys are those of the current list, and Self is the index in them; Self is -1 for a non-member
 	founders    []*ecdsa.PublicKey
 	lists       []*membership.List // by epoch, up to the current one
 	list        *membership.List   // the current one
 	left        bool               // this node was a member of an earlier list, and is not in this one
 	recovered   store.Recovered    // what the disk had at the start; zero after a change of members
-	staleData   bool               // the data on disk belongs to an earlier list, and does not lead to this one
-	notes       epoch.Notes        // the epoch notes, as they were on disk at the start
+	staleData   bool               // the data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it
+	notes       epoch.Notes        // what the disk recorded about past epochs at the start
 	epoch       uint64             // the current epoch
-	domain      event.Domain       // the domain under which the epoch's events are signed
-	epochDigest [sha256.Size]byte  // digest of the epoch's first state, which its link certifies; zero in the first epoch
+	domain      event.Domain       // is signed with each event, so that events of other epochs are invalid
+	epochDigest [sha256.Size]byte  // digest of the state with which the members agreed to begin the epoch; zero in the first epoch
 	quorum      int                // size of a supermajority
 	backlog     *applier.Backlog
 	peers       []*mailbox    // by slot; this node's own is unused
@@ -102,8 +102,8 @@ type Node struct {
 
 	connected    atomic.Int32                      // how many peers are connected
 	driverStatus atomic.Pointer[driver.Status]     // as of the loop's last iteration; nil before the first
-	waiting      atomic.Pointer[oldestTransaction] // since when the oldest transaction in the pool waits; nil: the pool is empty
-	lagging      atomic.Int64                      // since when the node lags behind its peers, or the applier behind the loop; 0: neither does
+	waiting      atomic.Pointer[oldestTransaction] // when the pool's oldest transaction began to wait; nil: the pool is empty
+	lagging      atomic.Int64                      // when the node fell behind its peers, or the applier behind the loop; 0: no lag
 	memberStates atomic.Pointer[[]memberState]     // by slot, as of the applier's last batch; nil before the state is restored
 	lastOwn      atomic.Pointer[event.Event]       // the newest own event
 	diskErr      atomic.Pointer[string]            // why nothing can be written; nil: no problem

@@ -98,7 +98,7 @@ func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
 	return t.Records(f)
 }
 
-// errGone is what a peer is told that needs a log or a checkpoint first.
+// errGone answers a peer that is too far behind for the feed, and needs a log or a checkpoint first.
 var errGone = errors.New("these events are no longer in memory")
 
 // serveFeed answers a transfer.FeedRequest. It writes the round that this node is deciding, and then events until the graph ends.

@@ -145,7 +145,7 @@ func (v *voter) keepPosition(p *checkpoint.Position) {
 }
 
 // fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of
-// members, it is enough that one of the votes must be from a correct member. The newcomer cannot vote yet, so faulty members could
+// members, one more vote than there can be faulty members is enough. The newcomer cannot vote yet, so faulty members could
 // otherwise keep it out by making events but not voting.
 func (v *voter) fallbackVotes() int {
 	if v.node.list.Number > 1 {

@@ -22,7 +22,7 @@ type mark struct {
 	ordering time.Duration // the ordering time then
 }
 
-// observe records how far the cluster is.
+// observe records the index that the cluster has reached.
 func (t *timeline) observe(index uint64, now time.Time) {
 	next := mark{index: index, at: now}
 	if len(t.marks) > 0 {
@@ -47,9 +47,9 @@ func (t *timeline) lag(index uint64, now time.Time) (ordering, elapsed time.Dura
 	return t.marks[len(t.marks)-1].ordering - t.marks[first].ordering, now.Sub(t.marks[first].at)
 }
 
-// An unresponsive member recovers when its lag falls below the timeout divided by these. With the full timeout as the limit, a
-// member near it would close and admit its clients over and over. A node is stricter with itself, so that its peers have cleared it
-// before it admits clients.
+// An unresponsive member counts as responsive again when its lag falls below the timeout divided by one of these numbers. With the
+// full timeout as the limit, a member near it would disconnect and admit its clients over and over. A node is stricter with itself, so
+// that its peers consider it responsive before it admits clients.
 const (
 	peerRecovery = 2
 	ownRecovery  = 4
