@@ -50,7 +50,7 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	if stray, ok := errors.AsType[*otherBookError](err); ok {
 		err = p.compareBooks(conn, stray)
 	} else if errors.Is(err, errRefused) {
-		// The peer needs the answer to see what does not match. Closing at once could overtake it, so the peer closes.
+		// The peer needs the answer to see what does not match. A close might arrive before it, so the peer closes.
 		t.linger(conn)
 	}
 	_ = conn.CloseWithError(p.closeReason(err))

@@ -30,7 +30,7 @@ const (
 	homeCheck   = 5 * time.Minute
 )
 
-// This many signs of a double are put down to chance: connections can cross when a node restarts, or two nodes dial each other at
+// This many signs of a double are ignored, because connections can cross when a node restarts, or two nodes dial each other at
 // the same time.
 const (
 	chanceBurst     = 2

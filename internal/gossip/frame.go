@@ -14,7 +14,7 @@ const frameHeader = 4
 // maxHello limits the hello of any version, in bytes.
 const maxHello = 1024
 
-// maxPrealloc is the most memory that is allocated on the strength of a frame's header alone. Beyond it, the buffer grows as data
+// maxPrealloc is the most memory that is allocated before a frame's body arrives. Beyond it, the buffer grows as data
 // arrives. It fits a full event with its header.
 const maxPrealloc = 1<<20 + 64<<10
 

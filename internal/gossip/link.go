@@ -50,8 +50,8 @@ func (l *link) beats(old *link) bool {
 	return l.dialler <= old.dialler
 }
 
-// replaces returns the reason for closing old in favour of l. If another process opened l, the reason gives the first process that
-// one's address.
+// replaces returns the reason for closing old in favour of l. If another process opened l, the reason includes its address, so
+// that the process behind old can log it.
 func (l *link) replaces(old *link) string {
 	if l.instance != old.instance && old.protocol >= 3 {
 		return replacedFrom + l.conn.RemoteAddr().String()

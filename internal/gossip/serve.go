@@ -22,7 +22,7 @@ const (
 	moreRequests = 2
 )
 
-// How often a peer may ask, which is more than catching up needs. Further requests are delayed.
+// How often a peer may send a request; further ones are delayed. A peer that catches up stays below these limits.
 const (
 	requestBurst = 32
 	requestEvery = time.Second / 4
@@ -228,7 +228,7 @@ const pacerSlack = 10 * time.Millisecond
 // pacer limits the total rate at which several goroutines write.
 type pacer struct {
 	rate  int       // bytes per second
-	start time.Time // zero of the meter
+	start time.Time // the meter counts time from here
 
 	mu    sync.Mutex
 	meter pace.Meter // guarded by mu

@@ -52,7 +52,7 @@ type Transport struct {
 	bookHex  string
 	cert     tls.Certificate
 	instance uint64
-	created  time.Time // zero of the peers' meters
+	created  time.Time // the peers' meters count time from here
 	strange  notice    // logs unknown keys
 	refused  notice    // logs peers that refuse this node's key
 	tooOld   notice    // logs programs that are too old for the cluster

@@ -11,13 +11,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// stride is the number of entries between two stored edges of the Merkle tree. Any hash of the tree can be computed from one edge and the
-// entries after it, so no other hash is stored.
+// stride is the number of entries between two stored edges of the Merkle tree. An edge holds the hashes along the right side of the tree.
+// Any hash can be computed from one edge and the entries after it, so no other hash is stored.
 const stride = 256
 
 // A segment's data begins with one of these. Frames follow, each with a length prefix: an edge, stride entries, an edge, and so on.
 const (
-	magicPlain = "FoxMQhis\x01\x00" // ordered before there was a tree; the edges are empty
+	magicPlain = "FoxMQhis\x01\x00" // its entries are older than the Merkle tree; the edges are empty
 	magicTree  = "FoxMQhis\x01\x01"
 )
 
@@ -27,13 +27,13 @@ var errMalformed = errors.New("malformed segment")
 type segment struct {
 	first, last  uint64
 	after, until int64  // upper bounds on the consensus times of earlier entries, and of the segment's own
-	data         []byte // nil: only in the file
-	size         int64  // on the disk
+	data         []byte // nil: the data is only in the file
+	size         int64  // bytes on the disk
 	file         string // name of the file with the data, or with its first part; "": none
 
 	// These fields describe the gap before the segment, if there is one.
-	firstFailure, retry time.Time // the first failed attempt to fetch its end, and the next one
-	unavailable         bool      // no member has it, so readers do not wait for it
+	firstFailure, retry time.Time // when fetching the gap's last entries first failed, and when to try again
+	unavailable         bool      // no member has those entries, so readers do not wait for it
 }
 
 func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {
@@ -70,7 +70,7 @@ type scanner struct {
 	segment
 	index  uint64 // of the next entry
 	offset int
-	edge   []byte // the last one that was passed
+	edge   []byte // the last edge that was read
 	err    error
 }
 
@@ -164,7 +164,7 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	return made, c.err
 }
 
-// dateByFirst sets the field after from the first entry's time, for a segment whose predecessor is not known.
+// dateByFirst sets g.after to just before the first entry's time, for a segment whose predecessor is not known.
 func (g *segment) dateByFirst() {
 	var first leaf.Entry
 	g.seek(g.first).next(&first)

@@ -9,7 +9,7 @@ import (
 // PieceSize is the length in bytes of every Piece but the last one of its command.
 const PieceSize = 128 << 10
 
-// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so they need not
+// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so that they need not
 // wait for the whole message. The Publish takes effect at the index of its last piece, whose outcome is that of the Publish.
 //
 // The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
@@ -97,7 +97,7 @@ func (m *Machine) collect(n *node, p *Piece) *storedPiece {
 
 func (m *Machine) dropPieces(n *node) {
 	for _, s := range n.partial.pieces {
-		s.Data = nil // the record stays in memory until the next Flush
+		s.Data = nil // frees the command now; the record itself stays in memory until the next Flush
 		m.changes.drop(s)
 	}
 	n.partial = partial{}

@@ -7,15 +7,15 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, those that have caught up
-// count too.
+// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, those that
+// began in the history and have caught up count too.
 const MaxBehind = 64
 
 // Start is where a subscription reads the history from. It gets the messages from Index and Number on that are not older than Time.
 type Start struct {
-	Index  uint64 // 0: the oldest that is kept
-	Number uint32
-	Time   int64 // consensus time
+	Index  uint64 // 0: the oldest index in the history
+	Number uint32 // of the message among those of Index
+	Time   int64  // consensus time
 }
 
 func (s Start) after(t Start) bool {
@@ -37,7 +37,7 @@ func (p *Past) Start() Start { return Start{Index: p.Index, Number: p.Number} }
 type Behind struct {
 	Subscription
 	ID   uint32 // subscription identifier
-	From Start  // what it gets next
+	From Start  // the first message that it has not received
 }
 
 // Reading has the subscriptions of a session that are Behind. They read the history together, so that their messages stay in order.
@@ -74,7 +74,7 @@ func (r Reading) Moved(to Start) Reading {
 	return r
 }
 
-// Begun reports whether the stream has reached the start of every subscription, or will with the next transaction.
+// Begun reports whether no subscription starts in the future: later than the next transaction, or after the current consensus time.
 func (r Reading) Begun(m *Machine) bool {
 	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
 }

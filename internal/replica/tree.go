@@ -16,7 +16,7 @@ type tree struct {
 	leaf.Tree
 
 	// The following fields are not replicated.
-	event event.ID // see Enter
+	event event.ID // the event that carries the current transaction
 	entry leaf.Entry
 }
 
@@ -46,7 +46,7 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (leaf.Salt{}) { // the submitter was still at a lower level; clients never see this part of the event's ID
+	if res.salt == (leaf.Salt{}) { // the sender was still at a lower level; use a part of the event's ID that clients never see
 		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
@@ -86,7 +86,7 @@ func (r *Result) Entry(e *leaf.Entry) {
 	}
 }
 
-// itemKinds maps the kinds of effects that are kept to those of their items.
+// itemKinds gives the kind of item for each kind of effect that an entry records.
 var itemKinds = [256]leaf.Kind{
 	Deliver: leaf.Message, Connected: leaf.Connected, Superseded: leaf.Superseded, Ended: leaf.Ended, Dismissed: leaf.Dismissed,
 }
@@ -99,7 +99,7 @@ func AppendSalt(dst []byte, high, low uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, saltMark), high), low)
 }
 
-// salt reads what AppendSalt may have written.
+// salt reads the salt before a Header. It returns zeros if there is none.
 func (d *decoder) salt() (s leaf.Salt) {
 	if len(d.Rest) > len(s) && d.Rest[0] == saltMark {
 		s, d.Rest = leaf.Salt(d.Rest[1:]), d.Rest[1+len(s):]

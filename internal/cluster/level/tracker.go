@@ -28,7 +28,7 @@ type Roster struct {
 	reports      []received // by member
 	delay        int64      // time between the last member supporting a level and the upgrade to it
 	next         uint64     // the highest level that all members support
-	since        int64      // when next last changed, or when the delay starts again
+	since        int64      // when the delay starts: the last change of next, or the expiry of an unused promise
 	promisedAt   int64      // when this member first signed a promise for next; 0: it has not
 	consentUntil int64      // when the local operator's consent to exclude members expires
 	quorum       int        // size of a supermajority

@@ -171,7 +171,7 @@ func (a *Applier) flush() {
 		a.cfg.Progress.Update(a.machine)
 		a.release()
 	}
-	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that no flying transaction is here
+	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that no transaction in flight waits here
 	a.done = 0
 	a.cfg.Calls.serveSome(a)
 }

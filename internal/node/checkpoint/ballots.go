@@ -112,7 +112,7 @@ type Verdict int
 const (
 	Agreed   Verdict = iota // all votes match, or there are too few to tell
 	Disputed                // a member voted for another state
-	Outvoted                // another state has more votes than this node's, and more than members can be faulty
+	Outvoted                // another state has more votes than this node's, and more than Faults
 )
 
 // Judge compares this node's state at the round with those of the others.

@@ -84,7 +84,7 @@ func (c *Coordinator) mismatch(p *driver.Status) string {
 	return ""
 }
 
-// refuse returns why foxmq found on this node cannot start a cluster whose members were restored, or nil.
+// refuse returns why the command "foxmq found" cannot start a cluster of restored members from this node, or nil.
 func (c *Coordinator) refuse(s *backupGroups) error {
 	switch {
 	case len(s.same) > 0 && len(s.same) < c.members.Quorum() && len(s.other)+len(s.empty) > 0:

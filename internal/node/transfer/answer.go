@@ -99,7 +99,7 @@ func (p *Answer) Close() {
 
 const (
 	// MaxEvents and maxBytes bound how much of a peer's log is read at a time, except for a single event that is larger.
-	// The driver takes a message with more events for an incomplete answer, and would ask for the rest.
+	// The driver would treat a message with more events as an incomplete answer, and ask for the rest.
 	MaxEvents = 15
 	maxBytes  = 1 << 20
 	// MaxEventSize bounds an event in a log, in bytes. One with the largest payload and the most parents is smaller.

@@ -37,7 +37,7 @@ type splitting struct {
 // front returns the next transaction to put into an event. One must be waiting. The caller holds mu.
 //
 // The state machine reassembles only one command per member at a time. So if another long command is next, the remaining pieces of
-// the current one are sent in its stead.
+// the current one are sent first.
 func (p *Pool) front() *transaction {
 	t, _ := p.waiting.Front()
 	if t.split && p.splitting.next.split {
