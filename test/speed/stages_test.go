@@ -38,7 +38,7 @@ var rules = [][]rule{{
 	{"sign", regexp.MustCompile(`(ecdsa|foxmq/internal/)\S*\.[sS]ign(ASN1)? `)},
 	{"verify", regexp.MustCompile(`ecdsa\.Verify`)},
 }, {
-	{"read", regexp.MustCompile(`/broker/receive\w*\.go|/netio/arrivals\.go|/netio/buffer\.go|/netio/poll\w*\.go`)},
+	{"read", regexp.MustCompile(`/broker/receive\w*\.go|/netio/arrivals\.go|netio\.\(\*Source\)\.(Next|Read) `)},
 	{"pool", regexp.MustCompile(`internal/node/txpool/|/driver/create\.go`)},
 	{"log", regexp.MustCompile(`internal/store/|/node/persist\.go|/node/checkpointer\.go`)},
 	{"send", regexp.MustCompile(`/gossip\.\S*(?i:send|write)|quic-go\.\S*(sendQueue|triggerSending)`)},
