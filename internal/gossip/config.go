@@ -71,7 +71,7 @@ type Config struct {
 	Log       *zap.Logger // nil: silent
 
 	Listen string         // UDP host:port for listening and dialling; without a Book it defaults to the address in the roster
-	Conn   net.PacketConn // instead of a socket on Listen; Run closes it
+	Conn   net.PacketConn // if set, it is used instead of a socket on Listen; Run closes it
 
 	// QueueMessages and QueueBytes limit what waits to be sent to one peer. Beyond either, the whole queue is dropped.
 	// Defaults 4,096 and 64 MiB.

@@ -65,7 +65,7 @@ func (how ending) adjust(b *pace.Backoff) {
 		b.Reset()
 	case endedBlamed:
 		b.SkipToMax()
-	case endedEarly: // continue as after a failed attempt
+	case endedEarly: // the pauses keep growing, as after a failed attempt
 	}
 }
 
@@ -81,7 +81,7 @@ func (p *peer) connect(ctx context.Context) error {
 		return fmt.Errorf("resolve: %w", err)
 	}
 	p.setResolved(all)
-	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // at random, so that all are tried over time
+	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // a random address, so that all are tried over time
 	conn, err := p.t.quic.Dial(ctx, addr, p.clientTLS(addr), p.t.quicConfig(peerRequests))
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)

@@ -113,7 +113,7 @@ func (t *Transport) visitHome(ctx context.Context) (self bool) {
 		return false
 	}
 	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))])
-	met := make(chan tlsutil.Peer, 1) // filled even if the other side refuses the connection
+	met := make(chan tlsutil.Peer, 1) // receives the other side's certificate even if that side refuses the connection
 	config := tlsutil.Mutual(t.cert, t.offered(), func(who tlsutil.Peer) error { met <- who; return nil })
 	conn, err := t.quic.Dial(ctx, addr, config, t.quicConfig(-1))
 	select {

@@ -24,7 +24,7 @@ type hello struct {
 	version    byte
 	member     uint16   // sender's number in the founding book, or newcomer
 	book       [32]byte // hash of the founding book
-	instance   uint64   // random for each process
+	instance   uint64   // random ID of the sender's process
 	generation uint64   // higher than that of any earlier connection of the dialler with this peer
 }
 

@@ -15,10 +15,10 @@ const (
 	codeRefused      quic.ApplicationErrorCode = 1 // version, address book or member do not match
 	codeReplaced     quic.ApplicationErrorCode = 2 // another connection with this peer is preferred
 	codeMalformed    quic.ApplicationErrorCode = 3 // a hello, message, request or answer is malformed
-	codeUnresponsive quic.ApplicationErrorCode = 4 // no hello in time
+	codeUnresponsive quic.ApplicationErrorCode = 4 // the hello did not arrive in time
 	codePenalty      quic.ApplicationErrorCode = 5 // the peer is blocked for a while
 	codeLost         quic.ApplicationErrorCode = 6 // the stream ended or broke
-	codeMisbehaved   quic.ApplicationErrorCode = 7 // a well-formed message that no correct node sends
+	codeMisbehaved   quic.ApplicationErrorCode = 7 // the peer sent a well-formed message that no correct node sends
 )
 
 // link is an established connection to a peer: both hellos have been exchanged.
@@ -27,9 +27,9 @@ type link struct {
 	stream *quic.Stream
 	since  time.Time
 
-	protocol   int    // 2 or 3
+	protocol   int    // version of foxmq-gossip: 2 or 3
 	instance   uint64 // identifies the peer's process
-	generation uint64 // from the dialler's hello
+	generation uint64 // the generation in the dialler's hello
 	dialler    int    // rank of the side that dialled: 0 for this node
 }
 

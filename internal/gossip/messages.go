@@ -24,8 +24,8 @@ const (
 type ending int
 
 const (
-	endedEarly  ending = iota // too soon to count as a success
-	endedLate                 // after normal use
+	endedEarly  ending = iota // the link ended too soon to count as a success
+	endedLate                 // the link ended after normal use
 	endedBlamed               // one side found that the other breaks the protocol
 )
 
@@ -125,7 +125,7 @@ func (p *peer) closeAfter(l *link, err error) ending {
 	var breach *breachError
 	switch {
 	case errors.As(err, &frame), errors.Is(err, event.ErrMalformed):
-		p.punishMalformed(err) // first, so that the peer cannot reconnect once it sees the close
+		p.punishMalformed(err) // block before closing, so that the peer cannot reconnect at once
 		l.close(codeMalformed, "malformed message")
 		return endedBlamed
 	case errors.As(err, &breach):

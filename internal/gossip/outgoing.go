@@ -16,7 +16,7 @@ type outgoing struct {
 	size    int // upper bound of the frame's length
 
 	once  sync.Once
-	frame []byte // set by once
+	frame []byte // the encoded message; once sets it
 }
 
 func newOutgoing(m *event.Message, epoch uint64) *outgoing {
@@ -33,13 +33,13 @@ func (o *outgoing) encoded() []byte {
 
 // Upper bounds of the encoded parts in bytes; see docs/wire.md.
 const (
-	shortVarint = 3  // of a member or a count
-	longVarint  = 10 // of any 64-bit number
+	shortVarint = 3  // size of a member number or a count
+	longVarint  = 10 // size of any 64-bit number
 	idSize      = 32
 	tipSize     = shortVarint + longVarint + idSize
 	parentSize  = shortVarint + 2*longVarint + idSize
 	voteSize    = shortVarint + longVarint + 32 + 64
-	eventSize   = 1 + shortVarint + 2*longVarint + shortVarint + 8 + 1 + 32 + 64 + 5 // without parents and payload
+	eventSize   = 1 + shortVarint + 2*longVarint + shortVarint + 8 + 1 + 32 + 64 + 5 // an event without its parents and payload
 )
 
 // frameSize returns an upper bound of the frame's length without encoding the message.
@@ -82,8 +82,8 @@ type queue struct {
 
 	mu    sync.Mutex
 	items container.FIFO[*outgoing] // guarded by mu
-	bytes int                       // of the items; guarded by mu
-	taken bool                      // the sender is writing what it took last; guarded by mu
+	bytes int                       // total size of the items; guarded by mu
+	taken bool                      // the sending goroutine is writing messages that it has taken; guarded by mu
 }
 
 func newQueue(maxMessages, maxBytes int) *queue {

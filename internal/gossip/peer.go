@@ -19,7 +19,7 @@ import (
 // peer is the state of one other node in the roster.
 type peer struct {
 	t    *Transport
-	rank int // see Transport.rank
+	rank int // negative if the peer sorts before this node; see Transport.rank
 	key  *ecdsa.PublicKey
 
 	role      atomic.Pointer[role]
@@ -31,12 +31,12 @@ type peer struct {
 	moved    pace.Signal // wakes dial when the location has changed
 
 	wake    pace.Signal   // wakes serve when there is a new link
-	lost    chan ending   // how the last link ended, for dial
+	lost    chan ending   // tells dial how the last link ended
 	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
 
 	mu           sync.Mutex
 	link         *link         // the connection that is in use, or about to be; guarded by mu
-	queue        *queue        // of the link in use, or nil; guarded by mu
+	queue        *queue        // messages to send on the link in use, or nil; guarded by mu
 	generation   uint64        // the highest generation of any link; guarded by mu
 	arrivals     *rate.Limiter // limits new links; guarded by mu
 	asks         pace.Meter    // limits requests; unlike a Limiter, it can refund one; guarded by mu

@@ -35,12 +35,12 @@ func (e *RefusedError) Refusal() string { return e.Text }
 // The first byte of an answer.
 const (
 	statusAnswered byte = 0 // the answer follows
-	statusRefused  byte = 1 // followed by the reason
+	statusRefused  byte = 1 // the reason for the refusal follows
 )
 
 // Codes for resetting one direction of a request stream; docs/wire.md lists them.
 const (
-	streamUnwanted quic.StreamErrorCode = 0 // the rest is not needed
+	streamUnwanted quic.StreamErrorCode = 0 // the requester does not need the rest of the answer
 	streamBroken   quic.StreamErrorCode = 1 // the rest of an answer is not available
 	streamLate     quic.StreamErrorCode = 2 // no request came in time
 )
@@ -82,7 +82,7 @@ func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCl
 // answer reads the answer on a request stream.
 type answer struct {
 	stream *quic.Stream
-	ended  func() error // Err of the requester's context
+	ended  func() error // returns the error of the requester's context
 	detach func() bool  // stops watching that context
 }
 

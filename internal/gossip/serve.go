@@ -143,7 +143,7 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	s := p.announce()
 	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
 		p.mu.Lock()
-		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // refunded: Questions has its own limit
+		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // refund the request, because Questions has its own limit
 		p.mu.Unlock()
 		return questions.Serve(r.stream.Context(), p.number(), request, r.buffer)
 	}

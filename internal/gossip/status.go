@@ -17,15 +17,15 @@ type counters struct {
 // Stats describes incoming connections. The counts are since the start.
 type Stats struct {
 	Inbound    int    // incoming connections and handshakes in progress
-	TurnedAway uint64 // refused for lack of room; a correct peer tries again
-	Reserved   uint64 // accepted only because of a member's reserve
+	TurnedAway uint64 // connections refused for lack of room; a correct peer tries again
+	Reserved   uint64 // connections accepted only because of a member's reserve
 	Strangers  uint64 // handshakes with a key that is not another member's
 
 	// Doubles counts how often another process with this node's key was seen. While there is one, it is seen about
 	// every half minute.
 	Doubles    uint64
-	DoubleAddr string    // address of the last one, or "" if unknown
-	DoubleSeen time.Time // time of the last one; zero: never
+	DoubleAddr string    // address of the last such process, or "" if unknown
+	DoubleSeen time.Time // when such a process was last seen; zero: never
 }
 
 // Stats returns the figures that are not about one peer.
@@ -43,16 +43,16 @@ func (t *Transport) Stats() Stats {
 // PeerStatus describes one other member. The counts are since the start, over all connections.
 type PeerStatus struct {
 	Member     int
-	Addr       string // according to the address book
+	Addr       string // the address in the address book
 	Connected  bool
 	For        time.Duration // how long it has been connected, or not
-	Protocol   int           // foxmq-gossip/2 or /3; 0 if not connected
-	RemoteAddr string        // "" if not connected
+	Protocol   int           // version of foxmq-gossip, 2 or 3; 0 if not connected
+	RemoteAddr string        // the address of the connection; "" if not connected
 	RTT        time.Duration // smoothed round-trip time, 0 if unknown
 
 	Connects                uint64 // connections in either direction
 	MessagesIn, MessagesOut uint64
-	BytesIn, BytesOut       uint64 // of messages with their frames, without QUIC's overhead
+	BytesIn, BytesOut       uint64 // size of the messages and their frames, without QUIC's overhead
 	Dropped                 uint64 // messages not sent because the queue overflowed or they were too large
 	Overflows               uint64 // times that the queue overflowed
 	Malformed               uint64 // connections closed because of malformed messages
@@ -63,9 +63,9 @@ type PeerStatus struct {
 	KeptAway time.Duration // how long the peer is still blocked because it misbehaved
 
 	RequestsServed  uint64 // requests of the peer that were answered
-	RequestsRefused uint64 // requests that were not, or not completely
+	RequestsRefused uint64 // requests that were refused, or whose answer was cut off
 	RequestsDelayed uint64 // requests that were delayed because it asks too often
-	BytesServed     uint64 // of answers, complete or not, and refusals
+	BytesServed     uint64 // size of all answers and refusals, including incomplete ones
 }
 
 // Peers returns the status of all other members, in the address book's order.

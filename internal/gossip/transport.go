@@ -53,26 +53,26 @@ type Transport struct {
 	cert     tls.Certificate
 	instance uint64
 	created  time.Time // the peers' meters count time from here
-	strange  notice    // logs unknown keys
-	refused  notice    // logs peers that refuse this node's key
-	tooOld   notice    // logs programs that are too old for the cluster
+	strange  notice    // limits the log lines about unknown keys
+	refused  notice    // limits the log lines about peers that refuse this node's key
+	tooOld   notice    // limits the log lines about programs that are too old for the cluster
 
 	view     atomic.Pointer[View] // the view of the current roster
 	rosterMu sync.Mutex
 	running  context.Context // Run's context; nil before and after Run; guarded by rosterMu
 
-	home        atomic.Pointer[membership.Member] // this node in the roster
-	strangeHome notice                            // logs another key at this node's address
+	home        atomic.Pointer[membership.Member] // this node's own entry in the roster
+	strangeHome notice                            // limits the log lines about another key at this node's address
 	doubles     doubles
 
-	raised      atomic.Bool // see Raise
+	raised      atomic.Bool // the cluster is above the first machine level
 	bookAnswers bookAnswers
 	failed      chan error // the error that ends Run
 
 	wg       sync.WaitGroup // all goroutines of Run
 	entrance entrance
 
-	turnedAway, reserved, strangers atomic.Uint64 // see Stats
+	turnedAway, reserved, strangers atomic.Uint64 // counters for Stats
 
 	quic *quic.Transport // set by Run
 
@@ -134,7 +134,7 @@ func (t *Transport) Run(ctx context.Context) error {
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },
 	}
-	listener, err := t.quic.Listen(t.serverTLS(), t.quicConfig(1+peerRequests)) // one stream for messages
+	listener, err := t.quic.Listen(t.serverTLS(), t.quicConfig(1+peerRequests)) // the extra stream carries the messages
 	if err != nil {
 		return fmt.Errorf("listen for peers: %w", err)
 	}

@@ -57,7 +57,7 @@ func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
 		c, err := n.server.awaitCertified(ctx, round)
 		switch {
 		case errors.Is(err, errNothing) && ctx.Err() == nil:
-			continue // awaitCertified has a shorter timeout
+			continue // awaitCertified gives up sooner than a backup does
 		case err != nil:
 			return nil, fmt.Errorf("no certified checkpoint within %v: %w", checkpointWithin, err)
 		}

@@ -49,10 +49,10 @@ func (n *Node) openEpoch() (err error) {
 		}
 	}
 	if r.Empty && n.notes.Anew {
-		n.epoch = n.notes.Number() - 1 // restore starts the next one
+		n.epoch = n.notes.Number() - 1 // Node.restore then enters the next epoch
 	} else if r.Empty {
 		n.epoch = n.notes.Number()
-	} else if m, err := checkpoint.DecodeMeta(r.Meta); err == nil { // otherwise restore returns the error
+	} else if m, err := checkpoint.DecodeMeta(r.Meta); err == nil { // Node.restore reports a decoding error later
 		n.epoch = min(m.Epoch, n.notes.Number())
 	}
 	if n.staleData = n.notes.Behind && n.outdated(); n.staleData {

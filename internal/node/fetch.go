@@ -33,7 +33,7 @@ const fetchPause = time.Second
 type fetcher struct {
 	node      *Node
 	wanted    pace.Signal                         // raised when the node lacks events that peers may have on disk
-	installs  chan *installation                  // fetched checkpoints, for the loop
+	installs  chan *installation                  // passes fetched checkpoints to the loop
 	firstPeer int                                 // rotates the order in which peers are asked; only run uses it
 	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
 	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
@@ -227,7 +227,7 @@ type installation struct {
 	position *checkpoint.Position
 	base     *driver.Snapshot
 	proof    []byte
-	done     chan error // capacity 1: the result
+	done     chan error // capacity 1: receives the result of the installation
 }
 
 // installOnLoop has the loop install a checkpoint. Once the loop has started, installOnLoop waits for it even if ctx is done, because

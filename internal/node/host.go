@@ -30,7 +30,7 @@ type shared struct {
 	proof    proof                    // whether the cluster orders what this node submits
 	level    atomic.Uint64            // the state machine's level
 	deadline atomic.Pointer[deadline] // the state machine's next deadline; nil: it has none
-	stale    atomic.Uint64            // count of own events that went stale
+	stale    atomic.Uint64            // count of own events that went stale, that is, will never be ordered
 	disputes atomic.Uint64            // count of votes on which members disagreed
 	restored atomic.Bool              // the data on disk has been read
 

@@ -44,7 +44,7 @@ type levels struct {
 	promise promiseState
 	skew    clockSkew
 
-	mu         sync.Mutex       // taken after promise.mu
+	mu         sync.Mutex       // lock promise.mu first if both are needed
 	tracker    *level.Roster    // guarded by mu
 	clocks     []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
 	lastLogged string           // the last log line about the next level; guarded by mu
@@ -223,7 +223,7 @@ func (v *levels) logProgress() {
 	defer v.mu.Unlock()
 	message, waits := "", s.WaitsFor
 	switch {
-	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // they may not have answered yet
+	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // the peers may not have answered yet
 	case s.Held || s.Level >= level.Highest || v.node.whyOutside() != "":
 	case s.Next > s.Level && len(v.unpromised) > 0:
 		message, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)

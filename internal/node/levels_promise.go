@@ -62,7 +62,7 @@ type promiseState struct {
 	latest   *event.Word // the latest promise since the start; guarded by mu
 	given    int64       // consensus time of the latest promise; 0: unknown; guarded by mu
 	failed   bool        // the last write of the level failed, and that was logged; guarded by mu
-	since    uint64      // the applied index at the start; set before anybody reads it
+	since    uint64      // the applied index at the start; set once, before any other use
 }
 
 // requireLocked locks programs that do not support the level out of the data directory. The caller holds promise.mu.

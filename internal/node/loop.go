@@ -34,12 +34,12 @@ type loop struct {
 	segment       uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
 	syncedForSeal bool           // the log was synced after recovery began to seal a state
 	stuck         bool           // the events in the driver's Ready cannot be written
-	silent        bool           // messages were dropped while the node was mute
+	silent        bool           // messages were dropped while loop.mute was true
 	orphans       bool           // the state machine has connections from before this node's restart, or of members that left
 	failed        bool           // it has been logged that ordering has stopped
 	doubled       bool           // it has been logged that another process uses this node's key
-	memory        driver.Memory  // the driver's Memory in the last published status
-	ready         bool           // the driver's Ready in the last published status
+	memory        driver.Memory  // whether the driver has forgotten own events, as of the last published status
+	ready         bool           // the field Ready of the driver's last published status
 
 	checkpointed    int64  // when the last checkpoint was asked for
 	crowdingChecked int64  // when watchCrowding last ran

@@ -14,7 +14,7 @@ const mailboxSize = 8
 // loop empties it.
 type mailbox struct {
 	mail       chan mail
-	connected  bool        // owned by the loop
+	connected  bool        // the peer is connected; owned by the loop
 	gotMessage bool        // a message of this epoch has arrived; owned by the loop
 	dropped    atomic.Bool // messages to the peer were lost, and the driver has not been told
 	throttle   throttle

@@ -29,12 +29,12 @@ const maxLinks = 16 << 20
 // Concurrency: safe for use by many goroutines.
 type links struct {
 	node  *Node
-	found chan struct{} // closed when there are later links
+	found chan struct{} // closed when a link to a later epoch is known
 	asks  []pace.Signal // by peer: raised to ask that peer at once
 
 	mu       sync.Mutex
-	later    []epoch.Link // verified, from the current epoch on; guarded by mu
-	ahead    map[int]bool // peers that have shown such links; guarded by mu
+	later    []epoch.Link // the verified links from the current epoch on; guarded by mu
+	ahead    map[int]bool // peers that have sent links to later epochs; guarded by mu
 	hasState map[int]bool // peers that reported a state of this epoch or a later one; guarded by mu
 }
 

@@ -35,7 +35,7 @@ type switcher struct {
 	graphEnd   atomic.Pointer[graphEnd] // nil: the last round has not been applied
 	synced     atomic.Bool              // the log up to the last round is synced
 	lastLogged []membership.Proposal    // the proposals that were last logged; only run uses it
-	since      time.Time                // when the wait for votes on the end began; only run uses it
+	since      time.Time                // when the wait for votes on the end of the graph began; only run uses it
 }
 
 // graphEnd describes the end of the graph, as computed from this node's own state.

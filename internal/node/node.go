@@ -61,14 +61,14 @@ type Node struct {
 	*shared
 	cfg         Config // Keys are those of the current list, and Self is the index in them; Self is -1 for a non-member
 	founders    []*ecdsa.PublicKey
-	lists       []*membership.List // by epoch, up to the current one
-	list        *membership.List   // the current one
+	lists       []*membership.List // the list of members of each epoch, up to the current one
+	list        *membership.List   // the current list of members
 	left        bool               // this node was a member of an earlier list, and is not in this one
 	recovered   store.Recovered    // what the disk had at the start; zero after a change of members
 	staleData   bool               // the data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it
 	notes       epoch.Notes        // what the disk recorded about past epochs at the start
 	epoch       uint64             // the current epoch
-	domain      event.Domain       // is signed with each event, so that events of other epochs are invalid
+	domain      event.Domain       // covered by each event's signature, so that events of other epochs are invalid
 	epochDigest [sha256.Size]byte  // digest of the state with which the members agreed to begin the epoch; zero in the first epoch
 	quorum      int                // size of a supermajority
 	backlog     *applier.Backlog

@@ -38,7 +38,7 @@ var (
 // those events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
 type purger struct {
 	node *Node
-	done uint64 // the last erasure that was purged
+	done uint64 // index of the last erasure that was purged
 
 	// The purge under way.
 	erasure uint64 // index of the erasure; 0: no purge is under way

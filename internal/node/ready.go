@@ -67,9 +67,9 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 // connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An idle cluster with stable
 // connections stays idle.
 type proof struct {
-	submitted atomic.Uint32 // count of ticks; at most one of them is not applied yet
+	submitted atomic.Uint32 // count of submitted ticks; at most one of them is not applied yet
 	applied   atomic.Uint32
-	revoked   atomic.Uint32 // the first this many ticks no longer count as proof
+	revoked   atomic.Uint32 // ticks up to this count are no longer proof
 }
 
 func (p *proof) holds() bool   { return p.applied.Load() > p.revoked.Load() }

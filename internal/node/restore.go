@@ -215,7 +215,7 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	}
 	n.notes, n.staleData = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
 	n.init()
-	n.cfg.Self = -1 // it casts no votes
+	n.cfg.Self = -1 // as a non-member, the node casts no votes
 	a := n.newApplier(nil)
 	if err := n.restore(ctx, newLoop(n, nil), a); err != nil {
 		return nil, err

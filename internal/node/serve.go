@@ -85,7 +85,7 @@ func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.Checkpoin
 	start := time.Now()
 	c, err := s.awaitCertified(ctx, r.Round)
 	if errors.Is(err, errNothing) && n.voter.fallbackVotes() < n.ballots.Enough {
-		if c, _ = s.openCertified(r.Round, n.voter.fallbackVotes()); c != nil { // an error is already logged
+		if c, _ = s.openCertified(r.Round, n.voter.fallbackVotes()); c != nil { // openCertified has logged any error
 			err = nil
 		}
 	}
@@ -157,7 +157,7 @@ type certified struct {
 	*store.View
 	round  uint64
 	digest [sha256.Size]byte
-	votes  []event.Vote // none for the state with which the epoch began
+	votes  []event.Vote // the certificate; empty for the state with which the epoch began
 }
 
 func (c *certified) offer() *checkpoint.Offer {

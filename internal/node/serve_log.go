@@ -37,7 +37,7 @@ func (s *server) keepLog(peer int, v *store.View) error {
 	t, err := v.Tail()
 	switch {
 	case errors.Is(err, store.ErrLetGo):
-		return nil // the peer may not need it
+		return nil // not an error, because the peer may not need the log
 	case err != nil:
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 	defer s.tails.Release(t)
 	s.node.cfg.Logger.Info("sending log to peer", s.node.memberField(peer), zap.Uint64("birth_round", birth))
 	w := codec.NewWriter(answer)
-	_ = w.Number(p.Pending) // End returns the error
+	_ = w.Number(p.Pending) // if this fails, w.End returns the error
 	err := s.eachRecord(t.Item, func(record []byte) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {
 			return err
@@ -123,7 +123,7 @@ func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer
 		switch e, grown := f.At(offset); {
 		case e != nil:
 			if offset++; e.BirthRound >= r.Birth {
-				_ = w.Block(e.Append(nil)) // Err returns the error
+				_ = w.Block(e.Append(nil)) // if this fails, w.Err returns the error
 			}
 		case grown == nil:
 			return w.End()

@@ -19,11 +19,11 @@ import (
 type Status struct {
 	Members   int    `json:"members"`   // size of the current list
 	Connected int    `json:"connected"` // peers that messages can be sent to
-	Quorum    bool   `json:"quorum"`    // see Node.Quorum
+	Quorum    bool   `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
 	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled, learning or leaving
 	Round     uint64 `json:"round"`     // the round that is being decided
 	Epoch     uint64 `json:"epoch"`     // how often the cluster has gone through recovery
-	Index     uint64 `json:"index"`     // of the last applied transaction
+	Index     uint64 `json:"index"`     // index of the last applied transaction
 	Stream    Mark   `json:"stream"`    // the stream so far, to be compared with another node's
 	Own       uint64 `json:"own"`       // sequence number of the last own event
 	Unordered int    `json:"unordered"` // payload bytes in events that are known and not yet ordered
@@ -34,9 +34,9 @@ type Status struct {
 
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
 	PoolBytes    int `json:"pool_bytes"`    // their size, with overhead
-	BacklogBytes int `json:"backlog_bytes"` // ordered and not applied yet
+	BacklogBytes int `json:"backlog_bytes"` // size of what is ordered and not applied yet
 
-	OrderLatency histogram.Histogram `json:"order_latency"` // of transactions submitted here, until they were applied
+	OrderLatency histogram.Histogram `json:"order_latency"` // time from submitting a transaction here to applying it
 
 	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
@@ -57,8 +57,8 @@ type Status struct {
 // Mark identifies a stream up to an index. If two nodes have the same index but different hashes, their streams or the effects
 // of these differ.
 type Mark struct {
-	Index uint64 `json:"index"` // of the last transaction of an event, 0 before the first
-	Hash  string `json:"hash"`  // hex, over the events with transactions up to it, their times and their effects
+	Index uint64 `json:"index"` // index of the last transaction that Hash covers; 0: there is none
+	Hash  string `json:"hash"`  // hash, in hex, of the events with transactions, their times and their effects
 }
 
 func markOf(c *checkpoint.Chain) Mark {

@@ -22,7 +22,7 @@ type memberState struct {
 // handleOwnResults, so that a suspicion is not submitted twice.
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.memberStates.Load()
-	now := make([]memberState, 0, 16) // on the stack, because the states seldom change
+	now := make([]memberState, 0, 16) // stays on the stack; it is copied only in the rare case of a change
 	for slot := range n.peers {
 		member := n.list.Members[slot].Number
 		by := m.Suspected(member)

@@ -9,9 +9,9 @@ import (
 
 // Estimated costs of messages that bring nothing new, in ns on a slow core.
 const (
-	emptyCost     = int64(10 * time.Microsecond)  // of a message without a new event
-	knownCost     = int64(5 * time.Microsecond)   // of an event that was verified before
-	verifyCost    = int64(100 * time.Microsecond) // of verifying an event that is too old or forged, or a vote
+	emptyCost     = int64(10 * time.Microsecond)  // a message without a new event
+	knownCost     = int64(5 * time.Microsecond)   // an event that was verified before
+	verifyCost    = int64(100 * time.Microsecond) // verifying a vote, or an event that is too old or forged
 	maxAnswerCost = int64(10 * time.Millisecond)  // cap on the measured time to answer a message: more is not the peer's fault
 )
 

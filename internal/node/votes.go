@@ -23,7 +23,7 @@ const snapshotEvery = 32
 // voter casts this node's votes on its state, collects those of the peers, and stops the node if it is outvoted.
 type voter struct {
 	node     *Node
-	voted    atomic.Pointer[[]*checkpoint.Position] // see positions
+	voted    atomic.Pointer[[]*checkpoint.Position] // the latest positions on which this node voted, the oldest first
 	disputed sync.Once                              // logs the first time that members disagree
 }
 
@@ -159,7 +159,7 @@ func (v *voter) restore(proof []byte) {
 	n := v.node
 	m, err := event.DecodeMessage(proof, n.domain)
 	if err != nil {
-		return // there is none, or another program wrote it
+		return // no certificate was stored, or another program wrote something else there
 	}
 	for _, vote := range m.Votes {
 		if vote.Creator < len(n.cfg.Keys) && vote.Creator != n.cfg.Self && vote.Verify(n.cfg.Keys[vote.Creator], n.domain) {

@@ -23,7 +23,7 @@ const Timeout = 3 * time.Second
 // Config says who the members are and how they are reached.
 type Config struct {
 	Self    int
-	Numbers func() []int // of all members, this node included, ascending
+	Numbers func() []int // returns the numbers of all members, this node included, ascending
 	// Request sends a request to a peer, which passes it to its Serve.
 	Request func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
 }

@@ -24,7 +24,7 @@ import (
 // Bounds on one call of Consumer.Applied.
 const (
 	batchResults = 256
-	batchBytes   = 1 << 20 // bytes of transactions; the last one may exceed it
+	batchBytes   = 1 << 20 // the last transaction of a batch may exceed this size
 )
 
 // spacing is the consensus time between two transactions of one event, in ns.
@@ -79,13 +79,13 @@ type Applier struct {
 	cfg     Config
 	machine *replica.Machine
 	round   uint64            // the last round that was applied
-	time    int64             // consensus time of that round's last transaction; an event without any counts as one
-	changes map[string][]byte // see Changes
-	changed int               // see ChangedBytes
+	time    int64             // consensus time of that round's last transaction, or of its last event if that is empty
+	changes map[string][]byte // the records that changed since the last checkpoint
+	changed int               // memory that changes takes, in bytes
 
 	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
 	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages
-	bytes   int                           // of the transactions in the batch
+	bytes   int                           // size of the transactions in the batch
 	done    int                           // weight of the events that were applied since the last batch
 	effects []byte                        // the effects of the current event so far, in canonical form
 }

@@ -64,9 +64,9 @@ func (a *Applier) TakeChanges() map[string][]byte {
 
 // Progress says how far the stream has been applied. It is handed from one Applier to the next, and any goroutine may read it.
 type Progress struct {
-	Chain  atomic.Pointer[checkpoint.Chain] // after the last applied event
-	Index  atomic.Uint64                    // of the last transaction that the Consumer has seen
-	Time   atomic.Int64                     // its consensus time
+	Chain  atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
+	Index  atomic.Uint64                    // index of the last transaction that the Consumer has seen
+	Time   atomic.Int64                     // consensus time of that transaction
 	Gaps   atomic.Int64                     // Machine.Gaps at that time
 	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
 }

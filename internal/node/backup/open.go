@@ -27,7 +27,7 @@ import (
 type File struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	List     *membership.List  // the members when the backup was taken
-	Index    uint64            // of the last transaction in the backup
+	Index    uint64            // index of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that transaction
 	Records  uint64            // how many records the state has
 	// HasHistory is false if the file has the format of earlier releases, which holds neither history nor backlog.

@@ -28,7 +28,7 @@ const (
 // Source is what a backup is made of, beside the checkpoint.
 type Source struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
-	History  *history.Export   // nil: none
+	History  *history.Export   // nil: the backup has no history
 }
 
 // Write writes a backup of a checkpoint. links lead from the first epoch to the checkpoint's. After an error the backup lacks its
@@ -45,7 +45,7 @@ func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *
 	chunks := codec.NewChunkWriter(to)
 	head := codec.AppendBlock(nil, s.Founding.Encode())
 	head = codec.AppendBlock(head, (&epoch.Notes{Links: links}).Append(nil))
-	_, _ = chunks.Write(o.Append(head)) // later calls return the error
+	_, _ = chunks.Write(o.Append(head)) // if this fails, later writes return the error
 	w := codec.NewWriter(chunks)
 	var outline history.Outline
 	err := records(func(key, value []byte) error {

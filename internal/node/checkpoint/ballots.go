@@ -130,7 +130,7 @@ func (b *Ballots) Judge(round uint64) Verdict {
 	if mine == nil || len(counts) < 2 {
 		return Agreed
 	}
-	most := 0 // the result does not depend on the order of the map
+	most := 0 // only the maximum is used, so the order of the map does not matter
 	for digest, n := range counts {
 		if digest != mine.Digest {
 			most = max(most, n)

@@ -19,8 +19,8 @@ type Meta struct {
 	Round  uint64
 	Chain  Chain
 	State  [sha256.Size]byte
-	Tree   leaf.Head         // only at levels that have receipts
-	Digest [sha256.Size]byte // of the position
+	Tree   leaf.Head         // head of the Merkle tree; stored only from level.Queues on
+	Digest [sha256.Size]byte // digest of the checkpoint's Position
 	Votes  []OwnVote         // this node's votes before the one on this checkpoint
 }
 

@@ -72,7 +72,7 @@ type Voters struct {
 	Keys   []*ecdsa.PublicKey
 	Domain event.Domain      // the domain under which they sign
 	Begun  [sha256.Size]byte // digest of their epoch's first state, which needs no votes; zero: there is none
-	Least  int               // how many votes are enough; 0: as many as a certificate has
+	Least  int               // how many votes are enough; 0: a full certificate is needed
 	Events *verify.Verifier  // verifies events with the same keys
 }
 
@@ -91,7 +91,7 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 		return nil, nil, err
 	}
 	p := &Position{Epoch: m.Epoch, Level: m.Level, Round: m.Round, Chain: m.Chain, State: m.State, Base: base.Anchor(), Tree: m.Tree}
-	if base.Round != p.Round || !v.certify(o.Votes, p) { // the signatures also bind the epoch
+	if base.Round != p.Round || !v.certify(o.Votes, p) { // votes are signed for one epoch, so this checks the epoch too
 		return nil, nil, errors.New("checkpoint is not signed by a supermajority")
 	}
 	if base, err = base.Adopt(len(v.Keys), p.Base); err != nil {

@@ -21,7 +21,7 @@ type Position struct {
 	Round uint64            // the last round applied
 	Chain Chain             // the stream up to that round
 	State [sha256.Size]byte // the state machine's hash
-	Base  [sha256.Size]byte // the anchor of the consensus snapshot of the round
+	Base  [sha256.Size]byte // hash that identifies the consensus snapshot of the round
 	Tree  leaf.Head         // the head of the Merkle tree over the stream
 }
 
@@ -52,7 +52,7 @@ func (p *Position) Meta(earlier []OwnVote) Meta {
 
 // Chain identifies a stream up to an index: its hash is over the events with transactions, their times and their effects.
 type Chain struct {
-	Index uint64 // of the last transaction of an event, 0 before the first
+	Index uint64 // index of the last transaction that Hash covers; 0: there is none
 	Hash  [sha256.Size]byte
 }
 

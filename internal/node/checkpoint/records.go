@@ -21,7 +21,7 @@ var ErrUncertified = errors.New("records do not match the signed checkpoint")
 
 // Progress counts what has been read.
 type Progress struct {
-	Total uint64 // at least 1
+	Total uint64 // how much there is to read; at least 1
 	Done  atomic.Uint64
 }
 

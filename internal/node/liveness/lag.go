@@ -19,7 +19,7 @@ type timeline struct {
 type mark struct {
 	index    uint64
 	at       time.Time
-	ordering time.Duration // the ordering time then
+	ordering time.Duration // the ordering time at which the index was reached
 }
 
 // observe records the index that the cluster has reached.

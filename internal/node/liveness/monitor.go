@@ -118,8 +118,8 @@ type Monitor struct {
 	noQuorum time.Duration // how long the node has had no quorum
 
 	mu    sync.Mutex
-	index uint64        // of this node's last report; guarded by mu
-	peers map[int]*peer // by number; guarded by mu
+	index uint64        // the index in this node's last report; guarded by mu
+	peers map[int]*peer // by member number; guarded by mu
 }
 
 // New returns a Monitor that answers its peers, and does nothing else before Run.

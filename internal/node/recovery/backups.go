@@ -27,10 +27,10 @@ func (c *Coordinator) JustRestored() bool {
 
 // backupGroups groups the members' slots by the state that they begin with.
 type backupGroups struct {
-	same    []int // have this node's backup or, if this node has no data, the backup of the first member that has one
-	other   []int // have other data
-	empty   []int // have no data
-	unknown int   // how many have not reported
+	same    []int // members with this node's backup; if this node has no data, with the first backup that a member has
+	other   []int // members with other data
+	empty   []int // members without data
+	unknown int   // how many members have not reported
 }
 
 // groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another

@@ -72,8 +72,8 @@ type Config struct {
 	First           event.Domain // the domain of the first epoch
 	Epoch           uint64       // the current epoch
 	Domain          event.Domain // the domain of the current epoch
-	Notes           epoch.Notes  // as they are on the disk
-	Durable         bool         // there is a disk
+	Notes           epoch.Notes  // the epoch notes that are on the disk
+	Durable         bool         // the node stores its data on disk
 	Empty           bool         // the disk has no data
 	LacksState      bool         // the node lacks the state with which the current epoch began
 	NewClusterRound uint64       // the round of the state on disk if it was restored from another cluster's backup; otherwise 0
@@ -92,15 +92,15 @@ type Coordinator struct {
 	waits           atomic.Bool // the node makes no events
 	mayBegin        atomic.Bool // the node may make events although it has forgotten earlier ones
 	mayFound        atomic.Bool // the node may make events although no member has made any
-	sealing         atomic.Bool // see Sealing
-	needsCheckpoint atomic.Bool // see NeedsCheckpoint
-	founded         atomic.Bool // see Founded
+	sealing         atomic.Bool // the node has sealed a state, or is about to
+	needsCheckpoint atomic.Bool // only a checkpoint can bring the node to its peers' state
+	founded         atomic.Bool // the driver is to found the cluster without the missing members
 
 	mu           sync.Mutex
 	rules        *epoch.Assembly // guarded by mu
-	notes        epoch.Notes     // as they are on the disk; guarded by mu
+	notes        epoch.Notes     // the epoch notes that are on the disk; guarded by mu
 	left         bool            // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
-	ended        bool            // see End; guarded by mu
+	ended        bool            // the node may vote for a change of members, so it must not seal a state; guarded by mu
 	report       event.Stand     // this node's signed report; guarded by mu
 	acknowledged []event.Domain  // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
 	lastLogged   string          // the reason that was last logged; guarded by mu

@@ -93,7 +93,7 @@ func (p *Answer) Close() {
 	p.timer.Stop()
 	p.cancel()
 	if p.answer != nil {
-		_ = p.answer.Close() // nothing was written
+		_ = p.answer.Close() // closing a reader cannot lose data
 	}
 }
 

@@ -30,10 +30,10 @@ const credit = 1 << 20
 //
 // Concurrency: safe for use by many goroutines.
 type Pool struct {
-	room        *room  // taken by Submit, given back when the transaction is applied
+	room        *room  // Submit takes room; it is released when the transaction is applied
 	wake        func() // called without mu held when there is something new for an event
 	incarnation atomic.Uint64
-	splits      atomic.Bool // see Split
+	splits      atomic.Bool // long publishes are cut into pieces
 	stopped     atomic.Bool
 	start       time.Time // transaction.since and transaction.flown count from here
 	latency     histogram.Meter
@@ -43,13 +43,13 @@ type Pool struct {
 	waiting   *fair.Queue[transaction]    // guarded by mu
 	flying    container.FIFO[transaction] // guarded by mu
 	first     uint64                      // number of the oldest flying transaction; guarded by mu
-	next      int                         // how many of flying are in live events; the rest must be sent again; guarded by mu
+	next      int                         // how many flying transactions are in events that are not stale; guarded by mu
 	news      bool                        // a transaction began to wait since News was last called; guarded by mu
-	bytes     int                         // of all transactions here, with overhead; guarded by mu
+	bytes     int                         // size of all transactions in the pool, with overhead; guarded by mu
 	window    window                      // bounds the small transactions in flight; guarded by mu
-	bulk      bulkWindow                  // bounds the large ones; guarded by mu
+	bulk      bulkWindow                  // bounds the large transactions in flight; guarded by mu
 	splitting splitting                   // guarded by mu
-	salts     *rand.ChaCha8               // nil before Salt; guarded by mu
+	salts     *rand.ChaCha8               // source of the transactions' salts; nil until Salt is called; guarded by mu
 }
 
 // transaction is a command in the pool.
@@ -59,7 +59,7 @@ type transaction struct {
 	connect bool
 	split   bool          // it is sent in pieces
 	piece   uint8         // the number of this piece
-	cost    int32         // the room that it has taken
+	cost    int32         // the bytes that it has taken from Pool.room
 	since   time.Duration // when it was submitted
 	flown   time.Duration // when it was first put into an event
 }
@@ -216,7 +216,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		} else {
 			p.window.give(int(t.cost))
 		}
-		if t.cost > 0 { // not for a piece before the last
+		if t.cost > 0 { // of a split command, only the last piece has a cost
 			waits.Observe(now - t.since)
 			p.bytes -= int(t.cost)
 			freed.add(p.room, int64(t.cost))

@@ -14,8 +14,8 @@ const largeCost = 64 << 10
 //
 // Concurrency: safe for use by many goroutines.
 type room struct {
-	size  int64 // capacity of the semaphore all
-	most  int64 // capacity of the semaphore large; a transaction that exceeds it takes all of it
+	size  int64 // capacity of room.all, in bytes
+	most  int64 // capacity of room.large, in bytes; a larger transaction takes all of it
 	all   *fair.Semaphore
 	large *fair.Semaphore // large transactions acquire this one first
 }

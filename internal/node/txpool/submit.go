@@ -132,7 +132,7 @@ const maxBlock = 8 << 10
 // a client's blocks take at most three times what it has submitted in a row.
 type buffer struct {
 	scratch []byte
-	owner   fair.Key // the client that block belongs to
+	owner   fair.Key // the client whose commands are in the current block
 	block   []byte
 }
 

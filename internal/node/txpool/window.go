@@ -4,7 +4,7 @@ import "time"
 
 // Bounds on the small transactions in flight, in bytes with overhead.
 const (
-	leastWindow  = 16 << 10  // some 50 small messages
+	leastWindow  = 16 << 10  // room for about 50 small messages
 	firstWindow  = 128 << 10 // the initial size
 	plentyWindow = 256 << 10 // beyond this, an event's fixed cost is negligible beside its payload
 )
@@ -15,10 +15,10 @@ const (
 // peers or wait for a slow disk. If they wait for this node to make events, a larger window would only make longer events, which
 // would delay later transactions.
 type window struct {
-	size  int  // in bytes with overhead
+	size  int  // the limit, in bytes with overhead
 	used  int  // bytes in flight
-	shut  bool // it was full, and is not half empty yet
-	tight bool // it has been full since it last grew, and may grow
+	shut  bool // the window was full, and is not half empty yet
+	tight bool // the window has been full since it last grew, so it may grow again
 }
 
 // take counts a transaction that begins its flight.
@@ -82,7 +82,7 @@ const (
 // 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network may have become
 // slower, so the window sometimes drains and measures one transaction alone (a probe), as in BBR.
 type bulkWindow struct {
-	size     int           // 0 before its first use
+	size     int           // the limit in bytes; 0 before the first use
 	used     int           // bytes in flight
 	filled   time.Duration // when the window was last full
 	shortest time.Duration // the shortest flight of any transaction since the last probe; 0: unknown
