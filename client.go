@@ -41,8 +41,8 @@ type Client struct {
 // programIDs is the prefix of the client ids that are reserved for embedding programs.
 const programIDs = "$foxmq/"
 
-// newClient returns a client with a name, which need not be unique. Dial connects to the server within the process. It waits while the
-// server starts, and returns an error that wraps net.ErrClosed once Run has returned. Log may be nil.
+// newClient returns a client with a name, which need not be unique. The function dial connects to the server within the process. It waits
+// while the server starts, and returns an error that wraps net.ErrClosed once Run has returned. The logger may be nil.
 func newClient(name string, dial func(ctx context.Context) (net.Conn, error), log *slog.Logger) (*Client, error) {
 	if !topic.ValidName(name) || len(name) > 1000 {
 		return nil, fmt.Errorf("foxmq: client name %.100q: want 1 to 1,000 bytes of UTF-8 without +, # and U+0000", name)
@@ -111,9 +111,9 @@ func (c *Client) getPublisher() (*client.Publisher, error) {
 	return c.publisher(), nil
 }
 
-// Wait waits until the message is ordered, and returns its position. No failure changes that position, and every subscriber on every
-// node gets the message there. A *ReasonError means that the message was refused. ErrUncertain means that ctx or the server ended
-// before the result was known. Wait can be called again.
+// Wait waits until the message is ordered, and returns its position. The position is final even if nodes fail, and is the same for every
+// subscriber on every node. A *ReasonError means that the message was refused. ErrUncertain means that ctx or the server ended before the
+// result was known. Wait can be called again.
 //
 // If the server loses its connections meanwhile, as in a restart, a message at QoS 1 is sent again until it is ordered, and may be
 // ordered twice. A message at QoS 0 or 2 is never ordered twice, and may fail with ErrUncertain.
@@ -136,7 +136,7 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 // had a session. Such a message is ordered, but nobody gets it.
 func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
 
-// Publish sends a message and waits until it is ordered: Send and Wait in one.
+// Publish sends a message and waits until it is ordered. It calls Send and then Pending.Wait.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	p, err := c.Send(ctx, m)
 	if err != nil {
@@ -145,8 +145,8 @@ func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	return p.Wait(ctx)
 }
 
-// Forget deletes a durable subscription on all nodes, with the messages that wait for it. First close it wherever it is in use, or it
-// is created again there.
+// Forget deletes a durable subscription on all nodes, with the messages that wait for it. First close the subscription in all programs that
+// use it; otherwise they create it again.
 func (c *Client) Forget(ctx context.Context, name string) error {
 	if err := checkDurable(name); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 }
 
 // Close ends the subscriptions and waits for their handlers. Then it waits a few seconds at most until the messages that were sent are
-// ordered. A handler must not call it.
+// ordered. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -230,7 +230,7 @@ func (c *Client) replyTopic() string { return c.id + "/reply" }
 // replies passes each reply to the Request that waits for it.
 type replies struct {
 	lock   chan struct{} // capacity 1: a mutex that can be waited for with a context
-	active *Subscription // to the reply topic; nil before the first request; guarded by lock
+	active *Subscription // the subscription to the reply topic; nil before the first request; guarded by lock
 
 	mu      sync.Mutex
 	waiting map[string]chan *Message // by correlation data; guarded by mu
@@ -252,7 +252,7 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 	return r.active, err
 }
 
-// expect registers the channel for the reply with this correlation data. Nil removes it.
+// expect registers the channel for the reply with this correlation data. A nil channel removes the registration.
 func (r *replies) expect(key string, answer chan *Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

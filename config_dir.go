@@ -80,7 +80,7 @@ func createLocalBook(dir string, n int) (*addressbook.Book, error) {
 }
 
 // Check reads the files that a Server with valid options would read, and returns all mistakes in them, not only the first. It logs a
-// warning for what is only suspicious. Check opens no port and writes no file. Ctx limits the lookups of host names.
+// warning for what is only suspicious. Check opens no port and writes no file. The context limits the DNS lookups.
 func (o *Options) Check(ctx context.Context) error {
 	i := &instance{options: o, log: logging.Zap(o.Logger)}
 	var dirErr error
@@ -118,7 +118,7 @@ func (i *instance) warnUnreachable(ctx context.Context) {
 		}
 		return err
 	}
-	if book, err := addressbook.Load(path); err == nil { // load it again for the order of the file
+	if book, err := addressbook.Load(path); err == nil { // load it again to have the members in the file's order
 		for _, doubt := range book.Doubts(lookup) {
 			i.log.Warn("other nodes cannot reach a member", zap.Error(addressbook.Locate(path, doubt)))
 		}

@@ -12,13 +12,13 @@ import (
 
 // Errors that can be told apart with errors.Is.
 var (
-	// ErrStopped says that the server has stopped. If Run has failed, the error also wraps that of Run.
+	// ErrStopped says that the server has stopped. If Run has failed, the error also wraps Run's error.
 	ErrStopped = errors.New("foxmq: the server has stopped")
 	// ErrRemoved is returned by Run on a node that was removed from the members. The node cannot run again with its key.
 	ErrRemoved = membership.ErrRemoved
 	// ErrClosed says that the client or the subscription was closed.
 	ErrClosed = errors.New("foxmq: closed")
-	// ErrUncertain says that a message was accepted, but its context or the server ended before it was known whether it is ordered.
+	// ErrUncertain says that the context or the server ended after a message was accepted. The message may or may not be ordered.
 	ErrUncertain = errors.New("foxmq: the message may or may not be ordered")
 	// ErrPass is returned by Hooks.Authenticate to leave the decision to the next hook, or else to the configured users.
 	ErrPass = errors.New("foxmq: this login is for others to decide")
@@ -47,7 +47,7 @@ func stoppedError(cause error) error {
 
 // dialError is the error of dialing a server that has stopped. It wraps net.ErrClosed, which tells MQTT clients not to retry.
 type dialError struct {
-	cause error // of Run; nil after a clean stop
+	cause error // the error that Run has returned; nil after a clean stop
 }
 
 func (e *dialError) Error() string   { return stoppedError(e.cause).Error() }
@@ -70,7 +70,7 @@ func publicError(err error) error {
 		return ErrUncertain
 	case errors.Is(err, client.ErrClosed):
 		return ErrClosed
-	case errors.Is(err, net.ErrClosed): // there is nothing to dial any more
+	case errors.Is(err, net.ErrClosed): // the server's in-process listener is closed
 		return ErrStopped
 	}
 	return err

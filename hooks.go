@@ -35,8 +35,8 @@ type Hooks struct {
 	// request in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *SubscribeRequest) error
 
-	// Connected, Disconnected and Delivered only observe, and are called some time after the event. Why is nil if the client sent
-	// DISCONNECT.
+	// Connected, Disconnected and Delivered only observe, and are called some time after the event. The argument why is nil if the client
+	// sent DISCONNECT.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m *Message)
@@ -50,27 +50,27 @@ type ClientInfo struct {
 	ID      string
 	User    string     // "" for an anonymous client
 	Address netip.Addr // zero if the connection has no IP address, as on a Unix socket
-	Version byte       // of MQTT: 3 is 3.1, 4 is 3.1.1, and 5 is 5.0
+	Version byte       // the MQTT version: 3 is 3.1, 4 is 3.1.1, and 5 is 5.0
 }
 
 // Login is a client's attempt to log in.
 type Login struct {
 	ClientInfo      // User is the name that the client claims
-	Certified  bool // it has proven User with a certificate
+	Certified  bool // the client has proven its user name with a certificate
 	Password   []byte
 }
 
 // Grant says what a client may do after its login. Its node enforces that until the connection ends.
 type Grant struct {
-	User    string    // who the client is, if not Login.User
-	Rules   []Rule    // the first that matches decides; nil: the configuration decides, unless Open is set
-	Open    bool      // allows what no rule matches, which is denied otherwise; alone it makes a superuser, who may do everything
-	Expires time.Time // the connection ends then; zero: never
+	User    string    // the client's user name; "": Login.User
+	Rules   []Rule    // the first matching rule decides; if nil, the configured permissions apply, unless Open is set
+	Open    bool      // allow what no rule matches, instead of denying it; with nil Rules the client may do everything
+	Expires time.Time // when the node closes the connection; zero: never
 
-	// Limits of the user on this node, all its connections together; 0: those of the Options.
+	// These limits apply to all of the user's connections to this node together. If a limit is 0, the one in Options applies.
 	MaxConnections int
 	PublishRate    int // publishes a second
-	PublishBytes   int // bytes a second of these
+	PublishBytes   int // published bytes a second
 }
 
 // Rule allows or denies publishing or subscribing. A zero field does not restrict the rule, but a rule that allows needs Publish or
@@ -80,7 +80,7 @@ type Rule struct {
 	Allow      bool
 	Publish    bool    // the rule applies to publishing
 	Subscribe  bool    // the rule applies to subscribing
-	Filter     string  // of the topics; %u and %c stand for the client's user name and id
+	Filter     string  // a topic filter; %u and %c stand for the client's user name and id
 	Exact      bool    // compare Filter literally: a/# matches only a subscription to a/#, and %u and %c are plain text
 	QoS        [3]bool // the QoS levels that the rule applies to
 	Retained   bool    // only publishes with RETAIN
@@ -151,7 +151,7 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 	return granted, nil
 }
 
-// messages saves publish an allocation for each message.
+// messages holds Message values for reuse, so that hookList.publish does not allocate one for each message.
 var messages = sync.Pool{New: func() any { return new(Message) }}
 
 func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *replica.Message) error {

@@ -61,7 +61,7 @@ type instance struct {
 	listeners       *listener.Set // for MQTT clients
 	admin           *admin.Server // nil if the admin listener is off
 	backend         *backend.Parts
-	tokens          *tokens.Store // of the admin listener
+	tokens          *tokens.Store // the tokens for the admin listener
 	members         *rpc.Members
 	cluster         *inspect.Cluster
 	monitor         *status.Monitor
@@ -101,7 +101,7 @@ func (i *instance) warnAlone() {
 	}
 }
 
-// connectParts creates node, gossip and broker and connects them. Their packages do not import each other.
+// connectParts creates the node, the gossip transport and the broker, and connects them. Their packages do not import each other.
 func (i *instance) connectParts() error {
 	id := i.id
 	expected, proposed := id.Expected()
@@ -163,8 +163,8 @@ func (i *instance) listen() error {
 	return err
 }
 
-// run runs the parts until ctx ends or one fails, and returns after all goroutines have. The broker stops first and disconnects its
-// clients. The other parts stop when the node is drained, or after drainTimeout. If the node is still reading its disk, it has nothing
+// run runs the parts until ctx ends or one fails, and returns when all their goroutines have ended. The broker stops first and disconnects
+// its clients. The other parts stop when the node is drained, or after drainTimeout. If the node is still reading its disk, it has nothing
 // to drain and its clients wait for it, so all parts stop at once.
 func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))

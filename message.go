@@ -42,7 +42,7 @@ type Property struct{ Name, Value string }
 type Place struct {
 	Index uint64
 	Time  time.Time // when the cluster has ordered it; it strictly increases with Index
-	// Number orders the messages of one Index, from 0. There are several when wills are published.
+	// Number counts the messages that share an Index, from 0. Several share one when wills are published.
 	Number uint32
 }
 
@@ -78,7 +78,7 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 	}, nil
 }
 
-// messageOf returns a copy of the message in a packet, and its position if the server has sent that.
+// messageOf returns a copy of the message in a packet, and its position if the server has included it.
 func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	m = Message{Topic: p.Topic, QoS: p.QoS, Retain: p.Retain}
 	if len(p.Payload) > 0 {

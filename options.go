@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Off switches off a limit or a timer whose zero value stands for its default.
+// Off is the value that switches off a limit or a timer in Options. Zero cannot do that where it selects the default.
 const Off = config.Off
 
 // Options are the settings of a node. The zero value describes a single node that listens on a free loopback port and keeps no data
@@ -48,14 +48,14 @@ type Options struct {
 	// Where the other nodes connect (UDP). It may differ from the address book's, behind NAT or in a container.
 	ClusterAddr string `flag:"cluster-addr" short:"C" is:"host:port" default:"0.0.0.0:19793" zero:"" help:"where the other nodes connect (UDP); need not be the address book's"`
 
-	// Where health, metrics, the API and the pages are (HTTP). Elsewhere than on loopback it takes a token.
+	// Where the node serves health checks, metrics, the API and the pages (HTTP). An address other than loopback needs a token.
 	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"for health, metrics, the API and the pages (HTTP); not on loopback, it takes a token"`
 
-	// AdminFallback says that nobody has chosen AdminAddr: if that is 127.0.0.1:9883 and the port is taken, the node takes a free
-	// one and logs which. Load and foxmq run set it unless a flag, a variable or foxmq.toml names the address.
+	// AdminFallback lets the node take a free port, and log it, if AdminAddr is 127.0.0.1:9883 and that port is in use. Load and foxmq run
+	// set it unless a flag, a variable or foxmq.toml names the address.
 	AdminFallback bool
 
-	// Speak TLS on the admin listener, with the certificate of the MQTT listeners: that of tls-cert-file, or the node's own.
+	// Use TLS on the admin listener, with the certificate of the MQTT listeners: tls-cert-file, or else the node's own.
 	AdminTLS bool `flag:"admin-tls" help:"speak TLS on the admin listener, with the certificate of the MQTT listeners"`
 
 	// A certificate and its key for the admin listener alone, PEM files, which are read again when they change. They turn TLS on.
@@ -69,19 +69,19 @@ type Options struct {
 	// The token itself, instead of a file. Better given as the variable FOXMQ_ADMIN_TOKEN.
 	AdminToken string `flag:"admin-token" is:"token" help:"the token itself; better in FOXMQ_ADMIN_TOKEN, since others see a command line"`
 
-	// MQTT over TLS: whether, and where (TCP).
+	// Listen for MQTT over TLS, at this TCP address.
 	MQTTS     bool   `flag:"mqtts" help:"listen for MQTT over TLS"`
 	MQTTSAddr string `flag:"mqtts-addr" is:"host:port" default:"0.0.0.0:8883" help:"where to listen for MQTT over TLS (TCP)"`
 
-	// MQTT over WebSocket: whether, and where (TCP). Any path is accepted; a client offers the subprotocol "mqtt".
+	// Listen for MQTT over WebSocket, at this TCP address. Any path is accepted; a client offers the subprotocol "mqtt".
 	WebSockets     bool   `flag:"websockets" help:"listen for MQTT over WebSocket"`
 	WebSocketsAddr string `flag:"websockets-addr" is:"host:port" default:"0.0.0.0:8080" help:"where to listen for MQTT over WebSocket (TCP); any path"`
 
-	// The same over TLS (wss://).
+	// Listen for MQTT over WebSocket with TLS (wss://), at this TCP address.
 	SecureWebSockets     bool   `flag:"secure-websockets" help:"listen for MQTT over WebSocket over TLS"`
 	SecureWebSocketsAddr string `flag:"secure-websockets-addr" is:"host:port" default:"0.0.0.0:8443" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
 
-	// MQTT over QUIC: whether, and where (UDP). The ALPN protocol is "mqtt", and one stream carries all packets.
+	// Listen for MQTT over QUIC, at this UDP address. The ALPN protocol is "mqtt", and one stream carries all packets.
 	QUIC     bool   `flag:"quic" help:"listen for MQTT over QUIC"`
 	QUICAddr string `flag:"quic-addr" is:"host:port" default:"0.0.0.0:14567" help:"where to listen for MQTT over QUIC (UDP)"`
 
@@ -108,13 +108,13 @@ type Options struct {
 	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"name in the self-signed certificate"`
 
 	// A PEM file with the authorities whose client certificates are accepted. Default: clients are not asked for a certificate.
-	// WebSocket clients are never asked: browsers have none to show there, and some would abort.
+	// WebSocket clients are never asked: browsers have no such certificate, and some would close the connection.
 	TLSClientCAFile string `flag:"tls-client-ca-file" is:"file" like:"clients.pem" help:"PEM file with the authorities whose certificates clients may show (not those of WebSockets)"`
 
-	// Take the common name of such a certificate as the user name. The client needs no password then.
+	// Take the common name of a client's certificate as its user name. The client needs no password then.
 	TLSUsernameFromCert bool `flag:"tls-username-from-cert" help:"take the common name of a client's certificate as its user name; it needs no password then"`
 
-	// Let clients in that give no user name.
+	// Accept clients that give no user name.
 	AllowAnonymousLogin bool `flag:"allow-anonymous-login" help:"let clients in that give no user name"`
 
 	// Refuse a client whose id belongs to another user's session, connected or not, so that it can neither take that session over
@@ -155,8 +155,8 @@ type Options struct {
 	// also get them at once, unordered and at QoS 0.
 	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"becomes of messages without a quorum: hold, or local, which hands them to this node's clients unordered"`
 
-	// How much of the ordered stream this node keeps for subscribers to read back, and for receipts: a time, a size, or both, of which
-	// the smaller holds. "off" removes what is kept. Default: as at the last start, and off at the first.
+	// How much of the ordered stream this node keeps for subscribers to read back, and for receipts: a time, a size, or both (the first one
+	// reached applies). "off" deletes what is kept. Default: the last value used, or else off.
 	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much of the ordered stream is kept to be read back, such as 24h, 10GiB, 24h,10GiB or off"`
 
 	// Topics whose payloads are left out of the kept stream. Give all nodes the same filters.
@@ -169,15 +169,15 @@ type Options struct {
 	// limits, or are drained. Default: none.
 	ServerReference string `flag:"server-reference" is:"server" like:"node0.example.org:1883" help:"address by which MQTT 5 clients reach this node; nodes that have one send clients to each other when full or drained"`
 
-	// Open connections, those that have not sent CONNECT included. The system's limit of open files (ulimit -n) may allow
-	// fewer, which is then said in the log.
+	// The limit on open connections, including those that have not sent CONNECT. If the system's limit on open files (ulimit -n) allows
+	// fewer, the node logs that.
 	MaxConnections int `flag:"max-connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"open connections; no more than the system lets the process open files"`
 
-	// Open connections from one address, where 0 is no bound; addresses of IPv6 count as one if their first 64 bits are the
-	// same. Mind that many clients may come from one address, behind a router or a proxy.
+	// The limit on open connections from one address; 0: no limit. IPv6 addresses count as one if their first 64 bits are the same. Note
+	// that many clients may come from one address, behind a router or a proxy.
 	MaxConnectionsPerAddress int `flag:"max-connections-per-address" from:"0" to:"1073741824" help:"open connections from one IPv4 address or one /64 of IPv6; 0: no bound"`
 
-	// Clients that one user may have connected to this node. 0 is no bound. What users.toml says of a user comes first.
+	// How many clients one user may have connected to this node; 0: no limit. A user's limit in users.toml overrides this.
 	MaxConnectionsPerUser int `flag:"max-connections-per-user" live:"new" from:"0" to:"1073741824" help:"clients that one user may have connected; 0: no bound, but for what users.toml says"`
 
 	// After how many offences within a minute this node blocks an address (an IPv6 /64 counts as one), and for how long. Offences are
@@ -185,10 +185,10 @@ type Options struct {
 	BanAfter int           `flag:"ban-after" from:"0" to:"1073741824" help:"malformed packets, wrong passwords and the like within a minute for which an address is kept out; 0: never"`
 	BanTime  time.Duration `flag:"ban-time" default:"10m" from:"1s" to:"365d" help:"for how long that holds"`
 
-	// How long a client has to connect, and how long a publish may wait for room. Seconds, or with a unit: 10s, 1m30s.
+	// How long a client has to connect, and how long a publish may wait while buffers are full. Seconds, or with a unit: 10s, 1m30s.
 	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"time a client has to connect, and a publish to find room"`
 
-	// The longest keep alive of MQTT 5 clients. Those that ask for none get it too. 0 is no cap.
+	// The longest keep alive of MQTT 5 clients. Clients that ask for no keep alive get this one too. 0: no limit.
 	MaxKeepAlive time.Duration `flag:"max-keep-alive" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive of MQTT 5 clients, also for those that ask for none; 0: no cap"`
 
 	// The longest time that a session outlives its connection. Seconds, or with a unit, d for days.
@@ -202,34 +202,34 @@ type Options struct {
 	MaxTopicLength int `flag:"max-topic-length" live:"all" default:"65535" from:"1" to:"65535" help:"bytes of a topic name or filter"`
 	MaxTopicLevels int `flag:"max-topic-levels" live:"all" default:"65536" from:"1" to:"65536" help:"levels of a topic name or filter; a filter has at most 200 in any case"`
 
-	// Subscriptions of a client whose session ends with its connection. A persistent session can have at most 10,000.
+	// How many subscriptions a client may have if its session ends with its connection. A persistent session may have 10,000.
 	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"subscriptions of a client whose session ends with its connection"`
 
-	// The memory of all those subscriptions together, about 1 KiB each. One user may take seven eighths of it.
+	// The memory for the subscriptions of all sessions that are not persistent, about 1 KiB each. One user may take 7/8 of it.
 	MaxSubscriptionBytes int `flag:"max-subscription-bytes" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all such clients, about 1KiB each"`
 
-	// How many messages a second a client may publish, and how many bytes of topic, properties and payload. One that
-	// publishes more is read more slowly, and one that goes on like that for a minute is closed. 0 is no bound.
+	// How many messages a second a client may publish, and how many bytes of topic, properties and payload. The node reads more slowly from
+	// a client that publishes more, and closes it if that lasts for a minute. 0: no limit.
 	MaxPublishRate  int `flag:"max-publish-rate" live:"all" from:"0" to:"1073741824" help:"messages a second that a client may publish; 0: no bound; beyond it the client has to wait"`
 	MaxPublishBytes int `flag:"max-publish-bytes" live:"all" is:"bytes" from:"0" to:"1024GiB" help:"the same in bytes a second, of topic, properties and payload"`
 
-	// Unacknowledged publishes at QoS 1 and 2 of one client: the Receive Maximum that it is told.
+	// How many unacknowledged publishes at QoS 1 and 2 one client may have. The node sends this as its Receive Maximum.
 	MaxInflight int `flag:"max-inflight" live:"new" default:"1024" from:"1" to:"65535" help:"unacknowledged publishes of one client (Receive Maximum)"`
 
 	// Topic aliases of one client in each direction. An alias is a number that replaces a topic in a PUBLISH.
 	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"topic aliases of one client in each direction"`
 
-	// What waits for one client to read it: messages and bytes. A full queue drops messages at QoS 0 and ends the
+	// How many messages and bytes may be queued for one client. A full queue drops messages at QoS 0 and ends the
 	// connection at QoS 1 and 2.
 	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"messages that wait for one client to read them"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"the same in bytes; a full queue drops QoS 0 and ends the connection at QoS 1 and 2"`
 
-	// The bytes queued for all clients together; a message for several clients counts once. Near the limit, only users with little
-	// queued get more, and queues that hold no more than their fair share, or 64 KiB at most.
+	// The bytes queued for all clients together; a message for several clients counts once. Near the limit, messages are only added for
+	// users with little queued, and to queues within their fair share or 64 KiB.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"bytes that wait for all clients together; near that only queues with a fair share or less have room"`
 
-	// What this node's clients have published and is not ordered yet, in bytes, each message counting 256 more. At the
-	// limit clients wait.
+	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts as 256 bytes more than its size. At the
+	// limit, publishers have to wait.
 	MaxPendingBytes int `flag:"max-pending-bytes" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"bytes of messages that wait to be ordered, each counting 256 more; clients are made to wait at this limit"`
 
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
@@ -238,7 +238,7 @@ type Options struct {
 // messageOverhead is the most bytes that a queued or pending message counts beyond its own size.
 const messageOverhead = 320
 
-// Validate says what is wrong with the options, as New does.
+// Validate returns an error if the options are invalid. New makes the same checks.
 func (o *Options) Validate() error {
 	resolved := *o
 	return resolved.resolve()

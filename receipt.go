@@ -16,13 +16,13 @@ import (
 type Receipt struct {
 	Message
 	Place
-	ClientID string // the publisher, as the member Node reported it
-	User     string // as that member reported it; empty for anonymous clients and embedding programs
+	ClientID string // the publisher's client id, as reported by the member with the number Node
+	User     string // the publisher's user name, reported by the same member; empty for anonymous clients and embedding programs
 	Node     int
-	Signers  []int // numbers of the members
+	Signers  []int // the member numbers of the signers
 }
 
-// Receipt returns a proof of the message at a position, for VerifyReceipt. The Time of at is not used. The node must keep the stream
+// Receipt returns a proof of the message at a position, for VerifyReceipt. It ignores at.Time. The node must keep the stream
 // (Options.KeepStream). For a recent message Receipt waits for the members' next vote.
 func (c *Client) Receipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, false)
@@ -43,7 +43,7 @@ func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, 
 }
 
 // VerifyReceipt checks a receipt without asking any node. AddressBook is the text of the cluster's address-book.toml, from a
-// source that the caller trusts. Payload may be nil unless the receipt is detached; otherwise it must be the message's.
+// source that the caller trusts. A detached receipt needs the message's payload. For others, payload may be nil.
 func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	book, err := addressbook.Parse("address book", addressBook)
 	if err != nil {

@@ -44,7 +44,7 @@ type Server struct {
 	mu       sync.Mutex
 	ran      bool
 	current  *instance     // nil while an instance starts, and after it has ended; guarded by mu
-	changed  chan struct{} // closed when current or ended changes; guarded by mu
+	changed  chan struct{} // closed when current or finished changes; guarded by mu
 	runErr   error         // the error of Run; guarded by mu
 	finished bool          // Run has returned; guarded by mu
 }
@@ -148,8 +148,8 @@ func (s *Server) Listening(ctx context.Context) error {
 // readyPoll is how often Ready checks.
 const readyPoll = 5 * time.Millisecond
 
-// Ready waits until the node serves clients in full. It fails if Run has returned, or if ctx ends first; that error says what the node
-// waits for.
+// Ready waits until the node is ready, so that clients' messages get ordered. It fails if Run has returned, or if ctx ends first; that
+// error says what the node waits for.
 func (s *Server) Ready(ctx context.Context) error {
 	for {
 		i, _, err := s.instance()
@@ -207,8 +207,8 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	return ours, nil
 }
 
-// Client returns a client for the program itself, which is trusted and needs no socket. Its name is for logs, and for No Local. It can
-// be called before Run and Ready.
+// Client returns a client for the program itself, which is trusted and needs no socket. The name appears in the log and in the client id.
+// Client can be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
 	return newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
 }
@@ -250,8 +250,8 @@ func disconnectError(err error) error {
 	return err
 }
 
-// runInstances runs one instance after the other until ctx ends or one fails for good. A node that has fetched a checkpoint restarts
-// from its disk. A node whose state is wrong sets it aside, restarts and fetches a checkpoint. A node without data restarts when its
+// runInstances runs one instance after the other until ctx ends or one fails permanently. A node that has fetched a checkpoint restarts
+// from its disk. A node whose state is wrong moves its data away, restarts and fetches a checkpoint. A node without data restarts when its
 // peers tell it that the cluster was founded with another address book.
 func (s *Server) runInstances(ctx context.Context) error {
 	o := &s.options
@@ -341,7 +341,7 @@ func (s *Server) pinPorts(i *instance) {
 	}
 }
 
-// withPortOf returns addr with the port of at.
+// withPortOf returns addr with its port replaced by the port of the address at.
 func withPortOf(addr string, at net.Addr) string {
 	host, _, err := net.SplitHostPort(addr)
 	_, port, errAt := net.SplitHostPort(at.String())

@@ -17,7 +17,7 @@ type limits struct {
 	mu      sync.Mutex
 	started Options        // guarded by mu
 	now     Options        // guarded by mu
-	broker  *broker.Broker // of the latest instance; guarded by mu
+	broker  *broker.Broker // the broker of the latest instance; guarded by mu
 }
 
 // apply sets the current limits in the broker of a new instance.

@@ -99,7 +99,7 @@ func RetainAsPublished() SubscribeOption {
 // Subscribe calls the handler for every message whose topic matches the filter: "bid/7" is one topic, "bid/+" any one level below bid,
 // "bid/#" all levels. Each message goes to only one of the cluster's subscriptions to "$share/workers/bid/#".
 //
-// Subscribe returns when the subscription is active, and the handler may have been called by then. Ctx limits only the call: the
+// Subscribe returns when the subscription is active, and the handler may have been called by then. The context limits only this call: the
 // subscription lasts until it or the client is closed, or the server stops. Retained messages come first.
 func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, options ...SubscribeOption) (*Subscription, error) {
 	o := subscribeOptions{Subscription: mqtt.Subscription{Filter: filter, QoS: 2}}
@@ -182,7 +182,7 @@ func subscriptionID(filter string) uint32 {
 	return h.Sum32()%(1<<28-1) + 1
 }
 
-// durableID returns the client id of a durable subscription, which is also the topic on which its users claim it.
+// durableID returns the client id of a durable subscription, which is also the topic on which programs claim the subscription.
 func durableID(name string) string { return programIDs + "durable/" + name }
 
 func checkDurable(name string) error {
@@ -208,8 +208,8 @@ func (c *Client) remove(s *Subscription) {
 	delete(c.subscriptions, s)
 }
 
-// Close ends the subscription: the handler is not called again. Done tells when a running call has returned. A durable subscription
-// stays in the cluster and can be opened again.
+// Close ends the subscription: the handler is not called again. Wait for Done to know that a running call has returned. A durable
+// subscription stays in the cluster and can be opened again.
 func (s *Subscription) Close() { s.cancel() }
 
 // Done is closed when the subscription has ended, and its handler has returned.

@@ -47,7 +47,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 	return i.listenAdmin(cfg)
 }
 
-// listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes a free port if the default is in
+// listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes a free port if the default port is in
 // use.
 func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	if err := i.openTokens(&cfg); err != nil {
@@ -146,7 +146,7 @@ func (i *instance) createAdminParts() {
 	}
 }
 
-// poolCounts returns how many of this node's transactions wait to be ordered, and how many were applied. It is a trace.Pool.
+// poolCounts returns how many of this node's transactions wait to be ordered, and how many were applied. It implements trace.Pool.
 func (i *instance) poolCounts() (waiting int, applied uint64) {
 	s := i.node.Status()
 	return s.PoolCount, s.OrderLatency.Count()
@@ -166,7 +166,7 @@ func (i *instance) Index() uint64 { return i.node.Index() }
 // status returns the node's status with its problems.
 func (i *instance) status() status.Status { return i.monitor.Status() }
 
-// readStatus returns the status without problems. The monitor derives those from it.
+// readStatus returns the status without problems. The monitor finds the problems in this status.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
@@ -203,7 +203,7 @@ func (i *instance) load() drain.Load {
 	ready, _ := i.Ready()
 	return drain.Load{
 		Reference: o.ServerReference, Ready: ready,
-		// Count only clients that have logged in. Otherwise anybody could drive them away by opening many connections.
+		// Count only clients that have logged in. Otherwise anybody could get clients redirected by opening many connections.
 		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
 		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
 	}

@@ -166,7 +166,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	return grant, nil
 }
 
-// newClusterUsers returns the store of the users that are kept in the replicated state. Changing them needs the broker.
+// newClusterUsers returns the store of the users that are kept in the replicated state. Changes go through the broker.
 func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
 		Passwords: i.users, Open: i.sources.ClusterOpen, Log: i.log.Named("users"),
@@ -174,7 +174,7 @@ func (i *instance) newClusterUsers() *replicated.Store {
 	})
 }
 
-// keyValueChanged passes a changed key-value pair of the replicated state to the store of cluster users if it belongs there. It
+// keyValueChanged passes a changed key-value pair of the replicated state to the store of cluster users if the key names a user. It
 // reports whether the rights of connected clients may have changed.
 func (i *instance) keyValueChanged(e *replica.Entry) (usersChanged bool) {
 	if !strings.HasPrefix(e.Key, replicated.Space) {

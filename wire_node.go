@@ -65,7 +65,7 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	return last
 }
 
-// runNode runs the node and its history, which ends last so that it saves all that was applied.
+// runNode runs the node and its history. The history stops after the node, so that it saves every applied transaction.
 func (i *instance) runNode(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -117,8 +117,8 @@ func (i *instance) disk() node.Disk {
 	return i.store
 }
 
-// lostDataDir returns where this node had data before, if its data directory is empty now. It knows that from data that was set aside,
-// or from a note beside the key. Otherwise it returns "".
+// lostDataDir returns where this node had data before, if its data directory is empty now. The evidence is a data directory that was moved
+// away, or a note beside the key file. Otherwise it returns "".
 func (i *instance) lostDataDir() string {
 	r := i.store.Recovered()
 	if !r.Empty || i.id.Book() == nil {
@@ -149,10 +149,10 @@ type peers struct {
 
 	firstPeer chan struct{}           // closed once the node has a peer
 	lists     chan []*membership.List // capacity 1: the latest member lists, for updateBook
-	node      *node.Node              // from the last call of Seat; only Seat uses it
+	node      *node.Node              // the node in the last call of SetPeers; only that method uses it
 }
 
-// Seat implements node.Network.
+// SetPeers implements node.Network.
 func (p *peers) Seat(r *node.Roster) node.Transport {
 	roster := gossip.Roster{Peers: p.id.Locate(r.Peers), Members: r.Members, Handler: r.Node, Server: r}
 	roster.Epoch, roster.Domain = r.Node.Epoch()

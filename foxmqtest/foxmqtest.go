@@ -1,5 +1,5 @@
-// Package foxmqtest runs real FoxMQ nodes inside a test: one, or a cluster. They are ready in well under a second, and gone with the
-// test.
+// Package foxmqtest runs real FoxMQ nodes inside a test: one, or a cluster. They are ready in well under a second, and stop when the test
+// ends.
 //
 //	func TestBids(t *testing.T) {
 //		cluster := foxmqtest.Start(t, 4)

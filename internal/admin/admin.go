@@ -44,19 +44,19 @@ import (
 // DefaultAddr is the default listening address.
 const DefaultAddr = "127.0.0.1:9883"
 
-// Limits on a request, far beyond any valid one.
+// Limits on the time and size of a request. Valid requests stay far below them.
 const (
 	readTimeout    = 5 * time.Second
 	writeTimeout   = 10 * time.Second
 	idleTimeout    = time.Minute
 	stopTimeout    = 2 * time.Second // limit for running requests when Run is stopped
-	maxHeaderBytes = 256 << 10       // the longest topic, percent-encoded
+	maxHeaderBytes = 256 << 10       // enough for a path with the longest topic, percent-encoded
 )
 
 // MaxConnections is how many connections are served at a time. Further ones wait to be accepted.
 const MaxConnections = 256
 
-// Config configures a Server. Node must be set. Routes whose field is nil do not exist.
+// Config configures a Server. Node must be set. If another field is nil, the routes that need it are left out.
 type Config struct {
 	Addr string      // TCP address; "" means DefaultAddr
 	TLS  *tls.Config // nil: plain HTTP
@@ -71,13 +71,13 @@ type Config struct {
 	Node      Node                                    // for /readyz
 	Note      func() string                           // second line of /readyz, or ""
 	Status    func() any                              // value of /status, encoded as JSON
-	Metrics   prometheus.Collector                    // for /metrics, beside those of the process
+	Metrics   prometheus.Collector                    // for /metrics, which adds the metrics of the process
 	Bans      Bans                                    // for /v1/bans
 	Bridges   *bridge.Bridges                         // for /v1/bridges
 	Queues    Queues                                  // for /v1/queues
 	Quotas    Quotas                                  // for /v1/quotas
 	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
-	Members   func() MemberList                       // set with Cluster
+	Members   func() MemberList                       // must be set if Cluster is
 	Changes   Changes                                 // for changing the members
 	Settings  Settings                                // for /v1/settings
 	Offloader *drain.Offloader                        // for /v1/drain
@@ -91,8 +91,8 @@ type Config struct {
 	Found     func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
 	Backup    Backup                                  // for /v1/backup
 	Tracer    *trace.Tracer                           // for /v1/traces
-	Graph     *graph.Recorder                         // set with Tracer
-	Logger    *zap.Logger                             // nil: silent
+	Graph     *graph.Recorder                         // must be set if Tracer is
+	Logger    *zap.Logger                             // nil: nothing is logged
 }
 
 // Backup writes a backup of the cluster. An error before anything is written is reported to the client.
@@ -235,8 +235,8 @@ func (s *Server) mount() {
 // FallbackFile is a file in the data directory. It has the admin address of a node that found [DefaultAddr] in use.
 const FallbackFile = "admin-fallback"
 
-// LocalAddr returns the admin address for commands that were given none. That is [DefaultAddr], unless all these data directories have
-// a FallbackFile; then it is the address in the first.
+// LocalAddr returns the admin address for commands that were given none. If every data directory has a FallbackFile, it returns the address
+// in the first of these files. Otherwise it returns [DefaultAddr].
 func LocalAddr(dataDirs []string) string {
 	addr := DefaultAddr
 	for i, dir := range dataDirs {

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// A client must read a backup at slowestBackup bytes a second, and may fall backupSlack behind. The limit exists because the node must
-// keep the data on disk until the backup is read.
+// A client must read a backup at slowestBackup bytes a second, and may be late by at most backupSlack. The limit exists because the node
+// must keep the data on disk until the backup is read.
 const (
 	slowestBackup = 1 << 20
 	backupSlack   = 30 * time.Second

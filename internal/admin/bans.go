@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Errors of Bans.
+// The methods of Bans return these errors.
 var (
 	ErrBadBan      = badRequest("refused")
 	ErrNotBanned   = notFound("there is no such ban")
@@ -24,7 +24,7 @@ type Bans interface {
 	List() []Ban
 	// Add creates a ban, and returns it once it is in force on this node.
 	Add(ctx context.Context, r BanRequest) (Ban, error)
-	// Remove lifts a ban, and returns when that is in force on this node.
+	// Remove lifts a ban, and returns once this node has applied the change.
 	Remove(ctx context.Context, kind, value string) error
 }
 
@@ -65,7 +65,7 @@ func (s *Server) banRoutes() []route {
 	)...)
 }
 
-// listBans keeps the index out of the body, which scripts may compare between nodes and over time.
+// listBans sends the stream's index in a header, so that scripts can compare the body between nodes and over time.
 func (s *Server) listBans(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	w.Header().Set("Foxmq-Index", strconv.FormatUint(s.cfg.Node.Index(), 10))
 	return writeJSON(w, http.StatusOK, BanList{s.cfg.Bans.List()})

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Errors of Clients. It may also return ErrLevel.
+// The methods of Clients return these errors, or ErrLevel.
 var (
 	ErrNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
 	ErrNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")

@@ -53,7 +53,7 @@ type Changes interface {
 	Withdraw(ctx context.Context) error
 }
 
-// Errors of Changes. It may also return ErrLevel.
+// The methods of Changes return these errors, or ErrLevel.
 var (
 	ErrBadList  = badRequest("invalid list of members")
 	ErrNoChange = conflict("refused")
@@ -64,7 +64,7 @@ type Book struct {
 	Text     string `json:"address_book" jsonschema:"address-book.toml with the present members"`
 	Founding string `json:"founding_book" jsonschema:"what the table [cluster] of a later book has as founding-book"`
 	Alone    bool   `json:"alone" jsonschema:"the node has no address book, and the address in this one means nothing"`
-	Level    uint64 `json:"level" jsonschema:"of the machine; members can change from 5 on"`
+	Level    uint64 `json:"level" jsonschema:"of the machine; members can change from 6 on"`
 }
 
 // Approval is the body of PUT /v1/members/approval.
@@ -101,10 +101,9 @@ func (s *Server) approve(ctx context.Context, in *approvalRequest) (none, error)
 
 // Level manages the upgrade of the state machine to its next level. Its methods must be safe for concurrent use.
 type Level interface {
-	// Status returns the state of the upgrade for JSON.
+	// Status returns the state of the upgrade, as a value to encode as JSON.
 	Status() any
-	// LeaveOut records that the operator agrees to upgrade without these members. An error says which cannot be left
-	// out.
+	// LeaveOut records that the operator agrees to upgrade without these members. An error names the members that cannot be left out.
 	LeaveOut(members []int) error
 }
 

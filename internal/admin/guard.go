@@ -89,7 +89,7 @@ var sameOrigin = http.NewCrossOriginProtection()
 // fromOtherSite reports whether a browser sends the request for another site's page. Following a link does not count.
 func fromOtherSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Dest") != "document" {
-		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header} // Check passes every GET
+		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header} // as a POST, since Check allows any GET
 	}
 	return sameOrigin.Check(r) != nil
 }
@@ -112,11 +112,11 @@ func hostOf(addr string) string {
 	return addr
 }
 
-// deny counts and logs a refusal, marks the connection to be closed, and returns why.
+// deny counts and logs a refusal, marks the connection to be closed, and returns the error why.
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
 	w.Header().Set("Connection", "close")
 	if s.cfg.TokenFile != "" && r.Header.Get("Authorization") == "" && describe(why).Status == http.StatusUnauthorized {
-		return why // not counted: commands ask without a token to learn where its file is
+		return why // not counted: foxmq commands first ask without a token, to learn the path of the token file
 	}
 	count := s.denied.Add(1)
 	s.denialLog.Do(func() {

@@ -16,7 +16,7 @@ import (
 
 // Node reports the node's readiness and progress. Its methods must be quick and safe for concurrent use.
 type Node interface {
-	// Ready reports whether clients are served in full, and if not, the reason in one short line.
+	// Ready reports whether the node is ready for clients. If it is not, reason says why in one short line.
 	Ready() (ready bool, reason string)
 	// Index returns the index of the last transaction that has taken effect on this node.
 	Index() uint64

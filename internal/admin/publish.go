@@ -43,7 +43,7 @@ type Published struct {
 	Message string    `json:"message,omitzero" jsonschema:"why not"`
 }
 
-// The limit on these bodies allows the longest packet in base64.
+// The size limit of these request bodies is enough for the longest MQTT packet in base64.
 type (
 	publication struct {
 		Body Publish `to:"25165824"`

@@ -22,7 +22,7 @@ type Queues interface {
 	SystemTime(at int64) time.Time
 }
 
-// QueueSettings are the settings of a queue. In a request, zero means the present value, or else the default.
+// QueueSettings are the settings of a queue. In a request, zero keeps the present value, or gives a new queue the default.
 type QueueSettings struct {
 	Filter      string `json:"filter,omitzero" jsonschema:"the topics that it collects; cannot be changed"`
 	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"limit on its messages, and likewise on its dead letters"`

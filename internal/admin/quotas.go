@@ -32,7 +32,7 @@ const maxAccounts = 1000
 // NoQuota removes a quota in a QuotaChange.
 const NoQuota = -1
 
-// Pool is a bounded part of the cluster's state that clients fill.
+// Pool is a limited resource that users share, such as sessions or retained messages.
 type Pool struct {
 	Name  string `json:"name"`
 	Size  int64  `json:"size" jsonschema:"for all users together; that of connections is for each node"`

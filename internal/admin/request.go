@@ -21,7 +21,7 @@ import (
 // maxBody bounds a body in bytes, unless its tag says otherwise.
 const maxBody = "16384"
 
-// Only largeBodies requests with a large body are served at a time. They get largeBodyTimeout to send it.
+// Only largeBodies requests with a large body are served at a time. Each has largeBodyTimeout to send its body.
 const (
 	largeBody        = 1 << 20
 	largeBodies      = 4

@@ -50,7 +50,7 @@ func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error
 	return none{}, err
 }
 
-// clearRetained publishes empty retained messages. Unlike the routes that publish, it also does so below $foxmq/.
+// clearRetained publishes empty retained messages. Unlike the routes that publish, it accepts topics below $foxmq/.
 func (s *Server) clearRetained(ctx context.Context, topics ...string) error {
 	packets := make([]mqtt.Publish, len(topics))
 	for i, name := range topics {

@@ -20,10 +20,10 @@ const orderTimeout = 5 * time.Second
 // route is an operation of the API. The mux, the check of roles, the log of changes and the OpenAPI document are all built from the
 // routes.
 type route struct {
-	pattern      string      // of http.ServeMux, with a method
-	role         tokens.Role // who may use it, beside administrators
+	pattern      string      // an http.ServeMux pattern that includes the method
+	role         tokens.Role // the role that may use the route; administrators always may
 	summary      string
-	firstRelease bool // the first release had this route: it needs no token on loopback unless one is set, and its errors have the key "error"
+	firstRelease bool // as in the first release, the route needs a token only if one is set, and errors have the key "error"
 
 	in    reflect.Type // a struct of parameters, see readRequest
 	out   reflect.Type // the response body; the type none means status 204
@@ -71,8 +71,8 @@ func raw[In any](pattern string, role tokens.Role, summary, media string, f func
 	}
 }
 
-// ordered wraps a function that waits for a change to be ordered. It limits the wait to orderTimeout, and adds to an unexpected error
-// that the change may still happen.
+// ordered wraps a function that waits for a change to be ordered. It limits the wait to orderTimeout, and extends the text of an unexpected
+// error to say that the change may still happen.
 func ordered[In, Out any](f func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
 	return func(ctx context.Context, in *In) (Out, error) {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
@@ -178,7 +178,7 @@ func describe(err error) *Error {
 	return &answer
 }
 
-// refuse writes an error response. With released it repeats the message under the key "error", as the first release did.
+// refuse writes an error response. If released is set, it repeats the message under the key "error", as the first release did.
 func refuse(w http.ResponseWriter, err error, released bool) {
 	answer := describe(err)
 	if released {

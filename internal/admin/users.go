@@ -12,22 +12,22 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Errors of Users. It may also return ErrLevel.
+// The methods of Users return these errors, or ErrLevel.
 var (
 	ErrBadUser      = badRequest("refused")
 	ErrNoUser       = notFound("the cluster has no such user")
-	ErrUserConflict = conflict("refused") // the user exists, or there is no space
+	ErrUserConflict = conflict("refused") // the user exists, or the limit on users is reached
 )
 
 // Users manages the users of the whole cluster. Its methods must be safe for concurrent use.
 type Users interface {
 	// List returns a page of the users whose names sort after the given one. An empty name asks for the first page.
 	List(after string) UserList
-	// Add adds a user, and returns it when it is in force on this node.
+	// Add adds a user, and returns it once this node has applied the change.
 	Add(ctx context.Context, u User) (User, error)
-	// Change changes a user, and returns it when that is in force on this node. It may call change several times.
+	// Change changes a user, and returns it once this node has applied that. It may call change several times.
 	Change(ctx context.Context, name string, change func(*User) error) (User, error)
-	// Remove removes a user, and returns when that is in force on this node.
+	// Remove removes a user, and returns once this node has applied the change.
 	Remove(ctx context.Context, name string) error
 }
 
@@ -115,7 +115,7 @@ type May func(ctx context.Context, q *Question) (Answer, error)
 type Question struct {
 	User, Client string // an anonymous client's user is ""
 	Subscribe    bool   // false: publish
-	Topic        string // or a filter, to subscribe
+	Topic        string // the topic to publish on, or the filter to subscribe to
 	QoS          byte
 	Retain       bool
 }

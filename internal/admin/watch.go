@@ -81,7 +81,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 // watchSecond sends the messages of one second. It first sends an SSE comment, which keeps proxies from closing the connection.
 func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscriber, q *watchQuery) error {
 	control := http.NewResponseController(w)
-	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // pages that call the API set their own
+	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails for the web pages, which set their own deadline
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	fmt.Fprint(w, ":\n\n")

@@ -97,8 +97,8 @@ type Live struct {
 	Help            string `json:"help"`
 }
 
-// ListLive returns the live settings by name. Settings is a resolved struct with the current values, and started has those at the
-// start.
+// ListLive returns the live settings by name. Both arguments point to structs that Resolve has completed: settings has the current values,
+// and started has the values at the node's start.
 func ListLive(settings, started any) map[string]Live {
 	all, before := map[string]Live{}, fields(started)
 	for i, f := range fields(settings) {

@@ -64,7 +64,7 @@ func (f *field) parse(s string) (any, error) {
 
 // String returns the value in the form that Set takes.
 func (f *field) String() string {
-	if !f.value.IsValid() { // pflag calls String on a zero field
+	if !f.value.IsValid() { // pflag calls String on the zero value of this type
 		return ""
 	}
 	if f.isOff() {

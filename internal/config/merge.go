@@ -124,9 +124,9 @@ func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
 	return nil
 }
 
-// Lookup returns a setting of the node with that configuration directory, for commands that contact the node. It reads the
-// environment, then the settings file, and returns "" if neither has it. It ignores an unreadable file, since the node may have read
-// it before it broke.
+// Lookup returns a setting of the node with that configuration directory, for commands that contact the node. It reads the environment,
+// then the settings file, and returns "" if neither has it. It ignores an unreadable file, since the running node may have read an earlier,
+// valid version.
 func Lookup(getenv func(string) string, dir, flag string) string {
 	for _, name := range envNames(flag) {
 		if v := getenv(name); v != "" {
@@ -152,8 +152,8 @@ const variablePrefix = "FOXMQ_"
 // FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR and FOXMQ_PORT=tcp://10.0.0.1:1883.
 var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(TCP|UDP|SCTP)|=(tcp|udp|sctp)://`)
 
-// Unread returns an error for each environment variable that looks like a setting but belongs neither to one of the flags nor to one
-// of the other names.
+// Unread returns an error for each environment variable that looks like a setting but that nothing reads. The settings are the flags and
+// the names in others.
 func Unread(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
 	read := []string{"LOG"} // package logging reads it
 	for _, flag := range append(names(flags), others...) {

@@ -31,7 +31,7 @@ func (k keptStream) Erase(ctx context.Context, p history.Place) error {
 	return levelError(err)
 }
 
-// backup writes a backup of the cluster. It is an admin.Backup.
+// backup writes a backup of the cluster. It implements admin.Backup.
 func (p *Parts) backup(ctx context.Context, with admin.BackupParts, to io.Writer) error {
 	var all *history.Settings
 	if with.History {

@@ -42,8 +42,8 @@ func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer,
 	return a, nil
 }
 
-// lookUpQueue adds the queue's filter, and whether the queue is new, to a question. It returns a reason if no client can join the
-// queue with that filter.
+// lookUpQueue completes a question about joining a queue: it adds the queue's filter, and whether the queue is new. It returns a reason if
+// no client can join the queue with that filter.
 func (p *Parts) lookUpQueue(q *users.Question) (refusal string, err error) {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	var queue replica.QueueView

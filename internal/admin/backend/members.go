@@ -20,7 +20,7 @@ func (p *Parts) MemberList() *membership.List {
 	return &membership.List{Number: l.Number, Members: p.ID.Locate(l.Members)}
 }
 
-// Alone reports whether the node has neither an address book nor ever had another member.
+// Alone reports whether the node has no address book, and its cluster has never had another member.
 func (p *Parts) Alone() bool { return p.ID.Alone && p.Node.Node().List().Number == 1 }
 
 // changes lets the admin API approve the next list of members.

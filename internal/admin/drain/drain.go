@@ -26,11 +26,11 @@ const confirmTimeout = 5 * time.Second
 // after an internal restart.
 type Offloader struct {
 	mu       sync.Mutex
-	rate     int       // clients a second; 0: the node does not drain; guarded by mu, as all fields
+	rate     int       // clients to send away each second; 0: no drain; mu guards all fields
 	from     time.Time // when the first clients are sent away
 	stay     *int      // clients left after the last step of the drain; nil before the first step
-	problem  string    // see Progress
-	targets  targets   // none unless the node drains or is crowded
+	problem  string    // why the disconnections are not ordered yet, or ""
+	targets  targets   // empty unless the node drains or is near a limit
 	fallback string    // the server reference for drained clients if there is no target
 }
 
@@ -66,7 +66,7 @@ func (o *Offloader) Progress() Progress {
 	return Progress{o.rate > 0, o.rate, o.stay, o.problem}
 }
 
-// Redirect reports whether a client must leave, and for which server. It is a broker.Redirect.
+// Redirect reports whether a client must leave, and returns the server to send it to. It implements broker.Redirect.
 func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -92,7 +92,7 @@ type Node struct {
 	Log    *zap.Logger
 }
 
-// Share answers other members' queries for this node's load. It returns the function for Node.Others.
+// Share lets other members query this node's load. It returns the function for Node.Others.
 func Share(members *rpc.Members, load func() Load) func(context.Context) []Load {
 	question := rpc.Define(members, "load", func(context.Context, *struct{}) (Load, error) { return load(), nil })
 	return func(ctx context.Context) (others []Load) {
@@ -144,7 +144,7 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 		o.targets = targetsOf(others)
 	}
 	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
-		o.fallback = own.Reference // no other node has a reference, so this one must name a load balancer or another cluster
+		o.fallback = own.Reference // no other node has a reference, so this node's must name a load balancer or another cluster
 	}
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):
@@ -155,8 +155,8 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	return 0
 }
 
-// shed sends away up to most clients, and records the progress of a drain. After the last client it waits until the cluster has
-// ordered the disconnections.
+// shed sends away at most the given number of clients, and records the progress of a drain. After the last client it waits until the
+// cluster has ordered the disconnections.
 func (o *Offloader) shed(ctx context.Context, n Node, most int) {
 	stay, problem := n.Shed(most, o.Redirect), ""
 	if p := o.Progress(); p.Draining && stay == 0 && (p.Clients == nil || *p.Clients > 0 || p.Problem != "") {

@@ -66,7 +66,7 @@ func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (*ClientDetail, er
 	return stored, nil
 }
 
-// storedClient returns what the replicated state has of a client, or nil.
+// storedClient returns the replicated state's data on a client, or nil.
 func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail {
 	s, ok := m.ViewSession(q.ClientID)
 	if !ok {

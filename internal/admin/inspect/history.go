@@ -92,7 +92,7 @@ func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
 }
 
 func (p *Point) add(other *Point) {
-	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) } // JSON has no infinity
+	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) } // bounded, since JSON cannot encode infinity
 	p.Connections += other.Connections
 	p.Received, p.Sent, p.Dropped = sum(p.Received, other.Received), sum(p.Sent, other.Sent), sum(p.Dropped, other.Dropped)
 	p.Rounds = max(p.Rounds, other.Rounds)

@@ -33,7 +33,7 @@ type State interface {
 	Do(f func(*replica.Machine)) error
 	// Index returns the index of the last transaction that was applied.
 	Index() uint64
-	// Restored reports whether the state has been read from the disk. Do waits for that.
+	// Restored reports whether the state has been read from the disk. Until then, the method Do blocks.
 	Restored() bool
 	// SystemTime converts a time of the state machine to the system's clock.
 	SystemTime(at int64) time.Time

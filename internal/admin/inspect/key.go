@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// key sorts a row, and identifies it when the row is read later.
+// key is the sort key of a row. It also identifies the row when the row is read later.
 type key struct {
 	number uint64
-	text   string // without a zero byte
+	text   string // must not contain a zero byte, which encodeKeys uses as a separator
 	client string
 }
 
@@ -25,7 +25,7 @@ func (k key) compare(other key) int {
 	return strings.Compare(k.client, other.client)
 }
 
-// maxKey is how many bytes of a key are sent to other nodes. Rows of different nodes whose keys begin alike are sorted by node.
+// maxKey is how many bytes of a key are sent to other nodes. Rows whose keys are equal in these bytes are sorted by node.
 const maxKey = 120
 
 // encodeKeys encodes keys as byte strings that sort in the same order. Each is preceded by its length.

@@ -17,7 +17,7 @@ import (
 // Bounds on lists.
 const (
 	maxLimit = 10_000  // rows of a page
-	maxDepth = 500_000 // rows up to the end of a page
+	maxDepth = 500_000 // rows from the start of a list to the end of the requested page
 	maxKept  = 1 << 21 // keys that a node keeps until their rows are asked for
 )
 
@@ -87,7 +87,7 @@ type lister[Q query, R any] struct {
 // selection holds the first keys of one node's part of a list.
 type selection struct {
 	Ticket uint64 // identifies the selection in an excerpt
-	Count  int    // rows of the whole part
+	Count  int    // how many rows the whole part has
 	Keys   []byte
 }
 
@@ -127,7 +127,7 @@ func (l *lister[Q, R]) list(ctx context.Context, q *Q) (list List[R], err error)
 	}
 	count += storedCount
 
-	// The parts are those of the nodes, and then the stored one.
+	// The nodes' parts come first, and the part from the replicated state last.
 	parts := mergeKeys(append(keys, encodeKeys(storedKeys)), p.Page*p.Limit, p.direction())
 	skip := min(len(parts), (p.Page-1)*p.Limit)
 	wanted := make([]excerpt, len(nodes)+1)

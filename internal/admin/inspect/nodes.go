@@ -27,7 +27,7 @@ type Node struct {
 	Limits      []Limit `json:"limits"`
 	Rates
 
-	// Nodes of earlier releases do not report these.
+	// Nodes of earlier releases do not report the following fields.
 	History  *Stream   `json:"history,omitzero" jsonschema:"what it keeps of the ordered stream"`
 	Problems []Problem `json:"problems,omitzero" jsonschema:"what it finds wrong"`
 }
@@ -123,7 +123,7 @@ type Severity string
 const (
 	Critical Severity = "critical" // messages are lost or not served, or will be soon
 	Warning  Severity = "warning"
-	Info     Severity = "info" // worth knowing; the cluster is well
+	Info     Severity = "info" // worth knowing, but the cluster is healthy
 )
 
 // Problem is something that is wrong now, or was recently. Package status has the list of all kinds.

@@ -118,8 +118,8 @@ func (c *Cluster) expiry(r *replica.Retained) time.Time {
 	return c.cfg.State.SystemTime(r.Time).Add(time.Duration(r.Message.Expiry) * time.Second)
 }
 
-// expired reports whether a message has expired by the system's clock. The state may still have it, since its time does not advance
-// while the cluster is idle.
+// expired reports whether a message has expired by the system's clock. The state may still have it, since the state machine's time does not
+// advance while the cluster is idle.
 func (c *Cluster) expired(r *replica.Retained) bool {
 	return r.Message.HasExpiry && c.expiry(r).Before(time.Now())
 }
@@ -171,8 +171,8 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 	return page, err
 }
 
-// branch returns the branch to which the message first belongs, or nil if that is not to be listed, and the topic at which the search
-// continues. A topic and the topics below it need not be adjacent in sorted order: "a b" is between "a" and "a/b".
+// branch returns the branch that contains the given message, and the topic at which the search continues. The branch is nil if it is listed
+// already or has expired. A topic and the topics below it need not be adjacent in sorted order: "a b" is between "a" and "a/b".
 func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
 	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
 	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}

@@ -47,7 +47,7 @@ func (q *SubscriptionQuery) matchesClient(id string, node int) bool {
 
 func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
 	group, filter := "", s.Filter
-	if strings.HasPrefix(filter, "$") { // Parse checks the whole filter, which takes longer than all the rest
+	if strings.HasPrefix(filter, "$") { // call Parse only if needed: it costs more than the rest of this function
 		group, filter, _ = topic.Parse(filter)
 	}
 	return (matchesOptional(q.Topic, s.Filter) || matchesOptional(q.Topic, filter)) && matchesOptional(q.QoS, s.QoS) && matchesOptional(q.ShareGroup, group) &&

@@ -26,8 +26,8 @@ func (c *Cluster) withState(f func(*replica.Machine)) error {
 	return c.cfg.State.Do(f)
 }
 
-// walk runs a long function f on the apply goroutine, in steps. F must call goOn for each element that it visits, and return at once
-// if that reports false. Transactions may be applied during a call of goOn. If between is not nil, it runs on the caller's goroutine
+// walk runs a long function f on the apply goroutine, in steps. The function must call goOn for each element that it visits, and return at
+// once if goOn returns false. Transactions may be applied during a call of goOn. If between is not nil, it runs on the caller's goroutine
 // after each step.
 func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func() bool), between func()) error {
 	select {

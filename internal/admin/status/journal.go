@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// debounce is how long a problem of a brief kind must last before it is logged, and how long any problem must be gone before its
-	// end is logged. So a problem that comes and goes makes only two lines.
+	// debounce is how long a problem with kind.brief must last before it is logged, and how long any problem must be gone before its end is
+	// logged. So a problem that keeps coming and going makes only two log lines.
 	debounce = 10 * time.Second
 
 	// For each kind, logBurst new problems are logged at once, and then one every logEvery. An end is logged only if the beginning
@@ -33,7 +33,7 @@ type journal struct {
 type entry struct {
 	last                inspect.Problem
 	began, seen, logged time.Time
-	lost                uint64 // as it was logged last
+	lost                uint64 // the number of lost messages in the last log line
 }
 
 func newJournal(log *zap.Logger) *journal {

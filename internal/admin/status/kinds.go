@@ -20,8 +20,8 @@ type kind struct {
 	remedy   string
 	cluster  bool          // several nodes report the same problem
 	after    time.Duration // how long the condition must hold to be a problem
-	brief    bool          // it is normal for a moment, as at a start, so it is logged only if it lasts
-	find     func(*check)  // nil: no node can see it in its own status
+	brief    bool          // the condition is normal for a moment, as at a start, so it is logged only if it lasts
+	find     func(*check)  // nil if a node cannot find the problem in its own status
 }
 
 // kinds lists all kinds of problems. The overview, foxmq status and the log all use it, and tests compare the alert rules and
@@ -68,7 +68,7 @@ type check struct {
 	unnamed int   // how many of its problems exceed maxSubjects
 }
 
-// maxSubjects is how many problems of one kind a node names. One more entry counts the rest.
+// maxSubjects is how many problems of one kind a node names. One more entry says how many are left out.
 const maxSubjects = 20
 
 // all returns the problems of all kinds.
@@ -86,7 +86,7 @@ func (l *check) all() []inspect.Problem {
 }
 
 // mayName reports whether another problem of the current kind may be listed. If not, it only counts the problem. A kind that can have
-// thousands of problems calls it before formatting a text.
+// thousands of problems calls mayName before formatting a text.
 func (l *check) mayName() bool {
 	if len(l.found)-l.first < maxSubjects {
 		return true
@@ -110,7 +110,7 @@ func (l *check) growth(name string, value uint64) uint64 {
 	return l.past.growth(key{l.kind.name, name}, value, l.now)
 }
 
-// reportGrowth reports a problem if a counter has recently grown by more than tolerated. The text says what it counts.
+// reportGrowth reports a problem if a counter has recently grown by more than tolerated. The text says what the counter counts.
 func (l *check) reportGrowth(subject string, value, tolerated uint64, text string) {
 	span := " lately"
 	if l.past == nil { // without earlier values, the time of the events is unknown

@@ -67,7 +67,7 @@ var memberKinds = []kind{{
 	name: "declared_dead", alert: "FoxMQNodeDeclaredDead", severity: inspect.Info, cluster: true,
 	title: "a member was declared dead", remedy: "if it was not down, find out why it hung or was cut off",
 	find: func(l *check) {
-		if l.Node.State == "starting" { // the count grows while old deaths are read from the disk
+		if l.Node.State == "starting" { // at the start, the counts grow as earlier declarations are read from the disk
 			return
 		}
 		for _, p := range append([]node.PeerStatus{{Member: l.Member, Deaths: l.Node.Deaths}}, l.Node.Peers...) {

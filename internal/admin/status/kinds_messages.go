@@ -206,7 +206,7 @@ var lossMetrics = []metric{
 }
 
 // lossKinds returns a kind for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted loss,
-// and with discarded_ for an intended one, such as an expiry. The name of a refusal has no prefix.
+// and with discarded_ for an intended one, such as an expiry. If the reason is a refusal, the name has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()

@@ -58,7 +58,7 @@ var diskKinds = []kind{{
 	},
 }}
 
-// The reasons for not being ready that have kinds of their own.
+// These reasons for not being ready have their own kinds of problem, and are not reported as not_ready.
 const (
 	reasonNoQuorum = "no quorum"
 	reasonBehind   = "behind"

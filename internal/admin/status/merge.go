@@ -14,16 +14,16 @@ import (
 // maxProblems is how many problems are accepted from one node. A correct node reports fewer.
 var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
 
-// Merge returns the problems of several nodes, the most severe first. A problem of the whole cluster appears once, with the text of
-// the first node that reports it. The other nodes may be faulty, so they can only raise its count of losses. Nodes of earlier releases
-// report no problems, so Merge derives theirs from the rest of their status.
+// Merge returns the problems of several nodes, the most severe first. A problem of the whole cluster appears once, with the text of the
+// first node that reports it. The other nodes may be faulty, so their reports can only raise the problem's count of lost messages. Nodes of
+// earlier releases report no problems, so Merge derives their problems from the rest of their status.
 func Merge(nodes []*Status) []inspect.Problem {
 	type identity struct {
 		key
 		severity inspect.Severity
 	}
 	all, merged := []inspect.Problem{}, map[identity]int{}
-	mostLost := map[int]uint64{} // by index in all; each node counts from its own start
+	mostLost := map[int]uint64{} // the highest count, by index in all; counts differ since nodes start at different times
 	for _, s := range nodes {
 		reported := s.Problems
 		if reported == nil {
@@ -68,7 +68,7 @@ func sortProblems(all []inspect.Problem) {
 	})
 }
 
-// ClusterProblems merges the problems in the answers that the node self has collected. It calls bridges only if a node runs an earlier
+// ClusterProblems merges the problems in the nodes' answers. Self is this node's number. It calls bridges only if a node runs an earlier
 // release.
 func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overview) []inspect.Problem {
 	var all []*Status

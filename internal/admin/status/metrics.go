@@ -20,8 +20,8 @@ import (
 // metric exports one number of the status. A name that ends in _total is a counter, any other a gauge. A duration is exported in
 // seconds, a time in seconds since 1970 (0 for none), true as 1, and a histogram.Histogram as a histogram.
 type metric struct {
-	field string // path of Go field names in Status, or in one of the two PeerStatus
-	name  string // without foxmq_
+	field string // the path of Go field names, in Status or in the struct that the table is for
+	name  string // the metric's name without the prefix foxmq_
 	help  string
 }
 
@@ -32,11 +32,11 @@ type collector struct {
 	build  *prometheus.Desc
 	wrong  *prometheus.Desc
 	fields []column
-	peers  []column // of gossip.PeerStatus
-	seen   []column // of node.PeerStatus
-	users  []column // of sources.Status
-	bridge []column // of bridge.Status
-	losses []column // of loss.Total
+	peers  []column // the metrics from gossip.PeerStatus
+	seen   []column // the metrics from node.PeerStatus
+	users  []column // the metrics from sources.Status
+	bridge []column // the metrics from bridge.Status
+	losses []column // the metrics from loss.Total
 }
 
 // NewCollector returns a collector of the status that the function returns. The function must be safe for concurrent use.

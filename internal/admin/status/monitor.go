@@ -44,10 +44,10 @@ func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), 
 func (m *Monitor) Run(ctx context.Context) {
 	var (
 		reader sync.WaitGroup
-		queues atomic.Int64 // how many there are
+		queues atomic.Int64 // the number of work queues
 	)
 	defer reader.Wait()
-	// Reading the queues needs the apply goroutine. Do it separately, so that other problems are still found if that is stuck.
+	// Reading the queues needs the apply goroutine. Do it separately, so that other problems are still found if that goroutine is stuck.
 	reader.Go(func() {
 		repeat(ctx, func() time.Duration {
 			var views []replica.QueueView
@@ -66,7 +66,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	})
 }
 
-// repeat calls f until ctx ends. F returns the pause before its next call.
+// repeat calls f until ctx ends. The function f returns the pause before its next call.
 func repeat(ctx context.Context, f func() time.Duration) {
 	for pause := f(); pace.Sleep(ctx, pause); {
 		pause = f()

@@ -44,7 +44,7 @@ type Status struct {
 	Bridges []bridge.Status     `json:"bridges"`
 	Guard   iplimit.Stats       `json:"guard"`
 	Doors   listener.Stats      `json:"doors"`
-	QUIC    *quic.Stats         `json:"quic,omitempty"` // nil: clients do not come over QUIC
+	QUIC    *quic.Stats         `json:"quic,omitempty"` // nil: the QUIC listener is off
 	Admin   admin.Stats         `json:"admin"`
 	History history.Stats       `json:"history"`
 	Memory  Memory              `json:"memory"`
@@ -52,7 +52,7 @@ type Status struct {
 
 	Losses   []loss.Total      `json:"losses"` // acknowledged messages that were dropped, by reason
 	Limits   []inspect.Limit   `json:"limits"`
-	Problems []inspect.Problem `json:"problems"` // nil: the node is of an earlier release
+	Problems []inspect.Problem `json:"problems"` // nil: the node runs an earlier release
 }
 
 // Store is store.Stats with only a summary of the last scrub, since a list of damage can be very long.
@@ -88,8 +88,8 @@ const AloneNote = "alone: there is no address book"
 
 // Memory is the memory use of the process, in bytes.
 type Memory struct {
-	Heap     int64 `json:"heap"`     // objects, those no longer needed included
-	Resident int64 `json:"resident"` // of the whole process; -1 where the system does not tell
+	Heap     int64 `json:"heap"`     // objects on the heap, including garbage
+	Resident int64 `json:"resident"` // resident memory of the process; -1 if the system does not report it
 }
 
 // ReadMemory returns the memory use. It does not stop the world, so it can be called often.
@@ -109,7 +109,7 @@ func ReadMemory() Memory {
 // Limits are the settings that limit a node as a whole.
 type Limits struct{ MaxConnections, MaxPendingBytes, MaxQueuedBytesTotal int }
 
-// The names of those settings.
+// The flag names of the settings in Limits.
 const (
 	limitConnections = "max-connections"
 	limitPending     = "max-pending-bytes"

@@ -45,8 +45,8 @@ func Keep(dir, token, addr string) error {
 // Leave removes the address file when the node stops, so that commands do not send its token to whoever listens there next.
 func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
 
-// Find reads the token file that the listener at an address has named. Any user of the machine can listen and name any file, so Find
-// checks that the file holds a token, and belongs to the node with exactly that address.
+// Find reads the token file whose path the admin listener at addr has reported. Any user of the machine can listen and name any file, so
+// Find checks that the file holds a token, and belongs to the node with exactly that address.
 func Find(path, addr string) (string, error) {
 	wrong := fmt.Errorf("%q is not the token of the node at %s", path, addr)
 	if !filepath.IsAbs(path) || filepath.Base(path) != OwnFile || strings.HasPrefix(filepath.ToSlash(path), "//") {

@@ -1,5 +1,5 @@
-// Package tokens decides who may use the admin listener, and in which role: the holder of the node's own token (own.go), and the
-// holders of those in tokens.toml (file.go).
+// Package tokens decides who may use the admin listener, and in which role: the holder of the node's own token (own.go), and the holders of
+// the tokens in tokens.toml (file.go).
 //
 // # Concurrency
 //

@@ -28,11 +28,11 @@ func link(path string, pairs ...any) string {
 // segment escapes a name so that it is exactly one segment of an API path.
 func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }
 
-// request returns a request to the API, made on behalf of the browser's request from.
+// request returns a request to the API, with the context and the remote address of the browser's request.
 func request(from *http.Request, method, target string, body any) *http.Request {
 	var encoded []byte
 	if body != nil {
-		encoded, _ = json.Marshal(body) // the API's types can be encoded
+		encoded, _ = json.Marshal(body) // cannot fail for the API's types
 	}
 	r, _ := http.NewRequestWithContext(from.Context(), method, target, bytes.NewReader(encoded)) // link and segment make valid targets
 	r.RemoteAddr = from.RemoteAddr
@@ -55,7 +55,7 @@ func (a *recorder) apiError() error {
 		return nil
 	}
 	err := &admin.Error{Status: max(a.status, http.StatusBadRequest), Message: "the link is incomplete"}
-	_ = json.Unmarshal(a.body.Bytes(), err) // a body that is not JSON is the redirect for a path with an empty segment
+	_ = json.Unmarshal(a.body.Bytes(), err) // fails only for a redirect, which the mux sends if a path segment is empty
 	return err
 }
 

@@ -13,7 +13,7 @@ func bridgePath(v *visit, last string) string {
 	return "/v1/bridges/" + segment(v.Query.Get("name")) + "/" + last
 }
 
-// steerBridge returns an action that calls the bridge's route whose path ends in last. The text done begins its confirmation.
+// steerBridge returns an action that calls PUT /v1/bridges/<name>/<last>. Its confirmation begins with the word in done.
 func steerBridge(last, done string) action {
 	return func(v *visit) (next, outcome string, err error) {
 		return "/bridges", done + " " + short(v.Query.Get("name")) + ".", v.call(http.MethodPut, bridgePath(v, last), nil, nil)

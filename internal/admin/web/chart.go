@@ -102,8 +102,8 @@ func (s *series) draw(top float64, format func(any) string) line {
 }
 
 const (
-	chosenColours = 12  // pages.css has the classes c0, c1, … for so many members
-	memberColours = 256 // members' numbers are below this
+	chosenColours = 12  // pages.css has the classes c0, c1, … for this many members
+	memberColours = 256 // every member number is less than this
 )
 
 // colour returns the CSS class of a member's colour. Each member has a different one.

@@ -18,12 +18,12 @@ type cluster struct {
 	Nodes  []node
 	Self   inspect.Node
 	Ready  int     // how many nodes are ready
-	Meters []meter // of the replicated state
+	Meters []meter // for the limits of the replicated state
 }
 
 type node struct {
 	admin.Member
-	Says    *inspect.Node // nil: it did not answer
+	Says    *inspect.Node // the node's report; nil if it did not answer
 	Silence string        // why it did not answer
 	Meters  []meter
 }
@@ -95,7 +95,7 @@ func meters(n *inspect.Node, replicated bool) (all []meter) {
 	return all
 }
 
-// Fullest returns the four limits that are nearest to being reached, each for the node that uses most of it.
+// Fullest returns the four limits that are nearest to being reached, each from the node with the highest use.
 func (c *cluster) Fullest() (fullest []meter) {
 	const shown = 4
 	all := slices.Clone(c.Meters)

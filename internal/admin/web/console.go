@@ -34,7 +34,7 @@ func publish(v *visit) (next, outcome string, err error) {
 // watch sends the messages of a filter as server-sent events, until the request or the session ends.
 func (s *site) watch(v *visit) {
 	v.w.Header().Set("Content-Type", "text/event-stream")
-	v.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	v.w.Header().Set("X-Accel-Buffering", "no") // tells nginx not to buffer the events
 	f := &feed{site: s, visit: v}
 	v.api.ServeHTTP(f, request(v.r, http.MethodGet, link("/v1/messages", append(v.parameters("filter", "retained"), "rate", feedRate)...), nil))
 	if err := f.apiError(); err != nil {
@@ -75,6 +75,6 @@ func (f *feed) FlushError() error {
 
 // send writes an event. It encodes the text as a JSON string, since event data cannot contain line ends.
 func (f *feed) send(event, text string) {
-	data, _ := json.Marshal(text) // a string can be encoded
+	data, _ := json.Marshal(text) // cannot fail for a string
 	fmt.Fprintf(f.visit.w, "event: %s\ndata: %s\n\n", event, data)
 }

@@ -40,7 +40,7 @@ func plural(number any, noun string) string {
 	return count(number) + " " + noun
 }
 
-// scaled formats a number with three digits, in the first unit that allows it.
+// scaled formats a number with three digits, in the smallest unit in which three are enough.
 func scaled(f, step float64, units ...string) string {
 	for math.Abs(f) >= 999.5 && len(units) > 1 {
 		f, units = f/step, units[1:]
@@ -108,8 +108,8 @@ const (
 	longText  = 16 << 10
 )
 
-// legible truncates a text to most characters. It writes invisible characters, and those that change the direction of writing, as code
-// points, so that one name cannot pass for another. Characters in keep stay as they are.
+// legible truncates a text to the given number of characters. It writes invisible characters, and those that change the direction of
+// writing, as code points, so that one name cannot imitate another. Characters in keep stay as they are.
 func legible(text string, most int, keep string) string {
 	var b strings.Builder
 	for _, r := range text {

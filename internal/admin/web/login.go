@@ -29,7 +29,7 @@ func cookieName(r *http.Request) string {
 func setCookie(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName(r), Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // Origin shows TLS that ends at a proxy
+		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // a proxy may have ended the TLS
 	})
 }
 
@@ -88,7 +88,7 @@ func (s *site) logIn(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, nextPage(r), http.StatusSeeOther)
 }
 
-// reportRefusal sends the API a request with a wrong token, so that it counts and logs the failed login like any other.
+// reportRefusal sends the API a request with a wrong token, so that the API counts and logs the failed login like any other.
 func (s *site) reportRefusal(r *http.Request) {
 	asked := request(r, http.MethodGet, "/v1/whoami", nil)
 	asked.Header.Set("Authorization", "Bearer")

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// queue is a row of the page.
+// queue is a row of the queues page.
 type queue struct{ admin.Queue }
 
 // Room returns the meter for the number or the size of the queue's messages, whichever is nearer to its limit.

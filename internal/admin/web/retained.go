@@ -55,7 +55,7 @@ func tree(v *visit, prefix string) (top *level, err error) {
 func retained(v *visit) (_ any, err error) {
 	var shown struct {
 		Tree   *level
-		Own    *inspect.Message // of the chosen topic
+		Own    *inspect.Message // the retained message of the selected topic itself
 		Filter string
 		List   inspect.Scroll[inspect.Message]
 	}

@@ -113,10 +113,10 @@ func newWaterfall(m trace.Message) *waterfall {
 	return w
 }
 
-// graphWindow is how many events the script gets at a time.
+// graphWindow is how many events static/graph.js gets at a time.
 const graphWindow = 240
 
-// graphEvents passes the API's graph on to the script, which draws it.
+// graphEvents forwards the hashgraph from the API to static/graph.js, which draws it.
 func graphEvents(v *visit) {
 	v.w.Header().Set("Content-Type", "application/json")
 	a := v.ask(http.MethodGet, link("/v1/graph", "index", v.Query.Get("index"), "limit", graphWindow), nil)

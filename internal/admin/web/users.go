@@ -11,7 +11,7 @@ import (
 // shownRules is how many rules of a user the list shows.
 const shownRules = 8
 
-// user is a row of the page.
+// user is a row of the users page.
 type user struct {
 	admin.User
 	Rules     []rule
@@ -54,7 +54,7 @@ func removeUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Removed the user " + short(name) + ".", v.call(http.MethodDelete, "/v1/users/"+segment(name), nil, nil)
 }
 
-// account is a row of the page.
+// account is a row of the quotas page.
 type account struct {
 	admin.Account
 	Pools []holding

@@ -70,7 +70,7 @@ func (v *visit) Unready() string {
 	return reason
 }
 
-// Outcome returns the result of the last form once, and then nil. An automatic refresh, which may come from another tab, gets nil.
+// Outcome returns the confirmation of the last submitted form, only once. An automatic refresh, which may come from another tab, gets nil.
 func (v *visit) Outcome() *string {
 	if v.r.Header.Get("Foxmq-Refresh") != "" {
 		return nil
@@ -87,7 +87,7 @@ func (v *visit) parameters(names ...string) (pairs []any) {
 }
 
 func (v *visit) pageNumber() int {
-	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // an error gives 0 or the maximum, and both will do
+	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // an error gives 0 or the maximum, and both are valid pages
 	return max(int(n), 1)
 }
 
