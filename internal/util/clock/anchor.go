@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// anchor relates the cluster's time to the machine's uptime, which stays valid until the machine restarts.
+// anchor records the cluster's time and the machine's uptime at one moment. It is valid until the machine restarts.
 type anchor struct {
 	boot   string
 	uptime int64
@@ -69,7 +69,7 @@ func (c *Config) timeFromFile(now Moment) (time int64, ok bool) {
 	return a.at(now)
 }
 
-// write writes the file, unless none is configured or the machine does not report its uptime.
+// write writes the clock file, unless no directory is configured or the machine does not report its uptime.
 func (c *Clock) write() {
 	c.mu.Lock()
 	a := c.anchor

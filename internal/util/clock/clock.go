@@ -2,8 +2,8 @@
 // cluster's time never goes back, and timeouts must last as long as requested. So a Clock does not just return the
 // system's time:
 //
-//   - While the process runs, the clock runs evenly. Steps of the system's clock are ignored; large ones are logged.
-//   - If it is far behind the time that the cluster agreed on, it jumps to that.
+//   - While the process runs, the clock runs evenly. Jumps of the system's clock are ignored; large ones are logged.
+//   - If it is far behind the time that the cluster agreed on, it jumps to that time.
 //   - Over a restart it continues by the time that really passed, as long as the machine itself was not restarted. For
 //     that, a file relates the cluster's time to the machine's uptime.
 //
@@ -15,9 +15,9 @@
 // median, so it never overtakes the fastest correct clock. A faulty member can neither pull the others ahead nor hold
 // them back.
 //
-// Where the median would not rise, each transaction adds a microsecond. More than a million transactions a second, which a faulty
-// member can produce at will, therefore push the cluster's time ahead of all clocks, and the clocks follow. If they did not, the
-// cluster's time would stand still until they had caught up.
+// If the median does not rise, each transaction advances the cluster's time by a microsecond. More than a million transactions a second,
+// which a faulty member can produce at will, therefore push the cluster's time ahead of all clocks, and the clocks follow. If they did not,
+// the cluster's time would stand still until they had caught up.
 //
 // # Concurrency
 //
@@ -46,14 +46,14 @@ const checkEvery = 10 * time.Second
 type Moment struct {
 	Wall   int64  // the system's clock: ns since 1970, right or wrong
 	Boot   string // identifies the machine's boot; "" if unknown
-	Uptime int64  // ns since the boot, including suspended time; only with Boot
+	Uptime int64  // ns since the boot, including suspended time; valid only if Boot is set
 }
 
 // Config configures a Clock. The zero value uses the system's clock and stores nothing.
 type Config struct {
 	Dir    string        // directory of the clock file, which survives a restart; "": no file
 	Logger *zap.Logger   // nil: silent
-	Steady func() int64  // monotonic clock in ns, with any origin; nil: the process's
+	Steady func() int64  // monotonic clock in ns, with any origin; nil: Go's monotonic clock
 	Look   func() Moment // reads the machine's clocks; nil: the real ones, or Steady as the system's clock if that is set
 }
 
@@ -76,7 +76,7 @@ func (c *Config) defaults() {
 // Clock is a node's clock. See the package comment.
 type Clock struct {
 	cfg    Config
-	base   int64        // Now when Steady was 0
+	base   int64        // the value of Now at the moment when Steady returned 0
 	ahead  atomic.Int64 // ns by which Time is ahead of Now; never falls
 	agreed atomic.Bool  // Time is close to the cluster's time
 	dirty  pace.Signal  // the clock file must be written
@@ -111,7 +111,7 @@ func rounded(name string, ns int64) zap.Field {
 
 func far(apart int64) bool { return time.Duration(apart).Abs() > Tolerance }
 
-// Now returns about the ns since 1970. It runs evenly, which makes it right for measuring durations.
+// Now returns the approximate time in ns since 1970. It never jumps, so use it for measuring durations.
 func (c *Clock) Now() int64 { return c.base + c.cfg.Steady() }
 
 // Ahead returns the ns by which Time is ahead of Now.
@@ -158,8 +158,8 @@ func (c *Clock) jumpTo(to int64) {
 		rounded("behind_by", by), zap.Time("time", time.Unix(to/1e9, 0).UTC()))
 }
 
-// requestWrite makes Run write the clock file. It is called only when the cluster agrees with the time. Otherwise the system's clock
-// is the better guess at the next start.
+// requestWrite makes Run write the clock file. It is called only when Time is close to the cluster's time. Otherwise the system's clock is
+// the better guess at the next start.
 func (c *Clock) requestWrite() {
 	c.agreed.Store(true)
 	c.dirty.Raise()

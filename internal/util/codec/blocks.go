@@ -49,7 +49,7 @@ type Writer struct {
 	err error
 }
 
-// NewBlockWriter returns a BlockWriter that writes to to.
+// NewBlockWriter returns a BlockWriter with a buffer of 64 KiB.
 func NewWriter(to io.Writer) *Writer { return &Writer{to: bufio.NewWriterSize(to, 64<<10)} }
 
 // Number writes a number as an unsigned varint.
@@ -68,7 +68,7 @@ func (w *Writer) Block(b []byte) error {
 	return w.err
 }
 
-// Record writes a key and a value.
+// Record writes a key and a value as two blocks.
 func (w *Writer) Record(key, value []byte) error {
 	_ = w.Block(key) // the next call returns the error
 	return w.Block(value)
@@ -80,7 +80,7 @@ func (w *Writer) End() error {
 	return w.Flush()
 }
 
-// Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, it serves as the buffer and is flushed.
+// Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, that Writer is the buffer, so it is flushed too.
 func (w *Writer) Flush() error {
 	if w.err == nil {
 		w.err = w.to.Flush()

@@ -80,7 +80,7 @@ type ChunkReader struct {
 	err   error
 }
 
-// NewChunkReader returns a ChunkReader that reads from from.
+// NewChunkReader returns a ChunkReader for a stream that a ChunkWriter wrote.
 func NewChunkReader(from io.Reader) *ChunkReader { return &ChunkReader{from: from} }
 
 // Read implements io.Reader.

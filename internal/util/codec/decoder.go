@@ -26,7 +26,7 @@ func (d *Decoder) Fail(what string) {
 	}
 }
 
-// Resume takes the result of another decoding function that was given Rest: the bytes that it left, or its error.
+// Resume continues after another function has decoded a part of Rest. Pass it the bytes that the function left, and its error.
 func (d *Decoder) Resume(rest []byte, err error) {
 	switch {
 	case d.Err != nil:
@@ -48,7 +48,7 @@ func (d *Decoder) Byte() byte {
 	return b
 }
 
-// Fixed reads a field whose size the format fixes. After an error it returns n zeros, so that the result always converts to an array.
+// Fixed reads a field of n bytes. After an error it returns n zeros, so that the result always converts to an array.
 func (d *Decoder) Fixed(n int) []byte {
 	if d.Err != nil || len(d.Rest) < n {
 		d.Fail("truncated")
@@ -92,7 +92,7 @@ func (d *Decoder) Block(limit uint64) []byte {
 	return b
 }
 
-// Each reads a count of at most limit, and calls read that often, or until there is an error.
+// Each reads a count of at most limit, and calls read that many times. It stops at the first error.
 func (d *Decoder) Each(limit uint64, read func()) {
 	for n := d.AtMost(limit); n > 0 && d.Err == nil; n-- {
 		read()

@@ -1,7 +1,7 @@
 // Package container has two generic queues: FIFO and the priority queue Heap.
 package container
 
-// block is the size of the blocks of a long FIFO.
+// block is the number of items in each block of a long FIFO.
 const block = 64
 
 // FIFO is a first-in, first-out queue that reuses its memory. Items beyond the first block are in further blocks, so a long queue is
@@ -9,7 +9,7 @@ const block = 64
 type FIFO[T any] struct {
 	items []T // ring buffer with the oldest items; its length is a power of two
 	start int
-	size  int // number of items in items
+	size  int // number of items in the ring buffer
 
 	later [][]T // the newer items, in blocks; all but the last are full
 	spare [][]T // empty blocks
@@ -87,7 +87,7 @@ func (q *FIFO[T]) Pop() {
 	}
 }
 
-// next replaces the used-up items by the next block.
+// next makes the first block of later the new ring buffer, after the old one has become empty.
 func (q *FIFO[T]) next() {
 	next := q.later[0]
 	if len(q.spare)*block <= q.Keep {

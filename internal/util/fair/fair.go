@@ -14,7 +14,7 @@ import "net/netip"
 // Key identifies the client that makes a request.
 type Key struct {
 	User    uint64     // identifies a user; zero for anonymous clients and before login
-	Address netip.Addr // see Host; the zero address is valid
+	Address netip.Addr // the result of Host for the client's address; may be zero
 	Client  uint64     // identifies a client of that address
 }
 

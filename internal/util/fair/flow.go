@@ -3,8 +3,8 @@ package fair
 // notQueued is the index of a flow that is not in its parent's heap.
 const notQueued = -1
 
-// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they advance by the cost
-// that a flow is served if it always has a request waiting.
+// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they are measured in cost, and
+// advance when requests are served.
 type flow[T any] struct {
 	key    Key
 	parent *flow[T] // nil: the root
@@ -16,8 +16,8 @@ type flow[T any] struct {
 	requests fifo[T] // only clients have requests
 
 	credit   uint64     // how far before now a child may start after a pause
-	now      uint64     // start of the child served last; at first the credit
-	latest   uint64     // latest finish of a child
+	now      uint64     // virtual time: the start of the child served last; initially equal to credit
+	latest   uint64     // highest finish time of any child
 	arrivals uint64     // number of times that a child has entered the heap
 	heap     []*flow[T] // the children with waiting requests, the next one to serve first
 }

@@ -11,16 +11,16 @@ const maxIdle = 4096
 // It is not safe for concurrent use.
 type Queue[T any] struct {
 	root      *flow[T]
-	users     map[Key]*flow[T] // by User alone
-	addresses map[Key]*flow[T] // by User and Address
+	users     map[Key]*flow[T] // keyed by User alone
+	addresses map[Key]*flow[T] // keyed by User and Address
 	clients   map[Key]*flow[T]
 	recent    *flow[T] // the client looked up last, or nil
 	count     int
-	spare     sync.Pool // see fifo
+	spare     sync.Pool // large empty slices that the clients' fifos reuse
 }
 
-// NewQueue returns an empty queue. The credit is how much a client that returns after a pause is served before it has
-// to wait for the others.
+// NewQueue returns an empty queue. A client that returns after a pause may be served requests that cost up to credit before it has to wait
+// for the others.
 func NewQueue[T any](credit int64) *Queue[T] {
 	root := &flow[T]{credit: uint64(credit), now: uint64(credit)}
 	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
@@ -55,7 +55,7 @@ func (q *Queue[T]) Pop() {
 	f.served(uint64(cost))
 }
 
-// Serve charges a part of the next request, which stays in the queue, and returns its client. There must be one.
+// Serve charges cost to the client of the next request, and returns that client. The request stays in the queue, which must not be empty.
 func (q *Queue[T]) Serve(cost int64) Key {
 	f := q.advance()
 	f.served(uint64(cost))
@@ -90,7 +90,7 @@ func (q *Queue[T]) Ahead(key Key) bool {
 	return (client == nil || !client.waiting()) && parent.ahead(client)
 }
 
-// Charge adds a cost to a client beyond that of its requests. It has no effect while the queue is empty.
+// Charge charges a client an extra cost that belongs to no waiting request. It has no effect while the queue is empty.
 func (q *Queue[T]) Charge(key Key, cost int64) {
 	if q.count > 0 {
 		q.client(key).charge(uint64(cost))

@@ -12,12 +12,12 @@ type Semaphore struct {
 	waiting *Queue[chan struct{}] // a waiter's channel is closed when its request is granted; guarded by mu
 }
 
-// NewSemaphore returns a semaphore of the given size; see NewQueue for the credit.
+// NewSemaphore returns a semaphore of the given size. After a pause, a client may acquire up to credit before others go first.
 func NewSemaphore(size, credit int64) *Semaphore {
 	return &Semaphore{free: size, waiting: NewQueue[chan struct{}](credit)}
 }
 
-// TryAcquire acquires n if that is possible without waiting or overtaking, and reports whether it did.
+// TryAcquire acquires n if that is possible without waiting and without passing an earlier waiter, and reports whether it did.
 func (s *Semaphore) TryAcquire(key Key, n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

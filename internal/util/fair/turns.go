@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Turns limits how many goroutines work at a time, and picks the next one fairly. So a goroutine with little to do does
-// not queue behind all those with much, as it would in Go's scheduler. While turns are free, taking and ending one
-// costs a few atomic operations.
+// Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is the right to work. A goroutine with little work
+// does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs a few atomic
+// operations.
 //
 // It is safe for concurrent use.
 type Turns struct {
@@ -16,7 +16,7 @@ type Turns struct {
 	wanted atomic.Int64 // goroutines that wait or are about to; changed with mu held
 
 	mu      sync.Mutex
-	waiting *Queue[chan struct{}] // channels of capacity 1; guarded by mu
+	waiting *Queue[chan struct{}] // one channel of capacity 1 for each waiting goroutine; guarded by mu
 	waits   uint64                // how often a goroutine had to wait; guarded by mu
 }
 
@@ -65,8 +65,8 @@ type Turn struct {
 	of    *Turns
 	who   Key
 	taken bool
-	work  int64         // done in this turn, or since others last waited
-	ready chan struct{} // nil if it never waited
+	work  int64         // work done in this turn; Due resets it while nobody waits
+	ready chan struct{} // signals that the turn was granted; nil until the first wait
 }
 
 // TryTake takes the turn if that is possible without waiting, and reports whether it is taken now.

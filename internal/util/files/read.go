@@ -50,7 +50,7 @@ func (l Limit) ReadBytes(path string) ([]byte, error) {
 	return l.ReadAll(path, f) // devices and pipes report no size
 }
 
-// ReadAll reads a stream to its end. The name is for errors.
+// ReadAll reads a stream to its end. The name is used only in errors.
 func (l Limit) ReadAll(name string, r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, l.bytes+1))
 	if err == nil {

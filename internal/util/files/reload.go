@@ -25,8 +25,8 @@ type Content struct {
 // emptyPolls is how many polls a file must stay empty for AllowEmpty. A tool that rewrites a file empties it for a moment.
 const emptyPolls = 3
 
-// errEmptied reports a file that became empty, because of a full disk or an editor that has not finished. That must
-// neither close all connections nor allow everything.
+// errEmptied reports a file that became empty, perhaps because of a full disk or an editor that has not finished. Applying an empty file by
+// accident could close all connections or allow everything.
 var errEmptied = errors.New("file is empty; add a comment to it if that is intended")
 
 // errPipe is returned when the file to reload is a pipe. Reading it would wait for a writer, and block all other reloads and the

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// inheritOwner gives a file that root writes the owner of the file that it replaces, or else of the directory. A node that runs as
-// another user must be able to read what an administrator adds to its configuration. If that fails, root stays the owner.
+// inheritOwner, if run as root, gives f the owner of the file at path, or else the owner of its directory. A node that runs as another user
+// must be able to read what an administrator adds to its configuration. If that fails, root stays the owner.
 func inheritOwner(f *os.File, path string) {
 	if os.Geteuid() != 0 {
 		return

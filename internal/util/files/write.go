@@ -89,7 +89,7 @@ func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pe
 	return &pending{path: path, temp: temp.Name()}, nil
 }
 
-// commit puts the new content in place. With keepOld it keeps a link to the old one for a rollback.
+// commit puts the new content in place. With keepOld it keeps a hard link to the old content for a rollback.
 func (p *pending) commit(keepOld bool) error {
 	if keepOld && exists(p.path) {
 		old := p.temp + ".old"
@@ -158,7 +158,7 @@ func Overwrite(path string, text []byte) (err error) {
 			defer func() { err = errors.Join(err, os.Remove(spare.temp)) }()
 		}
 	}
-	if err := writeInPlace(f, len(old), text); err != nil { // such as a full disk
+	if err := writeInPlace(f, len(old), text); err != nil { // after a failure, such as a full disk, restore the old text
 		return errors.Join(err, writeInPlace(f, len(text), old))
 	}
 	return nil

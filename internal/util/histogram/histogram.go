@@ -34,7 +34,7 @@ func (h Histogram) Add(other Histogram) Histogram {
 	return h
 }
 
-// Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, that is all of h.
+// Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, it returns h.
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	since := Histogram{Seconds: h.Seconds - earlier.Seconds}
 	for i, n := range earlier.Counts {
@@ -99,8 +99,8 @@ func (m *Meter) Read() Histogram {
 // Batch returns an empty batch. The caller must flush it.
 func (m *Meter) Batch() Batch { return Batch{recorder: m} }
 
-// Batch counts durations on one goroutine. Messages that are handled together have waited about equally long, so most of them need
-// neither a search nor an atomic operation.
+// Batch counts durations on one goroutine. Messages that are handled together have waited about equally long, so they mostly fall into the
+// same bucket, and need neither a search nor an atomic operation.
 type Batch struct {
 	recorder *Meter
 	bucket   int

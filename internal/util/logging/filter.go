@@ -30,8 +30,8 @@ type directive struct {
 	level  zapcore.Level
 }
 
-// FromEnvironment returns the filter of FOXMQ_LOG, else of RUST_LOG, else info. Parts of RUST_LOG that are meant for
-// other programs are ignored.
+// FromEnvironment parses the filter in FOXMQ_LOG or, if that is empty, in RUST_LOG. The default level is info. Parts of RUST_LOG that are
+// meant for other programs are ignored.
 func FromEnvironment(getenv func(string) string) (Filter, error) {
 	if s := getenv("FOXMQ_LOG"); s != "" {
 		return ParseFilter(s)

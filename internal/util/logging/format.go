@@ -66,7 +66,7 @@ func appendJSON(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, e
 	return append(dst, "}\n"...), nil
 }
 
-// paint writes the human-readable formats, in colour if it is true.
+// paint writes the human-readable formats. Its value says whether to use colours.
 type paint bool
 
 // appendFull writes, for example: 2024-04-12T23:14:00Z INFO foxmq::mqtt::broker: listening for connections listen_addr=0.0.0.0:1883

@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	// webToken matches a JWT, also one that was cut off. Its parts are JSON objects in base64, which begin with ey or ew. The
-	// shortest header, {"alg":"none"}, has 19 characters.
+	// webToken matches a JWT, even a truncated one. Its parts are JSON objects in base64, which begin with ey or ew. The shortest header,
+	// {"alg":"none"}, has 19 characters.
 	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
 	// wholeWebToken is stricter, so that it does not match a name such as gateway-0123456789abcdef.ewr1.
 	wholeWebToken = regexp.MustCompile(`e(?:yJ|yA|wo|w0)[\w=-]{16,}\.e[wy3][\w=-]+\.`)

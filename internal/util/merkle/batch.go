@@ -38,7 +38,7 @@ func (b *Batch) End() {
 // Len returns the number of messages.
 func (b *Batch) Len() int { return len(b.messages) }
 
-// Sum returns the hashes of the messages in their order, and empties the batch. It reuses the memory of space.
+// Sum returns the hashes of the messages in their order, and empties the batch. The result reuses the slice space.
 func (b *Batch) Sum(space []Hash) []Hash {
 	sums := slices.Grow(space[:0], len(b.messages))[:len(b.messages)]
 	b.sum(sums)

@@ -11,13 +11,13 @@ import (
 // paired reports whether sumTwo may be used. AVX2 is checked first because it guarantees the CPUID leaf that hasSHA reads.
 var paired = cpu.X86.HasAVX2 && hasSHA() && !fips140.Enabled()
 
-// sum hashes each message together with the next one that has as many blocks.
+// sum hashes each message together with the next message that has the same number of blocks.
 func (b *Batch) sum(sums []Hash) {
 	if !paired {
 		b.sumEach(sums)
 		return
 	}
-	var waiting [32]int // by number of blocks: 1 + the index of a message without a partner
+	var waiting [32]int // for each number of blocks: 1 + the index of an unpaired message, or 0
 	for i, m := range b.messages {
 		switch n := m.blocks(); {
 		case n >= len(waiting):

@@ -28,7 +28,7 @@ func parent(left, right *Hash) Hash {
 // Edges may be copied and compared.
 type Edge struct {
 	Size  uint64   // number of leaves
-	peaks [64]Hash // by height: a full subtree for each bit of Size that is set, else zero
+	peaks [64]Hash // peaks[h] is the hash of the full subtree of height h if bit h of Size is set, else zero
 }
 
 // Node is the full subtree over the leaves in [Number<<Height, (Number+1)<<Height).
@@ -37,7 +37,7 @@ type Node struct {
 	Number uint64
 }
 
-// Add appends a leaf. Unless completed is nil, it is called for each inner node that is now full, which is one on average.
+// Add appends a leaf. Unless completed is nil, it is called for each inner node that the leaf completes (one on average).
 func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	top, height := leaf, 0
 	for e.has(height) {
@@ -122,7 +122,7 @@ func (e *Edge) Decode(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Within returns the edge of the largest earlier tree of at most size leaves whose peaks are all on this edge.
+// Within returns the edge of an earlier tree with at most size leaves. It drops the lowest peaks until the tree is small enough.
 func (e *Edge) Within(size uint64) Edge {
 	earlier := *e
 	for earlier.Size > size {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Source returns the hash of a node, if it has it. If it lacks an inner node, the hash is computed from the node's children.
+// Source returns the hash of a node, or false if the hash is not stored. Prove computes a missing inner node from the node's children.
 type Source func(Node) (Hash, bool)
 
 // ErrMissing is returned by Prove if the source lacks a leaf and all nodes above it.
@@ -52,7 +52,7 @@ func (src Source) hash(s span) (Hash, bool) {
 	return parent(&l, &r), ok
 }
 
-// Leaves returns the source of the tree with these leaves.
+// Leaves returns a Source that has the given leaves and no inner nodes.
 func Leaves(leaves []Hash) Source {
 	return func(n Node) (Hash, bool) {
 		if n.Height > 0 || n.Number >= uint64(len(leaves)) {
@@ -62,7 +62,7 @@ func Leaves(leaves []Hash) Source {
 	}
 }
 
-// Prove returns the audit path of the leaf at a position in the tree of size leaves.
+// Prove returns the audit path (inclusion proof) of the leaf at a position, in the tree with the given number of leaves.
 func Prove(src Source, position, size uint64) (path []Hash, err error) {
 	if position >= size {
 		return nil, errors.New("the leaf is not in the tree")

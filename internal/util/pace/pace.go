@@ -41,10 +41,10 @@ func (b *Backoff) AtMax() bool { return max(b.step, b.Min) >= b.Max }
 //
 // Times are nanoseconds on one clock, and must not be negative.
 type Meter struct {
-	due int64 // the time at which the debt reaches 0
+	due int64 // the time at which the caller is back within the rate
 }
 
-// Spend adds the time that an action takes at the allowed rate, and returns the new Debt.
+// Spend adds the time that an action takes at the allowed rate, and returns how long the caller must now wait.
 func (m *Meter) Spend(now int64, cost time.Duration) time.Duration {
 	m.due = max(m.due, now) + int64(cost)
 	return m.Debt(now)

@@ -14,28 +14,28 @@ const maxSlices = 17
 // Pool is the state of a pool, in any unit.
 type Pool struct {
 	Size    int64
-	Used    int64 // by all users together; it may exceed Size
+	Used    int64 // the amount that all users hold together; it may exceed Size
 	Reserve int64 // the part of Size that a user who holds most of the pool must leave free
 }
 
 // Of returns a pool with the usual reserve, an eighth of its size.
 func Of(size, used int64) Pool { return Pool{Size: size, Used: used, Reserve: size / 8} }
 
-// Plenty reports whether wants fits outside the reserve, so that any user may take it.
+// Plenty reports whether the amount wants fits outside the reserve, so that any user may take it.
 func (p Pool) Plenty(wants int64) bool { return p.Used+wants <= p.Size-p.Reserve }
 
-// Admits reports whether a user whose present holding is held may take wants in addition.
+// Admits reports whether a user who already has the amount held may also take the amount wants.
 func (p Pool) Admits(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 0)
 }
 
-// AdmitsOperator reports whether the operator may take wants. The operator may use one more slice of the reserve than a user.
+// AdmitsOperator reports whether the operator may take the amount wants. The operator may use one more slice of the reserve than a user.
 func (p Pool) AdmitsOperator(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 1)
 }
 
-// leavesReserve reports whether enough of the reserve stays free. A user may use one slice of the reserve for each time that its
-// holding could double and still fit into the pool, but never the last slice.
+// leavesReserve reports whether enough of the reserve stays free. The reserve is divided into equal slices. A user may use one slice for
+// each time that its amount could double and still fit into the pool, but never the last slice.
 func (p Pool) leavesReserve(held, wants, extra int64) bool {
 	if p.Used+wants > p.Size {
 		return false

@@ -45,9 +45,9 @@ type offloaded struct {
 	receive func(fd uintptr) bool // tryReceive, bound once so that a read does not allocate
 	err     error                 // result of the last tryReceive
 	reads   [batchSize]datagram
-	sender  *net.UDPAddr // of left[0]
+	sender  *net.UDPAddr // sender of left[0]
 	left    []datagram   // the reads that have not been returned in full
-	offset  int          // of the next datagram in left[0]
+	offset  int          // offset of the next datagram in left[0]
 }
 
 // ReadBatch implements [ipv4.PacketConn.ReadBatch] for messages of one buffer each.
@@ -82,7 +82,7 @@ func (o *offloaded) tryReceive(fd uintptr) bool {
 	return !errors.Is(err, unix.EAGAIN)
 }
 
-// WriteMsgUDP tries the cheap system call first. It falls back to [net.UDPConn.WriteMsgUDP] to wait or to report an error.
+// WriteMsgUDP first tries a cheap raw system call. It falls back to [net.UDPConn.WriteMsgUDP] to wait or to report an error.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
 	sent := false
 	send := func(fd uintptr) {
@@ -94,8 +94,8 @@ func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, contr
 	return len(data), len(control), nil
 }
 
-// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the other control
-// messages, as far as they fit, and returns their length.
+// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the other control messages to
+// others, as far as they fit, and returns their length.
 func segmentSize(control, others []byte) (size, copied int) {
 	size = maxRead
 	for len(control) >= unix.SizeofCmsghdr {

@@ -29,8 +29,8 @@ func CloseWrite(conn net.Conn) error {
 // wanted is the size in bytes that quic-go requests from the kernel for each buffer.
 const wanted = 7 << 20
 
-// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error. Only an environment variable can
-// turn that off. Call it before quic-go opens its first socket.
+// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error. Only an environment variable can turn
+// the warning off. Call this function before quic-go opens its first socket.
 var SilenceBufferWarning = sync.OnceFunc(func() { _ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true") })
 
 // once limits the warning to the first socket.

@@ -11,7 +11,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// decoder stores a tree in Go values by go-toml's rules: structs, maps with string keys, slices, pointers and any.
+// decoder stores a parsed document in Go values by go-toml's rules. It supports structs, maps with string keys, slices, pointers and any.
 type decoder struct {
 	file    string
 	fields  map[reflect.Type]map[string][]int // for each struct type, the field indexes by key in lower case
@@ -154,7 +154,7 @@ func (d *decoder) fieldsOf(t reflect.Type) map[string][]int {
 	return fields
 }
 
-// noteUnknown records an unknown key as it is written: a.b and not a, if a is only a part of longer keys.
+// noteUnknown records an unknown key as it is written: for the line a.b = 1 it records a.b, not a.
 func (d *decoder) noteUnknown(n *node) {
 	if n.kind != unstable.Table || n.origin == ownHeader {
 		d.unknown = append(d.unknown, n)

@@ -8,11 +8,11 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// longestPath limits the paths whose keys Lines returns. Each key below a longer path would repeat it, and waste memory.
+// longestPath limits the length of a path whose keys Lines returns. Each key below a longer path would repeat the path, and waste memory.
 const longestPath = 1024
 
-// Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login", "addresses[1].addr". Of
-// an invalid document it returns the keys before the first error.
+// Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login", "addresses[1].addr". For an invalid document
+// it returns the keys before the first error.
 func Lines(data []byte) map[string]int {
 	root, _ := parse("", data)
 	lines := map[string]int{}
@@ -29,7 +29,7 @@ func noteLines(lines map[string]int, path string, n *node) {
 		if n.isArray() {
 			below = path + "[" + strconv.Itoa(i) + "]"
 		}
-		if lines[below] == 0 { // a name with a dot may spell the path of another key
+		if lines[below] == 0 { // a name with a dot can give the same path as another key
 			lines[below] = c.line
 		}
 		noteLines(lines, below, c)
@@ -65,7 +65,7 @@ func Expressions(data []byte) []Expression {
 		p     unstable.Parser
 
 		counted uint32 // offset of the last expression
-		line    = 1    // and its line
+		line    = 1    // line of the last expression
 	)
 	p.Reset(data)
 	for p.NextExpression() {

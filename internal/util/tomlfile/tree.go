@@ -16,7 +16,7 @@ type node struct {
 	parent   *node
 	name     string // "" in an array
 	kind     unstable.Kind
-	origin   origin // of a Table
+	origin   origin // how the node was created, if it is a table
 	depth    int
 	line     int
 	children []*node
@@ -37,7 +37,7 @@ const (
 type builder struct {
 	parser unstable.Parser
 	named  map[childKey]*node
-	offset int // of the last key or value
+	offset int // byte offset of the last key or value
 	line   int // line of the last key or value
 }
 
