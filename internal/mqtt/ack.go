@@ -55,7 +55,7 @@ func (p *Ack) append(dst []byte, t Type, v Version) []byte {
 
 func (p *Ack) explained() bool { return p.ReasonString != "" || len(p.UserProperties) > 0 }
 
-// short reports whether the packet identifier is enough.
+// short reports whether the packet can be encoded as its packet identifier alone.
 func (p *Ack) short() bool { return p.Code == Success && !p.explained() }
 
 func appendExplanation(dst []byte, reason string, user UserProperties) []byte {

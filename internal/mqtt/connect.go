@@ -21,7 +21,7 @@ type Connect struct {
 	TopicAliasMaximum   uint16
 	MaximumPacketSize   uint32 // bytes; 0: no limit
 	RequestResponseInfo bool
-	NoProblemInfo       bool   // request problem information is 0 [MQTT-3.1.2-29]
+	NoProblemInfo       bool   // the property Request Problem Information is 0 [MQTT-3.1.2-29]
 	AuthMethod          string // "": no enhanced authentication
 	AuthData            []byte // only with AuthMethod
 	UserProperties      UserProperties
@@ -36,7 +36,7 @@ type Will struct {
 	HasExpiry bool
 	Expiry    uint32 // seconds after the will's publication; only with HasExpiry
 	Delay     uint32 // seconds after the end of the connection
-	Forward   []byte // as in Publish
+	Forward   []byte // properties passed on to subscribers, in wire form; see ParseForward
 }
 
 // The flags of CONNECT, section 3.1.2.3.
@@ -56,7 +56,7 @@ const (
 // bridgeFlag in MQTT 3's protocol level marks another broker. It is an extension of Mosquitto that others have adopted.
 const bridgeFlag = 0x80
 
-// defaultReceiveMaximum applies if none is given.
+// defaultReceiveMaximum applies if a packet has no Receive Maximum property.
 const defaultReceiveMaximum = 65535
 
 // Type implements Packet.
@@ -88,7 +88,7 @@ func (d *decoder) connect() *Connect {
 }
 
 // protocol decodes the protocol's name and level. An unknown name means that the other side does not use MQTT, and gets no answer
-// [MQTT-3.1.2-1]; an unknown level gets one [MQTT-3.1.2-2].
+// [MQTT-3.1.2-1]; an unknown level gets a CONNACK [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
 	name, level := string(d.text()), d.byte()
 	if v = Version(level &^ bridgeFlag); v == V31 || v == V311 {

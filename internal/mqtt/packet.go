@@ -70,8 +70,7 @@ type Packet interface {
 	Append(dst []byte, v Version) []byte
 }
 
-// fixedFlags has the lower half of the first byte, for types with a fixed value [MQTT-2.1.3-1], which are all but
-// PUBLISH.
+// fixedFlags has the lower half of the first byte, which is fixed for every type except PUBLISH [MQTT-2.1.3-1].
 var fixedFlags = [16]byte{TypePubrel: 2, TypeSubscribe: 2, TypeUnsubscribe: 2}
 
 // dupFlag marks a PUBLISH that may have been sent before; in MQTT 3.1 also a PUBREL, SUBSCRIBE or UNSUBSCRIBE.

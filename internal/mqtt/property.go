@@ -60,8 +60,8 @@ const (
 // inMessage is the scope of properties that are forwarded unaltered.
 var inMessage = in(TypePublish) | inWill | inForward
 
-// properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated
-// only in PUBLISH, which SUBSCRIBE checks itself.
+// properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated only in
+// PUBLISH, so the decoder of SUBSCRIBE has its own check.
 var properties = [propEnd]struct {
 	kind  propertyKind
 	where scope
@@ -97,7 +97,7 @@ var properties = [propEnd]struct {
 	propSharedAvailable:    {kindBit, in(TypeConnack)},
 }
 
-// property is the result of decoder.next.
+// property is one decoded property. decoder.next stores it in decoder.prop.
 type property struct {
 	id     propertyID
 	number uint32 // value of a number

@@ -12,12 +12,12 @@ type Reader struct {
 	src     *bufio.Reader
 	limit   int
 	version Version
-	field   [4]byte // the remaining length
+	field   [4]byte // buffer for the Remaining Length field
 	lending bool
 	lenient bool
 	publish Publish // returned by Next and reused
-	puback  Ack     // also reused
-	topic   string  // of the last PUBLISH, which the next one often has too
+	puback  Ack     // returned by Next for a short PUBACK after Lending, and reused
+	topic   string  // topic of the last PUBLISH; the next PUBLISH often has the same topic
 }
 
 // firstPiece limits the bytes that are allocated for a packet before its data has arrived.
@@ -48,8 +48,8 @@ func (r *Reader) SetSource(src *bufio.Reader) {
 // Next returns the next packet. The error is io.EOF if the stream ends between two packets, another error of the
 // source, or an *Error. After any error the Reader is unusable.
 //
-// The packet is valid until the next call. Data that a *Publish or a *Connect refers to, such as the payload, stays
-// valid, but see Lending; data of other packets does not.
+// The packet is valid until the next call. Data that a *Publish or a *Connect refers to, such as the payload, stays valid longer (for a
+// *Publish, only without Lending). Data of other packets does not.
 func (r *Reader) Next() (Packet, error) {
 	r.publish = Publish{} // releases the last message's memory while the client is silent
 	first, err := r.src.ReadByte()
@@ -114,7 +114,7 @@ func (r *Reader) borrow(d *decoder, first byte, size int) (Packet, error) {
 	return p, nil
 }
 
-// keep decodes a packet from its own copy.
+// keep reads a packet into new memory and decodes it there, so that its data stays valid.
 func (r *Reader) keep(d *decoder, first byte, size int) (Packet, error) {
 	body, err := r.body(size)
 	if err != nil {
@@ -139,7 +139,7 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 		p = d.decode(first)
 	}
 	if d.err != nil {
-		if r.lenient && !d.lenient { // try again leniently; valid packets do not pay for that
+		if r.lenient && !d.lenient { // lenient decoding is a second attempt, so valid packets are not slowed down
 			r.publish = Publish{}
 			return r.decode(&decoder{version: r.version, packet: d.packet, lenient: true}, first, body)
 		}
@@ -149,8 +149,7 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 	return p, nil
 }
 
-// body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could reserve
-// all of it.
+// body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could exhaust the memory.
 func (r *Reader) body(size int) ([]byte, error) {
 	steps := 0 // each step quadruples the buffer and the last ends at size, so at most a third of size is copied
 	for size>>(2*steps) > firstPiece {
@@ -188,8 +187,8 @@ func (r *Reader) Lenient() *Reader {
 	return r
 }
 
-// validProperties returns a copy of a property list without the properties that are invalid in the scope. The length of an unknown
-// property is unknown too, so those after it are lost.
+// validProperties returns a copy of a property list without the properties that are invalid in the scope. The length of an unknown property
+// is unknown too, so the properties after it are dropped.
 func validProperties(list []byte, where scope) (valid []byte) {
 	var seen uint64
 	for all := (decoder{rest: list}); len(all.rest) > 0; {

@@ -69,7 +69,7 @@ func in(types ...Type) scope {
 const (
 	inWill       scope = 1 << (iota + 16) // the will properties of CONNECT
 	inForward                             // forwarded unaltered by servers, see ParseForward
-	byServerOnly                          // in a DISCONNECT only from a server
+	byServerOnly                          // only a server may send the code in a DISCONNECT
 )
 
 var (

@@ -16,10 +16,10 @@ type Subscribe struct {
 // Subscription is a topic filter with its options. MQTT 3 has Filter and QoS only.
 type Subscription struct {
 	Filter            string // not checked to be a valid topic filter
-	QoS               byte   // the maximum
+	QoS               byte   // highest QoS at which the client wants to receive
 	NoLocal           bool   // exclude messages published on the same connection
 	RetainAsPublished bool
-	RetainHandling    byte // 0: send retained messages; 1: only for a new subscription; 2: do not
+	RetainHandling    byte // 0: send retained messages; 1: only for a new subscription; 2: never
 }
 
 // The bits of the subscription options, section 3.8.3.1.
@@ -60,7 +60,7 @@ func (d *decoder) subscribe() *Subscribe {
 	return p
 }
 
-// maxFilters limits the topic filters of a packet, which take many times their size on the wire in memory.
+// maxFilters limits the topic filters of a packet, because they are many times larger in memory than on the wire.
 const maxFilters = 1 << 14
 
 // checkFilters refuses a further topic filter beyond maxFilters.
@@ -150,7 +150,7 @@ func (d *decoder) suback() *Suback {
 	return p
 }
 
-// reasons decodes the rest as reason codes, at least one.
+// reasons decodes the rest of the packet as reason codes. There must be at least one.
 func (d *decoder) reasons() []ReasonCode {
 	if len(d.rest) == 0 {
 		d.malformed("no reason code")

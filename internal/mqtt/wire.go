@@ -13,9 +13,9 @@ type decoder struct {
 	err     *Error
 	version Version
 	packet  Type
-	lenient bool // see Reader.Lenient
+	lenient bool // accept packets that break the rules, see Reader.Lenient
 
-	// While next decodes properties, rest has only the remaining ones.
+	// While the method next decodes a property list, rest holds only the remaining properties.
 	after []byte // data after the properties
 	where scope  // scope of the properties
 	seen  uint64 // a bit for each propertyID that has occurred
@@ -99,7 +99,7 @@ func (d *decoder) binary() []byte { return d.bytes(int(d.uint16())) }
 // text decodes a string without copying it.
 func (d *decoder) text() []byte { return d.checkText(d.binary()) }
 
-// checkText returns b, or fails.
+// checkText returns b if it is a valid MQTT string. Otherwise it records an error.
 func (d *decoder) checkText(b []byte) []byte {
 	if !validText(b) && !d.lenient {
 		d.malformed("string is not UTF-8 or holds U+0000")
@@ -163,7 +163,7 @@ func (d *decoder) reason() ReasonCode {
 	return c
 }
 
-// orNil returns nil for empty data, where absent and empty mean the same.
+// orNil turns an empty slice into nil. It is used for fields for which absent and empty mean the same.
 func orNil(b []byte) []byte {
 	if len(b) == 0 {
 		return nil

@@ -41,8 +41,8 @@ func (b bitset) each(f func(int)) {
 // numberSet is a set of small numbers: a list, or a bitset if that is not much larger. So its size depends on how many numbers there
 // are, not on their values.
 type numberSet struct {
-	few  []int  // unordered
-	many bitset // instead of few
+	few  []int  // the numbers as an unordered list
+	many bitset // the numbers as a bitset; if it is not nil, few is unused
 	size int
 }
 
@@ -76,7 +76,7 @@ func (m *numberSet) remove(i int) {
 	}
 }
 
-// pack converts a list to a bitset once that is no larger. It checks only when the list has doubled.
+// pack converts a list to a bitset once the bitset is no larger than the list. It checks only when the list has doubled.
 func (m *numberSet) pack() {
 	if m.size < 16 || m.size&(m.size-1) != 0 || slices.Max(m.few)/64 >= m.size {
 		return

@@ -28,18 +28,18 @@ func branches(filter string) bool {
 //
 // Its zero value is empty and ready.
 type branching[K comparable, V any] struct {
-	numbers map[string]int      // by filter
-	filters []subscribers[K, V] // by number; empty: the number is free
+	numbers map[string]int      // the number of each filter
+	filters []subscribers[K, V] // subscribers by filter number; empty: the number is free
 	free    []int
 	columns []column
 
-	left, found bitset // buffers of match
-	keep        []int  // buffer of match
+	left, found bitset // used by match: the filters that may still match, and those that do
+	keep        []int  // scratch space of narrow
 }
 
 // column says which filters have which level at one depth. At each depth up to its end, a filter is in exactly one of the sets.
 type column struct {
-	exact map[string]*numberSet // by level
+	exact map[string]*numberSet // for each literal level, the filters that have it here
 	plus  bitset                // filters with + here
 	all   bitset                // filters with # here
 	end   bitset                // filters whose last level is at the previous depth
@@ -93,8 +93,8 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 	return true
 }
 
-// each calls at for each level of a filter, with the column of that depth. Unless the filter ends with #, it then calls ends with the
-// next column.
+// each calls the function at for each level of a filter, with the column of that depth. Unless the filter ends with #, it then calls the
+// function ends with the next column.
 func (b *branching[K, V]) each(filter string, at func(*column, string), ends func(*column)) {
 	i := 0
 	for level := range strings.SplitSeq(filter, "/") {
@@ -184,8 +184,7 @@ func (b *branching[K, V]) start(name string) {
 	}
 }
 
-// narrow removes from left the filters with another level in the column. The result is empty or ends with a non-zero
-// word.
+// narrow removes from left the filters that do not match the given level in this column. The result is empty or ends with a non-zero word.
 func (b *branching[K, V]) narrow(c *column, level string) {
 	m := c.exact[level]
 	switch {

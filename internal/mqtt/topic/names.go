@@ -11,7 +11,7 @@ import (
 //
 // The names are in chunks, so that a change moves little memory.
 type Names[V any] struct {
-	chunks [][]named[V] // none of them empty
+	chunks [][]named[V] // sorted; no chunk is empty
 	size   int
 }
 
@@ -62,7 +62,7 @@ func (n *Names[V]) From(name string) (value V, ok bool) {
 	return value, false
 }
 
-// Below returns the number of names on the levels below one.
+// Below returns the number of names that begin with the given name and a slash.
 func (n *Names[V]) Below(name string) int {
 	from, _ := n.find(name + "/")
 	to, _ := n.find(name + afterSlash)
@@ -130,8 +130,8 @@ func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool
 	n.MatchSome(filter, after, &steps, f)
 }
 
-// MatchSome matches names like Match, but examines at most *steps of them, and subtracts their number from *steps. It returns the
-// name to continue from, and whether there may be more.
+// MatchSome calls f with matching names greater than after, but examines at most *steps names, and subtracts their number from *steps. It
+// returns the name to continue from, and whether there may be more.
 func (n *Names[V]) MatchSome(filter, after string, steps *int, f func(name string, value V) bool) (last string, more bool) {
 	p, found := n.find(after)
 	if found {

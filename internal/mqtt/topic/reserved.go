@@ -4,14 +4,14 @@ import "strings"
 
 // Prefixes that have a meaning of their own from machine level 6 on (docs/queues.md).
 const (
-	DirectPrefix = "$to/"    // of a topic that addresses one client
-	QueuePrefix  = "$queue/" // of a subscription to a queue
+	DirectPrefix = "$to/"    // begins a topic that addresses one client
+	QueuePrefix  = "$queue/" // begins a subscription to a queue
 )
 
 // Other prefixes that the broker reserves.
 const (
-	ProgramPrefix = "$foxmq/"        // of the topics and client IDs of programs that embed a node
-	ReceiptPrefix = "$SYS/receipts/" // of a request for a receipt
+	ProgramPrefix = "$foxmq/"        // begins the topics and client IDs of programs that embed a node
+	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt
 )
 
 // IsSystem reports whether a name or filter is $SYS or below it.
@@ -66,7 +66,7 @@ func ParseQueue(s string) (name, filter string, ok bool) {
 	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) && (!filtered || ValidQueueFilter(filter))
 }
 
-// ValidQueueFilter reports whether a queue may have the filter. It must fit into a subscription with any name, and be able to match.
+// ValidQueueFilter reports whether a queue may have the filter. It must fit after any $queue/name/, and not begin with $to/ or $queue/.
 func ValidQueueFilter(filter string) bool {
 	const longest = 65_000
 	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels && !IsDirect(filter) && !IsQueue(filter)

@@ -10,13 +10,13 @@ const (
 	afterEnd    = "\x00"
 )
 
-// successor returns a lower bound for the strings from name on that match the filter: it is not less than name, and not
-// greater than any of them. It is name itself only if name matches. ok is false if no string from name on matches.
+// successor tells a search through sorted names where to continue. It returns name if name matches the filter. Otherwise it returns a
+// greater string, and no string in between matches. The bool is false if neither name nor any greater string matches.
 func successor(filter, name string) (string, bool) {
 	if hidden(name) && wild(filter) {
 		return afterDollar, true
 	}
-	start := 0 // of the current level in name
+	start := 0 // offset of the current level in name
 	plus := -1 // end of the last level in name that was compared with a +
 	for {
 		want, rest, more := strings.Cut(filter, "/")
@@ -65,7 +65,7 @@ func mismatch(name string, start, plus int, want string, more bool) (string, boo
 	return skip(name, plus)
 }
 
-// skip returns the successor when no further match shares name[:plus], which ends with the level that was compared with the last +.
+// skip returns the first string after all names below name[:plus], the prefix up to the level of the last +. It fails if there was no +.
 func skip(name string, plus int) (string, bool) {
 	if plus < 0 {
 		return "", false

@@ -1,7 +1,7 @@
 // Package topic implements topic names and topic filters: validation, matching, and efficient search.
 //
-// A Trie holds the filters of subscriptions and finds those that match a name. Names holds names and finds those that
-// match a filter, in order. Match compares one filter with one name; the other two are tested against it.
+// A Trie holds the filters of subscriptions and finds those that match a name. Names holds names and finds those that match a filter, in
+// order. Match compares one filter with one name; the tests use it as the reference for Trie and Names.
 //
 // # Concurrency
 //
@@ -85,7 +85,7 @@ func matchLevels(filter, name []string) bool {
 	return len(filter) == len(name)
 }
 
-// hidden reports whether wildcards in the first level do not match the name.
+// hidden reports whether the name begins with $, so that a wildcard in the first level does not match it.
 func hidden(name string) bool { return strings.HasPrefix(name, "$") }
 
 // wild reports whether the filter begins with a wildcard.

@@ -5,9 +5,9 @@ import "strings"
 // Trie holds subscriptions: a value for each pair of a filter and a key, which is the subscriber. Its zero value is
 // empty and ready.
 //
-// It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however
-// long, needs at most two nodes. Filters with many wildcards in very many arrangements could make a name visit very many
-// nodes; those that exceed maxShapes are stored separately.
+// It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however long, needs at most
+// two nodes. Filters with many wildcards in very many arrangements could make a name visit very many nodes; filters beyond maxShapes
+// arrangements are stored in the field branching instead.
 type Trie[K comparable, V any] struct {
 	root      node[K, V]
 	shapes    shapes
@@ -15,17 +15,17 @@ type Trie[K comparable, V any] struct {
 	size      int
 }
 
-// node is where filters with the same beginning end or diverge. The rest of a filter, or a name, below a node is empty
-// or begins with a slash.
+// node is where filters with the same beginning end or diverge. The remaining part of a filter or name below a node is either empty or
+// begins with a slash.
 type node[K comparable, V any] struct {
-	path  string                 // levels between the parent and this node, without the first one; has no #
+	path  string                 // levels between the parent and this node, without the first level; never contains #
 	exact map[string]*node[K, V] // children by their first level, or nil
 	plus  *node[K, V]            // child that begins with the level +, or nil
-	here  subscribers[K, V]      // of the filter that ends here
-	below subscribers[K, V]      // of the filter that continues with # and ends
+	here  subscribers[K, V]      // subscribers of the filter that ends at this node
+	below subscribers[K, V]      // subscribers of this node's filter followed by /#
 }
 
-// anyBelow is the rest of a filter that continues with # and ends.
+// anyBelow is the suffix of a filter that ends with the multi-level wildcard.
 const anyBelow = "/#"
 
 // Len returns the number of subscriptions.
@@ -227,7 +227,7 @@ func (n *node[K, V]) match(rest string, f func(K, V)) {
 	n.exact[level].match(rest, f)
 }
 
-// follow returns the rest of a name after a path, if that matches.
+// follow returns the rest of a name after a node's path, and whether the path matches the start of the name.
 func follow(path, name string) (rest string, ok bool) {
 	at := 0
 	for i := range len(path) {
