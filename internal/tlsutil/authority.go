@@ -31,7 +31,7 @@ type Authority struct {
 	key         *ecdsa.PrivateKey
 }
 
-// NewAuthority returns the authority with the key. The same key gives the same certificate, which never expires.
+// NewAuthority returns the authority that signs with the given key. The same key gives the same certificate, which never expires.
 func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	id := keyID(key)
 	template := &x509.Certificate{
@@ -56,8 +56,8 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	return &Authority{Certificate: cert, key: key}, nil
 }
 
-// Issue returns a server certificate of the key for host names and IP addresses, followed by the authority's own. The same arguments
-// give the same certificate within one period of renewEvery.
+// Issue returns a server certificate of the key for host names and IP addresses, followed by the authority's certificate. The same
+// arguments give the same certificate within one period of renewEvery.
 func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) (*tls.Certificate, error) {
 	if len(names) == 0 {
 		return nil, errors.New("issue certificate: no name")
@@ -95,7 +95,7 @@ func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 	}
 }
 
-// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, for which a TLS client uses the system's
+// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, which makes a TLS client use the system's
 // roots.
 func ReadAuthorities(path string) (*x509.CertPool, error) {
 	if path == "" {

@@ -57,10 +57,10 @@ func Certificate(key *ecdsa.PrivateKey, name string) (tls.Certificate, error) {
 
 // Peer is the other side of a connection, according to its certificate.
 type Peer struct {
-	Key  *ecdsa.PublicKey // on P-256; proven by the handshake
-	Name string           // common name, not proven
+	Key  *ecdsa.PublicKey // P-256 key; the handshake proves that the peer has its private key
+	Name string           // common name in the certificate; the peer can choose any
 
-	Certificate []byte // in DER; no two calls of Certificate return the same
+	Certificate []byte // in DER; each call of the function Certificate gives different bytes
 }
 
 // Mutual returns the TLS configuration for connections on which both sides prove a P-256 key. Of the given ALPN protocols, the server
@@ -89,7 +89,7 @@ func Mutual(cert tls.Certificate, protocols []string, accept func(Peer) error) *
 	}
 }
 
-// Proven returns the peer that the handshake has proven.
+// Proven returns the peer of a TLS connection: the key, name and certificate that it showed in the handshake.
 func Proven(s tls.ConnectionState) (Peer, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Peer{}, errors.New("peer shows no certificate")

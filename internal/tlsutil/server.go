@@ -23,8 +23,8 @@ var suites = []uint16{
 	tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// Server returns the configuration of a server with the given certificate. If authorities is not nil, clients may show a certificate
-// that one of them has signed. Then no session is resumed, so that the name is proven each time.
+// Server returns the configuration of a server with the given certificate. If authorities is not nil, clients may show a certificate that
+// one of them has signed. Then no session is resumed, so that each connection verifies the client's certificate.
 func Server(cert tls.Certificate, authorities *x509.CertPool) *tls.Config {
 	config := &tls.Config{
 		Certificates: []tls.Certificate{cert},
