@@ -35,7 +35,7 @@ type Book struct {
 // Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash identifies the cluster.
 func (b *Book) Hash() [sha256.Size]byte { return sha256.Sum256(b.Encode()) }
 
-// Domain returns the domain under which the events of the book's cluster are signed.
+// Domain returns the value that ties the signatures of events to this book's cluster, so that they are invalid in any other.
 func (b *Book) Domain() event.Domain { return event.Domain(b.Hash()) }
 
 // Keys returns the members' keys.
@@ -57,7 +57,7 @@ func (b *Book) Find(key *ecdsa.PublicKey) (index int, ok bool) {
 	return 0, false
 }
 
-// memberError is an error about one member. Field is "key" or "addr".
+// memberError is an error about one member. Its field is "key" or "addr".
 type memberError struct {
 	index int
 	field string
@@ -90,7 +90,7 @@ func checkSize(members int) error {
 	return nil
 }
 
-// check checks a member, also against those before it, and makes its address canonical. The error is of type *memberError.
+// check validates member i, rejects a key or address that an earlier member has, and makes the address canonical. Errors are *memberError.
 func (b *Book) check(i int) error {
 	m := &b.Members[i]
 	if m.Key == nil || m.Key.Curve != elliptic.P256() {

@@ -12,7 +12,7 @@ import (
 // Later holds the additional content of a book once the cluster's members have changed. It tells a node that has only the book and
 // its key which cluster to join, so that the node does not found a new one.
 type Later struct {
-	Founding *Book  // identifies the cluster
+	Founding *Book  // the book that the cluster was created with, which identifies it
 	List     uint64 // sequence number of this list of members
 	Proposed bool   // the book was written before the cluster had decided on the list
 	Numbers  []int  // member numbers, in the order of the book
@@ -34,8 +34,8 @@ func (b *Book) Number(index int) int {
 	return index
 }
 
-// laterTable is the form of Later in the file. The founding book is in its canonical encoding, so that a search and replace of
-// addresses does not change it.
+// laterTable is the TOML table that stores Later. The founding book is in its canonical encoding, so that a search and replace of addresses
+// does not change it.
 type laterTable struct {
 	List     uint64 `toml:"list"`
 	Proposed bool   `toml:"proposed"`

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// A cluster is identified by the hash of its founding book, and its members by their keys and their indexes in that book. Later books
-// may have other addresses and another order; Relocate combines the two.
+// A cluster is identified by the hash of its founding book, and its members by their keys and their indexes in that book. Later books may
+// have other addresses and another order; Relocate gives the members of the founding book their later addresses.
 
 // hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
 const hashLabel = "foxmq address book 1\n"
@@ -44,7 +44,7 @@ var errEncoding = errors.New("malformed address book")
 // Decode accepts only what Encode returns, so the hash of the decoded book is the SHA-256 of b.
 func Decode(b []byte) (*Book, error) {
 	d := codec.NewDecoder(b, errEncoding)
-	d.Fixed(len(hashLabel)) // the comparison with Encode checks it
+	d.Fixed(len(hashLabel)) // skip the label; the comparison with Encode below checks it
 	book := &Book{}
 	for count := binary.BigEndian.Uint32(d.Fixed(4)); count > 0; count-- {
 		key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), d.Fixed(pointSize))

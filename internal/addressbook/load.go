@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// file is the form of address-book.toml.
+// file is the TOML structure of address-book.toml.
 type file struct {
 	Cluster   *laterTable `toml:"cluster"`
 	Addresses []struct {
