@@ -34,7 +34,7 @@ func SetAside(dir, suffix string) (string, error) {
 	return beside + suffix, errors.Join(syncDirs(filepath.Dir(dir)), pruneAside(beside))
 }
 
-// rename renames a directory, but refuses a symbolic link, since a new directory in its place would be on another disk.
+// rename renames a directory, but refuses a symbolic link, since the new directory that replaces the link could be on another disk.
 func rename(dir, to string) error {
 	if info, err := os.Lstat(dir); err == nil && info.Mode()&os.ModeSymlink != 0 {
 		return fmt.Errorf("%s is a symbolic link", dir)

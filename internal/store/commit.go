@@ -21,15 +21,15 @@ type Checkpoint struct {
 	Full bool
 	// Proof lets peers verify the checkpoint. It may be nil.
 	Proof []byte
-	// Begins means that the log before Segment is useless: all of it is removed, despite Config.KeepBytes and any Tail.
+	// Begins means that the log before Segment is obsolete: all of it is removed, despite Config.KeepBytes and any Tail.
 	Begins bool
-	// Untrimmed leaves the removal of old segments to Trim, which must be called before the next Commit, or to the next Open.
+	// Untrimmed makes Commit keep the old segments. Call Trim before the next Commit. With Begins, Open removes them too.
 	Untrimmed bool
 }
 
-// Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run concurrently
-// with every method but another Commit. After an error the last checkpoint is usually the previous one, but may be this one; the next
-// call must have the changes of both.
+// Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run concurrently with
+// every method but another Commit. After an error the last checkpoint is usually the previous one, but may be this one; the next call must
+// contain the changes of the failed call too.
 func (s *Store) Commit(c Checkpoint) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -88,7 +88,7 @@ func (s *Store) commit(c Checkpoint, changes []change) error {
 func (s *Store) Trim() {
 	s.log.limitTails(s.tailBytes())
 	if err := s.log.Trim(s.segment.Load()); err != nil {
-		// The checkpoint is complete. The next one tries again to remove old files.
+		// The checkpoint is complete. The next Trim tries again to remove the old files.
 		s.cfg.Logger.Warn("cannot remove old log segments", zap.Error(err))
 	}
 	s.stepped("log trimmed")
@@ -102,7 +102,7 @@ func (s *Store) tailBytes() int64 {
 	return s.cfg.TailBytes
 }
 
-// storedChanges converts changes to the form and order of the tree, and returns their size in bytes.
+// storedChanges converts changes to the form and order in which bbolt stores them, and returns their size in bytes.
 func storedChanges(records map[string][]byte) (changes []change, size int) {
 	for key, value := range records {
 		size += len(key) + storedSize([]byte(key), value)

@@ -13,10 +13,10 @@ const (
 	nameLock    = "LOCK"         // locked by the process that uses the directory
 	nameState   = "state.db"     // the records of the last checkpoint
 	nameLog     = "log"          // segments, and the bases of checkpoints that may still be needed
-	nameFetch   = "fetch"        // a checkpoint being fetched: a state.db, and at the end a log
-	nameInstall = "INSTALL"      // fetch is complete and replaces the others
+	nameFetch   = "fetch"        // a checkpoint being fetched: its state.db and, once that is complete, its log
+	nameInstall = "INSTALL"      // marks that fetch is complete and must replace state.db and log
 	nameUnused  = "UNUSED"       // the node has appended nothing of its own yet
-	nameNotes   = "EPOCH"        // notes that outlive checkpoints
+	nameNotes   = "EPOCH"        // the data of SetNotes, which checkpoints do not replace
 	nameProofs  = "CERTIFICATES" // proofs of the last checkpoints
 
 	nameRestoring = "restoring" // new contents of a Replacement
@@ -53,8 +53,8 @@ func lockDir(dir string) (lock *os.File, err error) {
 
 const whatIsDirectory = "it is a directory"
 
-// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. It skips files that SetAside does not
-// move, and files without which a node must not start. Their readers check them.
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. It skips files that SetAside does not move,
+// and files without which a node must not start. The code that reads those files checks them.
 func checkKinds(dir string) error {
 	for _, name := range []string{nameLog, nameFetch} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {

@@ -12,20 +12,20 @@
 //	CERTIFICATES  the proof of the last checkpoint, which peers verify
 //	EPOCH         notes that outlive checkpoints (SetNotes)
 //	UNSYNCED      the boot of the machine under which the last records were appended but not synced
-//	PLACE         its own inode number, which differs in a copy of the directory
+//	PLACE         the inode number of this file, which reveals a copy of the directory
 //	UNUSED        the node has appended nothing of its own yet
 //	fetch/        a checkpoint that is being fetched from a peer (Import)
 //	INSTALL       fetch is complete; the next Open puts it in place
 //
-// Everything is appended to the log first. Now and then a Commit writes what has changed in the state to state.db, in one
-// transaction with the number of the following segment. So the stored data is always the records of the last checkpoint,
-// its base, and the log from there on. docs/disk.md describes the formats, and what a crash at any point leaves.
+// Everything is appended to the log first. From time to time a Commit writes what has changed in the state to state.db, in one transaction
+// with the number of the segment from which the log continues. So the stored data is always the records of the last checkpoint, its base,
+// and the log from there on. docs/disk.md describes the formats, and what a crash at any point leaves.
 //
 // Checksums reveal damage, which is reported as a *CorruptError; damaged data is never returned.
 //
 // # Concurrency
 //
 // One goroutine calls Append and Rotate, another one Commit; they may run at the same time. View and Stats may be called from any
-// goroutine, and a View or an Import is used by one at a time. State, Replay and Old are for the start. Run starts two goroutines,
+// goroutine, and a View or an Import is used by one at a time. State, Replay and Old are called only at startup. Run starts two goroutines,
 // one that syncs the log and one that verifies checksums (a scrub), and returns after both.
 package store

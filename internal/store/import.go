@@ -74,7 +74,7 @@ func (i *Import) resume() error {
 	})
 }
 
-// restart removes existing data and starts afresh.
+// restart removes existing data and starts again with an empty state.
 func (i *Import) restart() error {
 	if err := i.remove(); err != nil {
 		return err
@@ -133,10 +133,10 @@ func (i *Import) commit(h header) error {
 	return nil
 }
 
-// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given records. The
-// old data is replaced atomically: after a crash Open finds all of the old or all of the new. After success nothing can be added to
-// the Store, and its other goroutines get ErrInstalled; close the Import, then the Store, and open it again. After an error nothing
-// has changed, and Install may be called again.
+// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given records. The old
+// data is replaced atomically: after a crash Open finds all of the old or all of the new. After success, writes to the Store return
+// ErrInstalled; close the Import, then the Store, and open the Store again. After an error nothing has changed, and Install may be called
+// again.
 func (i *Import) Install(base, meta, proof []byte, records [][]byte) (err error) {
 	defer annotate(&err, "install a fetched checkpoint")
 	s := i.store
@@ -195,7 +195,7 @@ func (i *Import) remove() error {
 	return errors.Join(err, os.RemoveAll(i.dir))
 }
 
-// Close ends the Import. Committed records are kept for the next Import; after Install, the next Open puts them to use.
+// Close ends the Import. Committed records are kept for the next Import; after Install, the next Open makes them the store's state.
 func (i *Import) Close() error {
 	defer i.done()
 	return i.closeState()

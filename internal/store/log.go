@@ -23,7 +23,7 @@ const (
 // LogConfig configures a log. FS and Dir must be set.
 type LogConfig struct {
 	FS            FS
-	Dir           string        // for the segments; created if necessary
+	Dir           string        // directory of the segments; created if necessary
 	Sync          bool          // sync before Append returns
 	KeepBytes     int64         // total size of the old segments that are kept for peers that lag
 	FlushInterval time.Duration // interval between syncs; 0: 100 ms
@@ -44,8 +44,8 @@ type segment struct {
 	file   File  // nil once the segment is complete and synced; set to nil with Log.syncing and mu held
 	size   int64 // bytes of valid data; written by the appender with Log.mu held
 	synced int64 // part of size that is synced; guarded by Log.mu
-	named  bool  // its directory entry is synced; guarded by Log.mu
-	sealed bool  // complete; guarded by Log.mu
+	named  bool  // the file's directory entry is synced; guarded by Log.mu
+	sealed bool  // no more records will be appended; guarded by Log.mu
 	failed bool  // a sync failed, so that its data cannot be trusted; guarded by Log.mu
 }
 
@@ -53,9 +53,9 @@ type segment struct {
 //
 // # Concurrency
 //
-// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase,
-// ReadBase and Trim; run has a goroutine of its own. Replay and Old are for the start, before any of these. Stats and the methods of
-// a Tail may be called from anywhere.
+// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase, ReadBase
+// and Trim; the method run has its own goroutine. Call Replay and Old before all of these. Stats and the methods of a Tail may be called
+// from anywhere.
 type Log struct {
 	cfg LogConfig
 
@@ -67,17 +67,17 @@ type Log struct {
 	checkpoint uint64   // segment that the checkpoint named when the log was opened; 0: none
 	dirtyEnd   bool     // a failed write left data that could not be truncated
 
-	dropOld bool // the next Trim removes all older segments, since they are useless; used by the checkpointer
+	dropOld bool // the next Trim removes all segments before the checkpoint; used by the checkpointer
 
-	written pace.Signal // there is unsynced data
+	written pace.Signal // raised when there is unsynced data
 	syncing sync.Mutex  // held while files are synced, closed or removed, except by the appender
 
 	mu        sync.Mutex
-	segments  []*segment         // ascending; guarded by mu
-	stats     LogStats           // guarded by mu; Stats adds what follows from segments
+	segments  []*segment         // oldest first; guarded by mu
+	stats     LogStats           // guarded by mu; the method Stats computes the remaining fields
 	tails     map[*Tail]struct{} // guarded by mu
 	tailBytes int64              // most bytes of log that a Tail may keep; guarded by mu
-	trimmed   uint64             // segment of the last Trim; guarded by mu
+	trimmed   uint64             // segment number given to the last Trim; guarded by mu
 }
 
 // Record is an immutable record of a log.
@@ -187,7 +187,7 @@ func (l *Log) beginSegment() error {
 	return nil
 }
 
-// seal ends the active segment. The next segment's header records how much of it is valid. If it is empty, its number is reused.
+// seal ends the active segment. The next segment's header records how much of it is valid. An empty segment's number is reused.
 func (l *Log) seal() {
 	s := l.active
 	l.active, l.dirtyEnd = nil, false
@@ -243,7 +243,7 @@ func (l *Log) Rotate() (segment uint64, err error) {
 	return l.next, nil
 }
 
-// emptySegment returns the number of the segment that the next Append writes to if that is empty, or else 0.
+// emptySegment returns the number of the segment that the next Append writes to if that segment is empty, or else 0.
 func (l *Log) emptySegment() uint64 {
 	switch {
 	case l.active == nil:

@@ -11,7 +11,7 @@ import (
 const (
 	baseMagic      = "FoxMQbas"
 	baseVersion    = 1
-	baseOfFirst    = 2  // same format, but the log before the base's segment is useless
+	baseOfFirst    = 2  // same format, but the log before the base's segment is obsolete
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
@@ -25,8 +25,7 @@ func (l *Log) WriteBase(segment uint64, base []byte) error {
 	return writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(segment)), head, base)
 }
 
-// WriteFirstBase writes the base of a checkpoint that makes the log before it useless. Neither Trim nor OpenLog keeps any of that
-// log.
+// WriteFirstBase writes the base of a checkpoint that makes the log before it obsolete. Neither Trim nor OpenLog keeps any of that log.
 func (l *Log) WriteFirstBase(segment uint64, base []byte) error {
 	l.dropOld = true
 	return l.WriteBase(segment, base)

@@ -11,20 +11,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// asideDir is the directory within the log's that has copies of corrupt segments.
+// asideDir is the subdirectory of the log that holds copies of corrupt segments.
 const asideDir = "corrupt"
 
 // removed describes what was removed when a log was opened.
 type removed struct {
 	CutBytes int64    // size of an unfinished record at the end, left by a crash
-	Dropped  []uint64 // damaged segments from before the checkpoint
+	Dropped  []uint64 // segments from before the checkpoint that were removed because of damage
 	Foreign  uint64   // first segment of another cluster, removed with those after it; 0: none
 }
 
-// openLog opens or creates the log, and checks all of it. From is the segment that the checkpoint names, 0 or 1 if there is none.
-// Damaged segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If records
-// are missing before existing ones, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is
-// synced, since it may be sent to peers.
+// openLog opens or creates the log, and checks all of it. From is the segment that the checkpoint names, 0 or 1 if there is none. Damaged
+// segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If valid records follow a
+// damaged part, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is synced, since it may be sent
+// to peers.
 func openLog(cfg LogConfig, from uint64) (_ *Log, t removed, err error) {
 	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
@@ -167,8 +167,8 @@ func (cfg LogConfig) cutAside(bad []inspected) (bytes int64, err error) {
 	return cfg.cut(bad)
 }
 
-// dropForeign cuts the log before the first segment of another cluster, and returns the rest. Checking first records is enough, since
-// a node starts a new segment whenever it opens the log.
+// dropForeign cuts the log before the first segment of another cluster, and returns the rest. Checking the first record of each segment is
+// enough, since a node starts a new segment whenever it opens the log.
 func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint64, err error) {
 	if cfg.Ours == nil {
 		return live, 0, nil

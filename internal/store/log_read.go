@@ -19,7 +19,7 @@ func (l *Log) Old(before uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number < before }, f)
 }
 
-// read calls f with the records of the wanted segments.
+// read calls f with the records of the segments for which wanted returns true.
 func (l *Log) read(wanted func(*segment) bool, f func(record []byte) error) error {
 	for _, s := range l.segments {
 		if s.size == 0 || !wanted(s) {

@@ -9,15 +9,15 @@ import (
 
 // FoundLog describes what OpenLog found. The caller owns its slices.
 type FoundLog struct {
-	Base     []byte   // of the checkpoint; nil: none yet
+	Base     []byte   // consensus snapshot of the checkpoint; nil: no checkpoint yet
 	CutBytes int64    // size of an unfinished record at the end, left by a crash
-	Dropped  []uint64 // damaged segments from before the checkpoint
+	Dropped  []uint64 // segments from before the checkpoint that were removed because of damage
 	Foreign  uint64   // first segment refused by LogConfig.Ours, removed with those after it; 0: none
 	Corrupt  error    // damage at which the log was cut; the rest was copied aside
 	Aside    int64    // number of bytes copied aside
 
 	PowerCut bool      // a power loss explains the damage: the data was not synced
-	Short    bool      // the log ends before what had been synced
+	Short    bool      // the log is shorter than the file SYNCED says
 	Synced   time.Time // when the synced end was last recorded; zero: unknown
 }
 
@@ -63,7 +63,7 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 
 const whatIsMissing = "it is missing"
 
-// recoverBase returns the checkpoint's base, which is never nil, and whether it makes the log before it useless.
+// recoverBase returns the checkpoint's base, which is never nil, and whether the log before the base is obsolete.
 func recoverBase(cfg LogConfig, segment uint64) (base []byte, first bool, err error) {
 	path := filepath.Join(cfg.Dir, baseName(segment))
 	base, first, err = readBase(cfg.FS, path, segment)

@@ -12,10 +12,10 @@ import (
 
 // LogStats describes a log.
 type LogStats struct {
-	Bytes        int64         // of all segments
+	Bytes        int64         // size of all segments
 	Segments     int           // number of segments
 	Tail         int64         // part of Bytes that a Tail keeps
-	Segment      uint64        // number of the newest, 0: none
+	Segment      uint64        // number of the newest segment; 0: none
 	Unsynced     int64         // bytes that a power loss could destroy
 	LastSync     time.Duration // duration of the last sync
 	Errors       uint64        // failed appends and syncs since the log was opened

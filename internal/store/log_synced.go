@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// nameSynced is a file with the end of the synced log. It lets a start distinguish a power loss from damage: the disk
-// writes in any order, so a later unsynced block may be there and an earlier one not. It also reveals a missing end,
-// which no checksum can.
+// nameSynced is the file that records how far the log has been synced. With it OpenLog can tell a power loss from damage: the disk writes
+// in any order, so a power loss can leave holes in unsynced data. The file also reveals that the end of the log is missing, which no
+// checksum can show.
 const nameSynced = "SYNCED"
 
-// recordEvery is how often SYNCED is written while a log without replicas grows. Other logs write it only at a clean stop. It costs
-// two syncs for every ten of the log. Damage to data after the recorded end is attributed to a power loss.
+// recordEvery is how often SYNCED is written while a log grows, at the cost of two syncs each time. A log whose data peers have too writes
+// the file only at a clean stop. Damage after the recorded end is attributed to a power loss.
 const recordEvery = time.Second
 
 // syncedEnd is the end of the synced log at one time. The zero value means unknown.
@@ -20,7 +20,7 @@ type syncedEnd struct {
 	segment uint64
 	offset  int64
 	at      time.Time
-	boot    string // of the machine; "": unknown
+	boot    string // ID of the machine's boot; "": unknown
 }
 
 // powerLossExplains reports whether a later power loss can have caused the damage. If unsure is true, the machine is known to have

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// maxKept limits the segments kept for peers that lag: with little traffic each of them is small.
+// maxKept limits the number of old segments kept for lagging peers. With little traffic, very many would fit into KeepBytes.
 const maxKept = 1024
 
 // Trim is called after a checkpoint that names the given segment, and removes older segments and bases. It keeps the newest of those
@@ -28,8 +28,8 @@ func (l *Log) Trim(segment uint64) error {
 	return nil
 }
 
-// removable returns the segments before the given one that need not be kept, oldest first. It clears the sync failures of the kept
-// ones.
+// removable returns the segments before the given one that need not be kept, oldest first. It also clears the flag failed of the old
+// segments that stay.
 func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()

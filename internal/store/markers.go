@@ -9,14 +9,14 @@ import (
 	"path/filepath"
 )
 
-// A new directory is marked as unused until the first urgent record is appended, which is the node's own first event. A
-// directory without the mark, such as one of an earlier release, counts as used.
+// unusedPath returns the path of the file that marks a new directory as unused until the node appends its first own event (an urgent
+// record). A directory without that file, such as one of an earlier release, counts as used.
 
 func (s *Store) unusedPath() string { return filepath.Join(s.cfg.Dir, nameUnused) }
 
 func (s *Store) markUnused() error { return os.WriteFile(s.unusedPath(), nil, 0o600) }
 
-// markUsed is called before urgent records are appended, and does nothing after its first success.
+// markUsed removes the file UNUSED before urgent records are appended. It does nothing after its first success.
 func (s *Store) markUsed() error {
 	if s.used {
 		return nil
@@ -55,8 +55,8 @@ func (s *Store) unsure() (bool, error) {
 
 func (s *Store) unsyncedPath() string { return filepath.Join(s.cfg.Dir, nameUnsynced) }
 
-// markUnsynced is called before urgent records are appended, and does nothing after its first success. Until then, the
-// file still describes an earlier run.
+// markUnsynced writes the file UNSYNCED, or removes it if every Append syncs. It is called before urgent records are appended, and does
+// nothing after its first success. Until then, the file still describes an earlier run.
 func (s *Store) markUnsynced() (err error) {
 	if s.marked {
 		return nil
@@ -70,7 +70,7 @@ func (s *Store) markUnsynced() (err error) {
 	return err
 }
 
-// unmarkUnsynced is called when the log has been synced and closed.
+// unmarkUnsynced removes the file UNSYNCED after the log has been synced and closed. A file from an earlier run stays.
 func (s *Store) unmarkUnsynced() error {
 	if !s.marked {
 		return nil
@@ -85,9 +85,9 @@ func (s *Store) removeUnsynced() error {
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// nameInode is a file that contains its own inode number and creation time. In a copy of the directory the content does not match, so
-// a node restored from a backup knows that it may have appended more since. The file is rewritten after every start, so that a backup
-// copied over the original files does not match either.
+// nameInode is a file that contains its own inode number and creation time. In a copy of the directory the content does not match, so a
+// node restored from a backup knows that it may have appended records after the backup. The file is rewritten after every start, so that a
+// backup copied over the original files does not match either.
 const nameInode = "PLACE"
 
 func (s *Store) inodePath() string { return filepath.Join(s.cfg.Dir, nameInode) }
@@ -105,7 +105,7 @@ func (s *Store) copied() bool {
 	return err == nil && id != "" && id != string(stored)
 }
 
-// markInode is called before urgent records are appended, and does nothing after its first success.
+// markInode writes the file PLACE before urgent records are appended. It does nothing after its first success.
 func (s *Store) markInode() error {
 	if s.inodeMarked {
 		return nil

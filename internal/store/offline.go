@@ -12,7 +12,7 @@ import (
 // ErrNoData is wrapped by errors about paths that are not data directories.
 var ErrNoData = errors.New("no data directory")
 
-// lockData locks an existing data directory for a tool until unlock is called.
+// lockData locks an existing data directory for an offline command such as Verify, until unlock is called.
 func lockData(dir string) (unlock func(), err error) {
 	if _, err := readVersion(dir); errors.Is(err, errNoVersion) {
 		return nil, fmt.Errorf("%w: %s", ErrNoData, whyNoData(dir))
@@ -20,7 +20,7 @@ func lockData(dir string) (unlock func(), err error) {
 		return nil, err
 	}
 	lock, err := os.Open(filepath.Join(dir, nameLock))
-	if errors.Is(err, fs.ErrNotExist) { // a copy may lack it
+	if errors.Is(err, fs.ErrNotExist) { // a copied directory may have no lock file
 		return func() {}, nil
 	}
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// proofs is the content of CERTIFICATES: the proofs of all checkpoints that may be on disk after a crash. They are not
-// in state.db, since the first release reads that too. It is safe for concurrent use.
+// proofs is the content of the file CERTIFICATES: the proofs of all checkpoints that may be on disk after a crash. They are not in
+// state.db, whose format must stay readable for the first release. It is safe for concurrent use.
 type proofs struct {
 	path string
 	mu   sync.Mutex

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// namePurged is a file with the mark of the last Purge. It is in the log's directory, so that it is removed when the data is
-// replaced.
+// namePurged is the file that stores the argument mark of the last complete Purge. It is in the log's directory, so that it is removed when
+// the data is replaced.
 const namePurged = "PURGED"
 
 // ErrBusy means that a Purge has to wait for a View, an Import or a scrub.
@@ -37,9 +37,9 @@ func (s *Store) Purged() uint64 {
 
 func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
 
-// Purge removes the data from before the last checkpoint: older segments and bases, even those of a Tail, deleted records in the free
-// pages of the state file, and an abandoned Import. Then it stores mark, a number other than 0 by which the caller identifies this
-// purge. It must not run during a Commit, nor after one that failed. After an error it may be called again.
+// Purge removes the data from before the last checkpoint: older segments and bases, even if a Tail keeps them, deleted records in the free
+// pages of the state file, and an abandoned Import. Then it stores mark, a number other than 0 by which the caller identifies this purge.
+// It must not run during a Commit, nor after one that failed. After an error it may be called again.
 func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -77,8 +77,8 @@ func (s *Store) dropImport() error {
 	return errors.Join(os.RemoveAll(filepath.Join(s.cfg.Dir, nameFetch)), syncDirs(s.cfg.Dir))
 }
 
-// zeroFreePages overwrites the pages that the last transaction does not use. bbolt leaves their content until it needs them again.
-// No older transaction may be open, and none may write.
+// zeroFreePages overwrites the pages that the last transaction does not use. bbolt leaves their content until it needs them again. No older
+// transaction may be open, and no transaction may write meanwhile.
 func (s *state) zeroFreePages(ctx context.Context) error {
 	tx, _, err := s.begin()
 	if err != nil {

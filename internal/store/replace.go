@@ -37,8 +37,8 @@ func Replace(dir string) (*Replacement, error) {
 	return r, nil
 }
 
-// Dir returns the directory for the new contents, which does not exist yet. The store that makes them must be closed
-// before Finish.
+// Dir returns the directory for the new contents, which does not exist yet. The store that writes the contents must be closed before
+// Finish.
 func (r *Replacement) Dir() string { return filepath.Join(r.dir, nameRestoring) }
 
 // Finish puts the new contents in place and sets the old ones aside within the directory. It returns their path, or ""

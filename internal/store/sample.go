@@ -9,12 +9,12 @@ import (
 
 // Sample is a piece of a data directory from which the caller can tell which cluster the directory belongs to.
 type Sample struct {
-	Record []byte // of the log; nil: none is readable
-	Base   []byte // of the last checkpoint, if there is no record; nil: none
+	Record []byte // one record of the log; nil: none is readable
+	Base   []byte // base of the last checkpoint, set only if Record is nil; nil: none
 }
 
-// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base, and changes nothing. A
-// missing directory has neither; an unsupported one is an error. A store may have the directory open.
+// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base, and changes nothing. A missing directory
+// gives an empty Sample; an unsupported format is an error. A store may have the directory open.
 func ReadSample(dir string) (Sample, error) {
 	_, err := readVersion(dir)
 	if errors.Is(err, errNoVersion) {

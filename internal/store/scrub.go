@@ -21,7 +21,7 @@ type ScrubReport struct {
 	Started time.Time
 	Took    time.Duration
 	Records uint64 // records of the state that were read
-	Bytes   int64  // of state and log that were read
+	Bytes   int64  // bytes of the state and the log that were read
 	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or deletes these records repairs the
 	// state, and so does a Commit with Checkpoint.Full.
 	Corrupt [][]byte
@@ -56,7 +56,7 @@ func (s *Store) Damaged() bool { return s.damaged.Load() }
 type scrub struct {
 	ctx    context.Context
 	rate   int64
-	store  *Store // nil: the directory is not open
+	store  *Store // nil when Verify reads a directory that no store has open
 	report ScrubReport
 }
 
@@ -154,7 +154,7 @@ func (r *scrub) record(s *state, rec record) {
 	}
 }
 
-// damage adds damage to the report, and returns any other error.
+// damage adds a *CorruptError to the report and returns nil. It returns any other error unchanged.
 func (r *scrub) damage(err error) error {
 	if !isCorrupt(err) {
 		return err

@@ -28,12 +28,12 @@ var ErrVersion = errors.New("unknown format version")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CorruptError means that a file does not have the data written to it. A segment is corrupt only if later records exist; otherwise
-// its last write was merely interrupted.
+// CorruptError means that a file no longer contains the data that was written to it. A segment is corrupt only if later records exist;
+// otherwise its last write was merely interrupted.
 type CorruptError struct {
 	Path    string
 	Segment uint64 // 0 if the file is not a segment
-	Offset  int64  // of the damage in bytes; the segment is intact before it
+	Offset  int64  // byte offset of the damage; the segment is intact up to there
 	What    string // describes the damage
 }
 
@@ -81,8 +81,8 @@ func numbered(name, suffix string) (uint64, bool) {
 	return n, err == nil && n > 0 && fmt.Sprintf("%08d", n) == digits
 }
 
-// appendHeader appends a segment's header. Prior is the number of valid bytes in the previous segment. Anything after them is left
-// from a failed Append.
+// appendHeader appends a segment's header. Prior is the number of valid bytes in the previous segment. Any further bytes there are left
+// over from a failed Append.
 func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	start := len(dst)
 	dst = append(dst, segmentMagic...)
@@ -113,7 +113,7 @@ func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	return prior, nil
 }
 
-// appendRecord appends a record for that offset of a segment.
+// appendRecord appends a record with its checksum and length. The checksum is valid only at the given segment and offset.
 func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte {
 	start := len(dst)
 	dst = record.Append(append(dst, make([]byte, frameSize)...))

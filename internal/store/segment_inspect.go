@@ -11,10 +11,10 @@ import (
 // inspected is the result of examining a segment.
 type inspected struct {
 	number  uint64
-	size    int64  // of the file
+	size    int64  // size of the file in bytes
 	prior   int64  // size of the previous segment according to the header; -1: no valid header
 	whole   int64  // end of the last whole record
-	records int    // whole records
+	records int    // number of whole records
 	flaw    string // what is wrong after the whole records; "": nothing
 }
 
@@ -45,7 +45,7 @@ func inspect(files FS, dir string, number uint64) (in inspected, err error) {
 	return in, in.count(&segmentReader{file: f, number: number, at: headerSize, end: in.size})
 }
 
-// count reads the records.
+// count counts the records up to the first flaw, and notes where they end.
 func (in *inspected) count(r *segmentReader) error {
 	for {
 		_, err := r.next()

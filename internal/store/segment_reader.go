@@ -26,8 +26,8 @@ type segmentReader struct {
 	from   int64  // offset of window
 }
 
-// next returns the next record, which is valid until the next call, or io.EOF. If the error wraps errBad, at is the
-// start of the bad record.
+// next returns the next record, which is valid until the next call, or io.EOF. If the error wraps errBad, r.at is the start of the bad
+// record.
 func (r *segmentReader) next() ([]byte, error) {
 	if r.at == r.end {
 		return nil, io.EOF
@@ -73,8 +73,8 @@ func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	return r.window[r.at-r.from:][:n], nil
 }
 
-// search reports whether a whole record follows anywhere after at. It first tries the offset that the bad record's length points to,
-// then every byte.
+// search reports whether a whole record follows anywhere after the offset r.at. It first tries the offset that the bad record's length
+// points to, then every byte.
 func (r *segmentReader) search() (bool, error) {
 	bad := r.at
 	if r.end-bad >= frameSize {

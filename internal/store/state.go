@@ -44,7 +44,7 @@ type state struct {
 	broken atomic.Bool // a transaction panicked, so that bbolt's state in memory cannot be trusted
 }
 
-// createState creates or replaces the state file. It always has a header, so one without is damaged.
+// createState creates or replaces the state file. It writes a header at once, so a file without a header is damaged.
 func createState(path string) (*state, error) {
 	if err := os.RemoveAll(path); err != nil {
 		return nil, err
@@ -303,8 +303,8 @@ func explainMapping(err error) error {
 	return err
 }
 
-// logHasAll reports whether the log has everything that was ever appended, so that the state can be rebuilt from it.
-// That is so until old segments are removed.
+// logHasAll reports whether the log has everything that was ever appended, so that the state can be rebuilt from it. That is true until old
+// segments are removed.
 func (s *Store) logHasAll() bool {
 	dir := filepath.Join(s.cfg.Dir, nameLog)
 	all, err := inspectAll(s.cfg.FS, dir)

@@ -12,13 +12,13 @@ const chunkBytes = 256 << 10
 
 // record is a record as it was read from the file. Its slices are valid until the next chunk is read.
 type record struct {
-	stored     []byte // key in the tree
+	stored     []byte // key under which bbolt stores the record
 	key, value []byte
 	ok         bool // the checksum is right; if not, key may be nil, and value is meaningless
 }
 
-// reader iterates over the records of a transaction in the order of their stored keys. It copies them in chunks, so that callers run
-// outside guard and never touch an unreadable page.
+// reader iterates over the records of a transaction in the order of their stored keys. It copies them in chunks, so that callers never
+// touch the memory map, where a damaged page would cause a panic.
 type reader struct {
 	state   *state
 	cursor  *bbolt.Cursor // nil at the end
@@ -27,7 +27,7 @@ type reader struct {
 	buf     []byte
 }
 
-// reader returns a reader that starts after a stored key, or with the first record if that is nil.
+// reader returns a reader that starts after a stored key, or with the first record if after is nil.
 func (s *state) reader(tx *bbolt.Tx, after []byte) (*reader, error) {
 	r := &reader{state: s, last: after}
 	err := s.guard("read", func() error {

@@ -7,12 +7,12 @@ import (
 	"hash/crc32"
 )
 
-// keyPrefix is how much of a key is stored as it is. bbolt takes keys of at most 32,768 bytes, and repeats them in
-// inner pages; ours could contain a client id and a topic filter of 65,535 bytes each.
+// keyPrefix is how many bytes of a key are stored unchanged. bbolt takes keys of at most 32,768 bytes, and repeats them in inner pages;
+// ours could contain a client id and a topic filter of 65,535 bytes each.
 const keyPrefix = 1024
 
-// storedKey returns a record's key in the tree: the key itself, or for a long one its first keyPrefix bytes and its
-// SHA-256. The lengths distinguish the two.
+// storedKey returns the key under which bbolt stores a record: the key itself, or for a long one its first keyPrefix bytes and its SHA-256.
+// The second form is always longer than the first.
 func storedKey(key []byte) []byte {
 	if len(key) <= keyPrefix {
 		return key
@@ -43,8 +43,8 @@ func appendStored(b, key, value []byte) []byte {
 	return b
 }
 
-// splitStored returns the record stored under a key; ok is false if it is damaged. Then the key is returned if it is
-// known. The slices are parts of the arguments.
+// splitStored returns the record stored under a key; ok is false if it is damaged. The key of a damaged record is still returned if it is
+// readable. The slices are parts of the arguments.
 func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	if len(b) < 4 {
 		return shortKey(stored), nil, false
@@ -65,7 +65,7 @@ func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	return key, value, ok
 }
 
-// shortKey returns the key for a stored key, or nil if that is shortened.
+// shortKey returns the stored key if it is the record's whole key, or nil if it stands for a long key.
 func shortKey(stored []byte) []byte {
 	if len(stored) > keyPrefix {
 		return nil

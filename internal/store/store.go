@@ -29,26 +29,26 @@ const (
 
 // Config configures a Store. Dir must be set.
 type Config struct {
-	Dir           string // data directory of one node; created if necessary, only accessible to its owner
+	Dir           string // data directory of one node; created if necessary, accessible only to its owner
 	Durability    Durability
 	FlushInterval time.Duration // with Flush, the interval between syncs; default 100 ms
 	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
 	// negative: none.
 	KeepBytes int64
-	// TailBytes limits the log that a Tail keeps, which may also take at most half of the free disk space. Default 2 GiB; negative:
-	// none beyond the next checkpoint.
+	// TailBytes limits the log that a Tail keeps, as does half of the free disk space. Default 2 GiB. If it is negative, the next
+	// checkpoint drops every Tail.
 	TailBytes int64
-	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. Defaults 24 h and 4
-	// MiB.
+	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. A scrub verifies the checksums of all data.
+	// The defaults are 24 h and 4 MiB.
 	ScrubInterval time.Duration
 	ScrubRate     int64
 	// Replicated means that peers have the data too: a log that is damaged in its middle is cut there. Otherwise it is left as it is
 	// and cannot be opened.
 	Replicated bool
-	// Ours reports whether a record belongs to this node's cluster. The log is cut before a segment that begins with another one. If
-	// Ours is nil, every record belongs.
+	// Ours reports whether a record belongs to this node's cluster. The log is cut before a segment whose first record does not. If Ours is
+	// nil, every record belongs.
 	Ours func(record []byte) bool
-	// Used is called before the first urgent record since Open is appended; may be nil.
+	// Used, if not nil, is called once, before the first urgent record (one that this node created) is appended.
 	Used func()
 	// First reports whether a record can be the first one in the log of a new directory. If First is nil, a damaged state is never
 	// rebuilt from the log.
@@ -58,7 +58,7 @@ type Config struct {
 	// Level is the highest machine level that this program supports. Data of a higher one is refused. Default 1.
 	Level  uint64
 	Logger *zap.Logger // nil: silent
-	FS     FS          // for the log; nil: OS()
+	FS     FS          // file system of the log; nil: OS()
 	// Boot identifies the machine's boot. After a restart within the same boot no unsynced data is lost. Default: as
 	// reported by the system.
 	Boot string
@@ -89,15 +89,15 @@ type Store struct {
 	log         *Log
 	proofs      *proofs
 	recovered   Recovered
-	segment     atomic.Uint64 // of the last checkpoint; 0: none
+	segment     atomic.Uint64 // first log segment after the last checkpoint; 0: no checkpoint
 	installed   atomic.Bool
-	damaged     atomic.Bool // according to a scrub
+	damaged     atomic.Bool // a scrub has found the state damaged
 	held        []Record    // records that are written with the next urgent ones; used by the appender
 	heldBytes   int
 	marked      bool         // markUnsynced has succeeded; used by the appender
 	used        bool         // markUsed has succeeded; used by the appender
 	inodeMarked bool         // markInode has succeeded; used by the appender
-	logPurged   uint64       // mark of the last Purge that has removed the log; used by its caller
+	logPurged   uint64       // mark of the last Purge that removed the old log; used only by Purge
 	inUse       sync.RWMutex // read-locked by use; Purge only tries the write lock, and never waits for it
 	versionMu   sync.Mutex
 	version     version      // guarded by versionMu
@@ -109,9 +109,9 @@ type Store struct {
 
 // Recovered describes what Open found. The caller owns its slices.
 type Recovered struct {
-	Meta     []byte // of the last checkpoint
-	Base     []byte // of the last checkpoint; nil: none yet
-	Proof    []byte // of the last checkpoint; nil: none, or damaged
+	Meta     []byte // description of the last checkpoint, as given to Commit
+	Base     []byte // consensus snapshot of the last checkpoint; nil: no checkpoint yet
+	Proof    []byte // lets peers verify the last checkpoint; nil: missing or damaged
 	Notes    []byte // last written by SetNotes; nil: never
 	Records  uint64 // number of records in the state
 	CutBytes int64  // size of an unfinished record at the log's end, left by a crash
@@ -186,7 +186,7 @@ func (s *Store) openState() (*state, error) {
 	return createState(path)
 }
 
-// hasCheckpoint reports whether there is a state file with a checkpoint. A crash may leave a new one without.
+// hasCheckpoint reports whether there is a state file with a checkpoint. A crash may leave a new state file that has none.
 func hasCheckpoint(path string) bool {
 	s, err := openState(path, true)
 	if err != nil {
@@ -278,7 +278,7 @@ func (s *Store) Old(f func(record []byte) error) error {
 // Append appends records to the log with one write, and with Sync syncs them. After an error none of them is in the log, and Append
 // may be called with them again. Append and Rotate are called by one goroutine at a time.
 //
-// With Sync, records that are not urgent wait in memory for the next urgent ones, so that one sync covers all.
+// Urgent records are those that this node created. With Sync, others wait in memory for the next urgent ones, to share their sync.
 func (s *Store) Append(records []Record, urgent bool) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -316,8 +316,8 @@ func (s *Store) hold(records []Record) {
 	}
 }
 
-// Rotate starts a new segment of the log and returns its number, for the checkpoint of the state that results from
-// everything appended so far.
+// Rotate starts a new segment of the log and returns its number. Use the number as Checkpoint.Segment when committing the state that
+// results from everything appended so far.
 func (s *Store) Rotate() (segment uint64, err error) {
 	if s.installed.Load() {
 		return 0, ErrInstalled
@@ -337,8 +337,8 @@ func (s *Store) Sync() error {
 	return s.log.flush()
 }
 
-// Run syncs the log periodically and runs scrubs, until the context ends. With Config.StopOnDamage a damaged state ends it too, with
-// a *CorruptError.
+// Run syncs the log periodically and runs scrubs, until the context ends. With Config.StopOnDamage it also returns when a scrub finds the
+// state damaged, with a *CorruptError.
 func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.log.run(ctx) })
@@ -378,12 +378,12 @@ type Stats struct {
 	DiskFree   int64  // free disk space in bytes; -1: unknown
 
 	Checkpoints        uint64
-	CheckpointTime     time.Time     // start of the last one; zero: none yet
-	CheckpointDuration time.Duration // its duration
-	CheckpointBytes    int64         // its size: records, base and meta
+	CheckpointTime     time.Time     // start of the last Commit; zero: none yet
+	CheckpointDuration time.Duration // duration of the last Commit
+	CheckpointBytes    int64         // bytes that the last Commit wrote: records, base and meta
 
 	Scrubs uint64
-	Scrub  ScrubReport // the last complete one
+	Scrub  ScrubReport // result of the last complete scrub
 }
 
 // Stats describes the store. It may be called from any goroutine.

@@ -9,7 +9,7 @@ import (
 var ErrLetGo = errors.New("the log behind this checkpoint is no longer kept")
 
 // Tail keeps the log after a checkpoint, even when newer ones exist: its base, and all segments from there on. They stay until Close,
-// unless they exceed Config.TailBytes or become too many. It is safe for concurrent use.
+// unless they exceed Config.TailBytes or maxKept segments. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
@@ -108,7 +108,7 @@ func (l *Log) dropLongTails() {
 	}
 }
 
-// oldestTail returns the oldest segment that a Tail needs, but at most the argument. The caller holds mu.
+// oldestTail returns the oldest segment that a Tail needs, or before if that is lower. The caller holds mu.
 func (l *Log) oldestTail(before uint64) uint64 {
 	for t := range l.tails {
 		before = min(before, t.segment)

@@ -9,7 +9,7 @@ import (
 
 // Report is the result of Verify. A directory without problems has no Corrupt, no StateError and no Problem in Log.
 type Report struct {
-	Pending    bool         // an interrupted Install, which the next Open finishes; the new data was verified
+	Pending    bool         // an Install was interrupted, and Verify checked its new data; Open will finish it
 	Segment    uint64       // segment from which the log continues; 0: there is no checkpoint yet
 	Records    uint64       // records of the state that were read
 	StateBytes int64        // bytes of the state that were read

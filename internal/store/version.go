@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// The file VERSION keeps out programs that would misread the directory. It has format 1 as long as the first release can open the
-// directory. Otherwise it has format 2, and lists the features that the first release lacks:
+// The file VERSION stops programs that would misread the directory from opening it. It has format 1 as long as the first release can open
+// the directory. Otherwise it has format 2, and lists the features that the first release lacks:
 //
 //	foxmq data 1
 //	foxmq data 2, level 6, moved, epoch
@@ -33,7 +33,7 @@ const firstLevel = 1
 // version is the content of VERSION.
 type version struct {
 	level uint64 // machine level that a program must support
-	moved bool   // the address book differs from the founding book
+	moved bool   // the address book differs from the one that the cluster was created with
 	epoch bool   // events are signed for a later epoch than the first
 }
 
@@ -70,8 +70,8 @@ func parseVersion(text string) (v version, ok bool) {
 // errNoVersion means that a directory is new.
 var errNoVersion = errors.New("the directory is empty")
 
-// readVersion reads VERSION. A directory with other files but no VERSION is refused; an empty VERSION is a
-// *CorruptError. VERSION is checked last, since a node that creates the directory writes it first.
+// readVersion reads VERSION. A directory with other files but no VERSION is refused; an empty VERSION is a *CorruptError. It looks for the
+// other files first, because a node that is creating the directory writes VERSION before them.
 func readVersion(dir string) (version, error) {
 	holds := ""
 	for _, name := range []string{nameState, nameLog} {
@@ -149,13 +149,13 @@ func CheckVersion(dir string, highest uint64) error {
 	return err
 }
 
-// SetLevel keeps out programs that do not support the machine level. It is in force when it returns.
+// SetLevel records the machine level in VERSION and syncs it. Programs that do not support the level then refuse the directory.
 func (s *Store) SetLevel(level uint64) error {
 	return s.changeVersion(func(v *version) { v.level = level })
 }
 
-// SetMoved records whether the address book differs from the founding book. If so, the first release must not open the directory,
-// since it would take the cluster for another one.
+// SetMoved records whether the address book differs from the one that the cluster was created with. If so, the first release must not open
+// the directory, since it would take the cluster for another one.
 func (s *Store) SetMoved(moved bool) error {
 	return s.changeVersion(func(v *version) { v.moved = moved })
 }

@@ -13,14 +13,14 @@ var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 // be reused; so close it soon. It is used by one goroutine at a time.
 type View struct {
 	Meta, Base []byte // as given to Commit; read-only
-	Proof      []byte // of the checkpoint; nil: none
+	Proof      []byte // lets peers verify the checkpoint; nil: none
 	Count      uint64 // number of records
 
 	state   *state
 	tx      *bbolt.Tx
 	log     *Log
-	segment uint64 // from which the log continues
-	done    func() // from Store.use
+	segment uint64 // first segment of the log after the checkpoint
+	done    func() // lets Store.Purge change the state file again
 }
 
 // View returns the last checkpoint. The caller must close it before the Store. It may be called from any goroutine.
@@ -48,9 +48,9 @@ func (s *Store) View() (*View, error) {
 	}
 }
 
-// Records calls f with the records after a key, or with all if that is nil. They are sorted by key. Long keys that share their first
-// 1,024 bytes are in another order, which is the same on all nodes. Key and value are valid until f returns; an error of f is
-// returned. Damage is a *CorruptError, which may occur after f has received some records.
+// Records calls f with the records after a key, or with all records if after is nil. They are sorted by key. Long keys that share their
+// first 1,024 bytes are in another order, which is the same on all nodes. Key and value are valid until f returns; an error from f ends the
+// loop and is returned. Damage is a *CorruptError, which may occur after f has received some records.
 func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 	if after == nil {
 		return v.state.load(v.tx, v.Count, f)

@@ -1,10 +1,10 @@
 // Package faultfs is an in-memory file system that loses power, fills up and fails on demand, for tests and the
 // simulator.
 //
-// It keeps what a process sees apart from what is on disk: data gets there when the file is synced, names when their directory is.
-// After a power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each directory keeps any
-// of its changed names. A failed sync loses data in the same way, and a later successful one does not restore it, as on Linux.
-// Directories themselves are never lost. All of it is determined by a seed.
+// It separates what a process sees from what is on disk: syncing a file puts its data on disk, and syncing a directory its names. After a
+// power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each directory keeps any of its changed
+// names. A failed sync loses data in the same way, and a later successful one does not restore it, as on Linux. Directories themselves are
+// never lost. All of it is determined by a seed.
 //
 // # Concurrency
 //
@@ -35,7 +35,7 @@ type Kind int
 
 // The kinds.
 const (
-	Open Kind = iota // without creating the file
+	Open Kind = iota // opens a file without creating it
 	Create
 	Read
 	Write
@@ -61,14 +61,14 @@ type FS struct {
 	rng      *rand.Rand        // guarded by mu, like all fields below
 	hook     func(Op) error    // nil: nothing fails
 	dirs     map[string]bool   // existing directories
-	names    map[string]*inode // as a process sees them
-	disk     map[string]*inode // as they would be if all changes of names were lost
+	names    map[string]*inode // the files by name, as a process sees them
+	disk     map[string]*inode // the files by name, without the unsynced changes in moves
 	moves    []move            // changes of names since the last sync of their directory
 	points   int               // number of operations so far at which power can fail
 	cutAt    int               // the point at which power fails; 0: none
 	off      bool              // power is lost
 	life     int               // number of restarts; files opened before the last one are closed
-	capacity int64             // of all files in bytes; <0: unlimited
+	capacity int64             // limit for the total size of all files in bytes; <0: unlimited
 }
 
 var _ vfs.FS = (*FS)(nil)
@@ -150,7 +150,7 @@ func (f *FS) Restart(power bool) {
 	f.names = maps.Clone(f.disk)
 }
 
-// RestartSynced is Restart after a power loss that took all unsynced data.
+// RestartSynced simulates a restart after a power loss that destroyed all unsynced data. It closes all files and removes all faults.
 func (f *FS) RestartSynced() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -71,9 +71,9 @@ func (f *FS) loseNames() {
 
 // inode is a file. Its slices may share arrays, so data is copied before it is changed, except for appending.
 type inode struct {
-	data     []byte   // as a process sees it
-	disk     []byte   // as it would be if all changes were lost
-	dirty    []change // since the last sync
+	data     []byte   // the content as a process sees it
+	disk     []byte   // the content without the unsynced changes
+	dirty    []change // changes since the last sync
 	diverged bool     // data and disk differ, because a failed sync lost something
 }
 
@@ -161,7 +161,7 @@ func (i *inode) tear(c change, rng *rand.Rand) {
 	}
 }
 
-// scatter puts any sectors of a write on disk; missing parts of a grown file are zeros.
+// scatter puts random sectors of a write on disk; missing parts of a grown file are zeros.
 func (i *inode) scatter(c change, rng *rand.Rand) {
 	if end := c.at + int64(len(c.data)); end > int64(len(i.disk)) && rng.IntN(2) == 0 {
 		i.disk = resized(i.disk, end)

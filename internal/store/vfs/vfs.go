@@ -1,5 +1,5 @@
-// Package vfs is the file layer of the event log, so that tests and the simulator can use a disk that fills up, fails
-// or loses power. [OS] is the real one, package faultfs the other.
+// Package vfs is the file layer of the event log, so that tests and the simulator can use a disk that fills up, fails or loses power. [OS]
+// returns the real file system, and package faultfs simulates a faulty one.
 package vfs
 
 import (
@@ -49,7 +49,7 @@ func OS() FS { return system{} }
 
 type system struct{}
 
-// directoriesSync reports whether this system can sync directories, and so needs to.
+// directoriesSync is true on systems that can sync a directory.
 const directoriesSync = runtime.GOOS != "windows"
 
 // Files are private: they contain clients' messages.
