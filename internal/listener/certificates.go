@@ -55,21 +55,21 @@ func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	return c, nil
 }
 
-// TLS returns the configuration of a listener, which always uses the files' present content. With authorities, clients
-// are asked for certificates. A client that offers ALPN protocols must offer one of the given ones, if there are any.
+// TLS returns the configuration of a listener, which always uses the files' present content. With authorities, clients are asked for
+// certificates. A client that offers ALPN protocols must offer one of protocols, unless that list is empty.
 func (c *Certificates) TLS(protocols ...string) *tls.Config {
 	return c.derive(func(config *tls.Config) { config.NextProtos = protocols })
 }
 
-// WebTLS returns the configuration of a listener for browsers. It does not ask for client certificates: Chromium would abort, since
-// it has none to show for a WebSocket.
+// WebTLS returns the configuration of a listener for browsers. It does not ask for client certificates: Chromium aborts a WebSocket
+// handshake that asks for one.
 func (c *Certificates) WebTLS() *tls.Config {
 	return c.derive(func(config *tls.Config) {
 		config.ClientAuth, config.ClientCAs, config.SessionTicketsDisabled = tls.NoClientCert, nil, false
 	})
 }
 
-// derive returns a configuration that uses a changed copy of the present one for each handshake.
+// derive returns a configuration that uses a copy of the current configuration, modified by change, for each handshake.
 func (c *Certificates) derive(change func(*tls.Config)) *tls.Config {
 	type derived struct{ from, config *tls.Config }
 	derive := func(from *tls.Config) *derived {
@@ -174,12 +174,12 @@ func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, erro
 	return &pair, nil
 }
 
-// expiryWarning is how long before its expiry a certificate causes a warning. For one that is valid for less than twelve weeks, a
-// sixth of its lifetime applies.
+// expiryWarning is how long before its expiry a certificate causes a warning. A certificate that is valid for less than twelve weeks causes
+// it in the last sixth of its lifetime.
 const expiryWarning = 14 * 24 * time.Hour
 
-// warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept
-// it.
+// warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept such a
+// certificate.
 func warnOfDates(pair *tls.Certificate, file string, now time.Time, log *zap.Logger) {
 	log = log.With(zap.String("file", file))
 	switch leaf := pair.Leaf; {

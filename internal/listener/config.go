@@ -44,7 +44,7 @@ type Config struct {
 	ConnectTimeout      time.Duration
 	MaxKeepAlive        time.Duration
 
-	// The admin listener is opened elsewhere, and gets its certificate from here.
+	// The admin listener is opened elsewhere, but gets its certificate from Set.AdminTLS.
 	AdminAddr        string
 	AdminTLS         bool
 	AdminTLSCertFile string

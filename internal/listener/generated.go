@@ -30,7 +30,7 @@ type GeneratedConfig struct {
 	Dir     string // directory of the certificate files
 	Node    int    // the node's member number
 	Key     *ecdsa.PrivateKey
-	NoFile  bool     // the key was given without a file, so files in Dir may not last: use no authority
+	NoFile  bool     // the key came without a file, so Dir may be temporary; no authority is created
 	Names   []string // host names and IP addresses
 	Machine bool     // a listener is bound to all addresses of the machine, which may change
 	Log     *zap.Logger
@@ -39,12 +39,12 @@ type GeneratedConfig struct {
 // Generated makes the certificates of a node that was given none. The node's own authority, whose key is in authority_N.pem, signs
 // them, and clients trust the authority through key_N.crt.
 //
-// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust it accept no other. So a node whose
-// key_N.crt has such a certificate keeps using it, except for clients that ask for a name which it lacks.
+// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust that file accept no other certificate. So
+// a node whose key_N.crt has such a certificate keeps using it, except for clients that ask for a name that the certificate lacks.
 type Generated struct {
 	config     GeneratedConfig
 	authority  *tlsutil.Authority // nil: there is only the self-signed certificate
-	selfSigned *tls.Certificate   // nil: no client trusts one
+	selfSigned *tls.Certificate   // nil: key_N.crt has no self-signed certificate
 	issued     *tls.Certificate   // signed by the authority
 	checked    time.Time          // when issued was last checked for renewal
 }
@@ -164,7 +164,7 @@ func machineAddresses() []string {
 	return names
 }
 
-// renew issues a new certificate if that is due or the machine's addresses have changed, and reports whether it did.
+// renew issues a new certificate if the old one is due for renewal or the machine's addresses have changed, and reports whether it did.
 func (o *Generated) renew(now time.Time) bool {
 	if since := now.Sub(o.checked); o.authority == nil || since >= 0 && since < renewCheckEvery {
 		return false

@@ -36,8 +36,8 @@ func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
 	return err
 }
 
-// Serve offers every connection that l accepts, until l fails or the Handoff is closed. In the second case it returns nil. It closes
-// l.
+// Serve offers every connection that l accepts, until l fails or the Handoff is closed. It returns nil if the Handoff was closed, and
+// always closes l.
 func (i *Inside) Serve(l net.Listener) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

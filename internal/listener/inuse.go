@@ -46,7 +46,7 @@ func PortHolder(err error) string {
 	return "the program that uses it"
 }
 
-// socketLinks returns the sockets that occupy an address, named as by the links in /proc/PID/fd [proc_pid_net(5)].
+// socketLinks returns the sockets that occupy an address, in the form socket:[inode] that the links in /proc/PID/fd have [proc_pid_net(5)].
 func socketLinks(network string, wanted netip.AddrPort) (links []string) {
 	network = strings.TrimRight(network, "46")
 	for _, file := range []string{network, network + "6"} {

@@ -33,18 +33,18 @@ type ProxyConfig struct {
 	Refused func(conn net.Conn, why error)
 }
 
-// ProxyListener accepts connections from proxies that send the client's address by the PROXY protocol, version 1 or 2.
-// Connections without a header are refused. A proxy's own connections, such as health checks, keep its address.
+// ProxyListener accepts connections from proxies that send the client's address by the PROXY protocol, version 1 or 2. Connections without
+// a header are refused. A proxy's own connections, such as health checks, keep the proxy's address.
 type ProxyListener struct {
 	net.Listener
 	config   ProxyConfig
 	accepted chan accepted
-	open     context.Context // ends with Close
+	open     context.Context // is cancelled by Close
 	close    func() error
 
 	waiting    atomic.Int64 // connections that wait for their header
 	refused    atomic.Uint64
-	goroutines sync.WaitGroup // the one that accepts, and one for each header being awaited
+	goroutines sync.WaitGroup // one goroutine accepts, and one per connection waits for its header
 }
 
 // ProxyStats has a ProxyListener's counters.

@@ -20,8 +20,8 @@ const (
 
 var errProxyHeader = errors.New("no header of the PROXY protocol, or a malformed one")
 
-// clientOf reads a header and returns the client's address, or zero if it has none. Everything else in the header is ignored: nginx
-// combines addresses of two families, and sends the command PROXY even if it knows no address.
+// clientOf reads a header and returns the client's address, or the zero value if the header has no address. Everything else in the header
+// is ignored: nginx may mix IPv4 and IPv6 addresses, and sends the command PROXY even if it knows no address.
 func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 	first, err := in.Peek(1)
 	if err != nil {
@@ -31,7 +31,7 @@ func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 		return clientOfLine(in)
 	}
 	var head [len(signature2) + 4]byte
-	for i := range head { // byte by byte, so that anything else is refused at once
+	for i := range head { // byte by byte, so that other data is refused at the first wrong byte
 		if head[i], err = in.ReadByte(); err != nil {
 			return netip.AddrPort{}, err
 		}

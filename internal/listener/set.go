@@ -28,14 +28,14 @@ import (
 type Set struct {
 	cfg          Config
 	open         []net.Listener
-	addrs        map[string]net.Addr   // by the names that Addr takes
-	certificates *Certificates         // nil: no listener needs any
+	addrs        map[string]net.Addr   // listen addresses by listener name, such as "mqtt" or "wss"
+	certificates *Certificates         // nil: no listener needs a certificate
 	handshakes   *Handshakes           // shared by the TLS listeners
 	proxied      []*ProxyListener      // the PROXY protocol layers within the listeners
 	websockets   []*websocket.Listener // started by Run
 	quic         *quic.Listener        // started by Run; nil: off
 
-	adminCertificates *Certificates // nil: the admin listener has none of its own
+	adminCertificates *Certificates // nil: the admin listener has no certificate of its own
 }
 
 // Open opens all listeners that the configuration asks for. After an error none is open.
@@ -213,8 +213,8 @@ func (s *Set) openUnix() error {
 	return nil
 }
 
-// listenTCP opens a listener and logs that under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of a
-// client that has no MQTT keep alive.
+// listenTCP opens a listener and logs its address under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of
+// a client that has no MQTT keep alive.
 func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -333,8 +333,8 @@ func resetKey(key *ecdsa.PrivateKey) (*[32]byte, error) {
 	return (*[32]byte)(derived), nil
 }
 
-// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half
-// times the keep alive [MQTT-3.1.2-22], and QUIC a minute more.
+// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half times
+// the keep alive [MQTT-3.1.2-22], and QUIC waits a minute longer.
 func quicIdleTimeout(maxKeepAlive time.Duration) time.Duration {
 	if maxKeepAlive == 0 { // no cap
 		maxKeepAlive = math.MaxUint16 * time.Second

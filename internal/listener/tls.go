@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// handshakeCredit is how many permits an address may get before it waits for other addresses. One handshake needs that many.
+// handshakeCredit is how often an address may get a permit to compute before other addresses go first. That is enough for one handshake.
 const handshakeCredit = 4
 
 // Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand messages, so only a
@@ -70,7 +70,7 @@ type tlsConn struct {
 	handshakes *Handshakes
 	names      bool
 
-	once   sync.Once // for the handshake
+	once   sync.Once // runs the handshake
 	failed error     // the handshake's error; set by once
 }
 
@@ -122,7 +122,7 @@ type permit struct {
 	waited  bool // the handshake had to wait; used by its goroutine only
 
 	mu       sync.Mutex
-	deadline time.Time          // for reads; zero: none; guarded by mu
+	deadline time.Time          // read deadline; zero: none; guarded by mu
 	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
 }
 
@@ -162,7 +162,7 @@ func (c *gatedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// end is called after the handshake.
+// end releases the permit after the handshake. Later Reads need no permit.
 func (c *gatedConn) end() {
 	c.permit.Swap(nil).release()
 }
@@ -216,7 +216,7 @@ func (t *permit) waitContext() (ctx context.Context) {
 	return ctx
 }
 
-// setDeadline sets the deadline. One in the past cancels the present wait; any other applies to the next wait.
+// setDeadline sets the deadline. A deadline in the past cancels the current wait; any other deadline applies to the next wait.
 func (t *permit) setDeadline(d time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,7 +14,7 @@ const capacity = 64 << 10
 // stream is one direction of a connection.
 type stream struct {
 	mu      sync.Mutex
-	change  sync.Cond // on mu
+	change  sync.Cond // signals any change of the fields below; uses mu
 	buf     []byte    // the unread data begins at start; guarded by mu
 	start   int       // guarded by mu
 	ended   bool      // the writer has closed; guarded by mu

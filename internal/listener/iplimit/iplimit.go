@@ -1,5 +1,5 @@
-// Package iplimit limits clients by their address: a Guard limits the connections of one address, and blocks addresses
-// with too many offences for a while.
+// Package iplimit limits clients by their address: a Guard limits the connections of one address, and blocks addresses for a while after
+// too many offences, such as failed logins.
 //
 // IPv6 addresses are counted by their /64 network, which a customer of an internet provider commonly gets (RFC 6177). Many honest
 // clients may share an address, behind a router or a load balancer, so both limits are off by default.
@@ -42,7 +42,7 @@ type Guard struct {
 	refusals *zap.Logger
 
 	mu       sync.Mutex
-	open     map[netip.Prefix]int // connections; guarded by mu
+	open     map[netip.Prefix]int // open connections by address; guarded by mu
 	offences offences             // guarded by mu
 	bans     bans                 // guarded by mu
 	stats    Stats                // guarded by mu
@@ -55,7 +55,7 @@ type Stats struct {
 	Banned  int    // addresses banned now
 	Bans    uint64 // bans since New
 	Refused uint64 // connections refused because of a ban
-	Crowded uint64 // connections refused because their address had too many
+	Crowded uint64 // connections refused because their address had reached MaxConnections
 }
 
 // New returns a Guard.
@@ -117,7 +117,7 @@ func (g *Guard) Banned(from netip.Addr) bool {
 // logInterval is the minimum time between two log lines about bans.
 const logInterval = time.Second
 
-// logBan logs a ban, unless there are too many. The caller holds mu.
+// logBan logs at most one ban per logInterval, and counts the others. The caller holds mu.
 func (g *Guard) logBan(who netip.Prefix, now time.Time) {
 	if !g.banLines.AllowN(now, 1) {
 		g.unlogged++

@@ -8,14 +8,14 @@ import (
 const (
 	// window is how long an offence counts.
 	window = time.Minute
-	// generation is the number of addresses in each of the two generations of offences.
+	// generation is the maximum number of addresses in each of the two maps of the type offences.
 	generation = 1 << 15
 	// maxBans limits the banned addresses.
 	maxBans = 1 << 16
 )
 
-// offences counts the offences of addresses. It has two generations: when the young one is full, it replaces the old
-// one. So at least the last 32,768 addresses are known, with bounded memory.
+// offences counts the offences, such as failed logins, of each address. It has two generations: when the young one is full, it replaces the
+// old one. So at least the last 32,768 addresses are known, with bounded memory.
 type offences struct{ young, old map[netip.Prefix]tally }
 
 // tally counts an address's offences within a window that began with the first of them.

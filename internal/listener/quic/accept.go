@@ -10,10 +10,10 @@ import (
 
 // acceptor is the part of a quic.Listener that accept needs.
 //
-// quic-go queues only 32 connections that nobody has accepted, and refuses more (CONNECTION_REFUSED). A connection handed to a
-// goroutine that waits in Accept does not use that queue, even if the goroutine has not run yet. So there are always at least as many
-// waiting goroutines as handshakes in progress, and a busy machine does not refuse a thousand simultaneous clients. Limiting the
-// concurrent handshakes would work too, but stalled ones would delay the others.
+// quic-go queues only 32 connections that nobody has accepted, and refuses more (CONNECTION_REFUSED). A connection handed to a goroutine
+// that waits in Accept does not use that queue, even if the goroutine has not run yet. So there are always at least as many waiting
+// goroutines as handshakes in progress, and a busy machine does not refuse a thousand simultaneous clients. Limiting the concurrent
+// handshakes would work too, but stalled handshakes would delay the others.
 type acceptor interface {
 	Accept(ctx context.Context) (*quic.Conn, error)
 	Close() error
@@ -34,8 +34,8 @@ func (l *Listener) accept(inner acceptor) error {
 	}
 }
 
-// expect starts another goroutine that waits in Accept, if there are fewer of them than connections without a stream. If a handshake
-// fails, its goroutine waits for the next connection.
+// expect starts another goroutine that waits in Accept, if there are fewer of them than connections that have not opened a stream yet. If a
+// handshake fails, its goroutine waits for the next connection.
 //
 // It is called only by the quic.Listener's goroutine, which has ended when Accept returns an error.
 func (l *Listener) expect(connections int64) {
@@ -82,7 +82,7 @@ func (l *Listener) admit(ctx context.Context, _ *quic.ClientInfo) (context.Conte
 	return context.WithValue(ctx, releaseKey{}, leave), nil
 }
 
-// serve waits for the connection's stream, and then refuses others until the connection ends.
+// serve waits for the connection's stream, passes it to Accept, and then refuses further streams until the connection ends.
 func (l *Listener) serve(conn *quic.Conn) {
 	if err := l.handOver(conn); err != nil {
 		_ = conn.CloseWithError(codeNormal, "")

@@ -13,8 +13,8 @@ import (
 // Protocol is the ALPN name of MQTT, which a client must offer.
 const Protocol = "mqtt"
 
-// maxStreams is how many streams a client may open on a connection. The first carries MQTT, the others are refused; one
-// more ends the connection (STREAM_LIMIT_ERROR, RFC 9000 §4.6).
+// maxStreams is how many streams a client may open on a connection. The first carries MQTT, the others are refused; exceeding the limit
+// ends the connection (STREAM_LIMIT_ERROR, RFC 9000 §4.6).
 const maxStreams = 8
 
 // Receive windows in bytes. They start small, so that many paused clients cannot fill the memory, and grow when the broker reads
@@ -24,7 +24,7 @@ const (
 	maxWindow   = 1 << 20
 )
 
-// keepAlive is the silence after which a connection is probed. Many NATs drop UDP bindings after 30 s (RFC 9308 §3.2).
+// keepAlive is the idle time after which a connection is probed. Many NATs drop UDP bindings after 30 s (RFC 9308 §3.2).
 const keepAlive = 20 * time.Second
 
 // smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). quic-go's default of 1,280 exceeds the
@@ -42,13 +42,13 @@ type Config struct {
 	// IdleTimeout is how long a client may be silent, without even answering QUIC's probes, before its connection ends;
 	// the client may choose less. It should be at least the longest timeout of MQTT's keep alive. Default 2 h.
 	IdleTimeout time.Duration
-	// MaxHandshakes limits the connections without a stream. More are refused (CONNECTION_REFUSED). Default 4,096.
+	// MaxHandshakes limits the connections that have no stream yet. More are refused (CONNECTION_REFUSED). Default 4,096.
 	MaxHandshakes int
-	// ValidateFrom is the number of connections without a stream from which new ones must prove their address (RFC 9000 §8.1.2). That
-	// costs a round trip, but stops forged addresses. Default 128.
+	// ValidateFrom is a number of connections that have no stream yet. Once it is reached, new clients must prove their address (RFC 9000
+	// §8.1.2). That costs a round trip, but stops forged addresses. Default 128.
 	ValidateFrom int
-	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3); nil: it
-	// cannot.
+	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3). If it is nil, clients have to
+	// wait for a timeout.
 	ResetKey *[32]byte
 	Log      *zap.Logger // nil: silent
 }
@@ -66,7 +66,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// quic returns the configuration for quic-go. That allows twice HandshakeIdleTimeout for a whole handshake.
+// quic returns the configuration for quic-go. quic-go allows twice HandshakeIdleTimeout for a whole handshake.
 func (c *Config) quic() *quic.Config {
 	return &quic.Config{
 		InitialPacketSize:              smallestPacket,

@@ -10,8 +10,8 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// The bounds of how long a connection stays open after CloseWrite and Close, unless the client ends it. The last data may still have
-// to be sent again.
+// The bounds of how long a connection stays open after CloseWrite and Close, unless the client ends it. Lost packets may still have to be
+// sent again during that time.
 const (
 	minLinger = 250 * time.Millisecond
 	maxLinger = 2 * time.Second

@@ -30,7 +30,7 @@ type Listener struct {
 	config   Config
 	socket   net.PacketConn
 	accepted chan *Conn
-	quit     context.Context // ends with Close
+	quit     context.Context // is cancelled by Close
 	stop     context.CancelFunc
 	begun    chan struct{} // closed when inner is set
 	inner    acceptor      // set before begun is closed
@@ -39,7 +39,7 @@ type Listener struct {
 	running bool // Run was called, and will close the socket; guarded by mu
 
 	waiting         atomic.Int64 // connections that have not opened their stream yet
-	acceptors       atomic.Int64 // goroutines waiting for a connection, besides Run's
+	acceptors       atomic.Int64 // goroutines waiting for a connection, not counting the goroutine of Run
 	refused         atomic.Uint64
 	refusedStreams  atomic.Uint64
 	connectionGroup sync.WaitGroup // goroutines that serve a connection or wait for one
@@ -47,8 +47,8 @@ type Listener struct {
 
 // Stats has a Listener's counters.
 type Stats struct {
-	Waiting        int    `json:"waiting"`         // connections without a stream
-	Refused        uint64 `json:"refused"`         // connection attempts refused for lack of room
+	Waiting        int    `json:"waiting"`         // connections that have not opened a stream yet
+	Refused        uint64 `json:"refused"`         // connection attempts refused because of MaxHandshakes
 	RefusedStreams uint64 `json:"refused_streams"` // additional streams refused
 }
 
@@ -67,9 +67,8 @@ func Listen(addr string, config Config) (*Listener, error) {
 	return l, nil
 }
 
-// Run accepts connections until Close is called, ctx ends or the socket fails. Only the last is an error. After Close, Run
-// waits for all connections to end; once ctx ends, it closes them after a short grace period. Call it only once: it
-// closes the listener.
+// Run accepts connections until Close is called, ctx ends or the socket fails. Only a failed socket is an error. After Close, Run waits for
+// all connections to end; once ctx ends, it closes them after a short grace period. Call it only once: it closes the listener.
 func (l *Listener) Run(ctx context.Context) error {
 	if !l.begin() {
 		return nil

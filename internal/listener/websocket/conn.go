@@ -29,25 +29,25 @@ var errNotBinary = errors.New("WebSocket message that is not binary")
 // Conn is a WebSocket as a net.Conn. It joins the contents of all binary messages [MQTT-6.0.0-2]. Pings are answered
 // during Read.
 type Conn struct {
-	*socket
+	*deadlineConn
 	ws *websocket.Conn
 
 	// Used by the reader:
-	message     io.Reader // being read; nil: none
+	message     io.Reader // the message being read; nil: none
 	failed      error     // returned by all further Reads
 	writeClosed bool      // CloseWrite was called
 }
 
-func newConn(ws *websocket.Conn, s *socket) *Conn {
+func newConn(ws *websocket.Conn, s *deadlineConn) *Conn {
 	ws.SetReadLimit(readLimit)
-	return &Conn{socket: s, ws: ws}
+	return &Conn{deadlineConn: s, ws: ws}
 }
 
-// Read implements net.Conn. It returns io.EOF when the client has closed the connection, with or without a close frame.
-// A text message ends the connection for good [MQTT-6.0.0-1].
+// Read implements net.Conn. It returns io.EOF when the client has closed the connection, with or without a close frame. A text message ends
+// the connection permanently [MQTT-6.0.0-1].
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.writeClosed {
-		return c.socket.Read(p)
+		return c.deadlineConn.Read(p)
 	}
 	for c.failed == nil {
 		n, err := c.readMessage(p)
@@ -102,8 +102,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return raw frames for the caller to
-// discard, until the client has closed its side. They bypass gorilla/websocket, which reads nothing more once a deadline has expired.
+// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return raw frames for the caller to discard,
+// until the client has closed its side. These Reads bypass gorilla/websocket, which reads nothing more once a deadline has expired.
 func (c *Conn) CloseWrite() error {
 	c.writeClosed = true
 	c.sendClose(websocket.CloseNormalClosure)
@@ -127,18 +127,18 @@ func (c *Conn) SetDeadline(t time.Time) error {
 // SetWriteDeadline implements net.Conn. It also applies to a Write in progress.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.keepWriteDeadline(t) }
 
-// socket is the connection below a Conn, which gorilla/websocket uses. That library sets its own deadline for control frames, such as
-// a pong, and clears it before data frames. The socket then restores the deadline of the Conn.
-type socket struct {
+// deadlineConn is the connection below a Conn, which gorilla/websocket uses. That library sets its own deadline for control frames, such as
+// a pong, and clears it before data frames. deadlineConn then restores the deadline of the Conn.
+type deadlineConn struct {
 	net.Conn
-	client net.Addr // the client's address according to a trusted proxy; nil: that of Conn
+	client net.Addr // the client's address according to a trusted proxy; nil: use the address of Conn
 
 	mu       sync.Mutex
-	deadline time.Time // for the Conn's writes; guarded by mu
+	deadline time.Time // write deadline that the user of the Conn has set; guarded by mu
 }
 
-// SetWriteDeadline sets the deadline of a control frame; zero restores that of the Conn.
-func (s *socket) SetWriteDeadline(t time.Time) error {
+// SetWriteDeadline sets the deadline of a control frame; the zero time restores the deadline of the Conn.
+func (s *deadlineConn) SetWriteDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.IsZero() {
@@ -147,7 +147,7 @@ func (s *socket) SetWriteDeadline(t time.Time) error {
 	return s.Conn.SetWriteDeadline(t)
 }
 
-func (s *socket) RemoteAddr() net.Addr {
+func (s *deadlineConn) RemoteAddr() net.Addr {
 	if s.client != nil {
 		return s.client
 	}
@@ -155,20 +155,20 @@ func (s *socket) RemoteAddr() net.Addr {
 }
 
 // Forwarded reports whether RemoteAddr comes from a trusted proxy.
-func (s *socket) Forwarded() bool { return s.client != nil }
+func (s *deadlineConn) Forwarded() bool { return s.client != nil }
 
-func (s *socket) keepWriteDeadline(t time.Time) error {
+func (s *deadlineConn) keepWriteDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deadline = t
 	return s.Conn.SetWriteDeadline(t)
 }
 
-// hijacker wraps the connection in a socket when gorilla/websocket takes it over from net/http.
+// hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over from net/http.
 type hijacker struct {
 	http.ResponseWriter
 	client net.Addr
-	socket *socket
+	conn   *deadlineConn
 }
 
 // Hijack implements http.Hijacker. It is called after a valid handshake.
@@ -180,19 +180,19 @@ func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if c, ok := conn.(*mutedConn); ok {
 		c.upgraded.Store(true)
 	}
-	h.socket = &socket{Conn: conn, client: h.client}
-	return h.socket, buffers, nil
+	h.conn = &deadlineConn{Conn: conn, client: h.client}
+	return h.conn, buffers, nil
 }
 
 // Dial connects a client to a ws or wss URL. For wss config may be nil.
 func Dial(ctx context.Context, url string, config *tls.Config) (net.Conn, error) {
-	var s *socket
+	var s *deadlineConn
 	dialer := websocket.Dialer{
 		Subprotocols: protocols[:1], TLSClientConfig: config,
 		NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			var d net.Dialer
 			conn, err := d.DialContext(ctx, network, addr)
-			s = &socket{Conn: conn}
+			s = &deadlineConn{Conn: conn}
 			return s, err
 		},
 	}

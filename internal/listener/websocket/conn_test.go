@@ -167,9 +167,9 @@ func (d *deadlines) SetWriteDeadline(t time.Time) error { d.write = t; return ni
 // What gorilla/websocket sets for a pong does not hold for data.
 func TestAPongHasItsOwnDeadline(t *testing.T) {
 	d := &deadlines{}
-	s := &socket{Conn: d}
+	s := &deadlineConn{Conn: d}
 	ours, pong := time.Unix(30, 0), time.Unix(1, 0)
-	c := &Conn{socket: s}
+	c := &Conn{deadlineConn: s}
 	_ = c.SetWriteDeadline(ours)
 	if _ = s.SetWriteDeadline(pong); !d.write.Equal(pong) {
 		t.Errorf("the pong's deadline is %v", d.write)

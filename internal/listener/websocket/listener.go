@@ -37,8 +37,8 @@ const maxHeaderBytes = 16 << 10
 
 // Config configures a Listener. Zero fields stand for their defaults.
 type Config struct {
-	// Origins has the web sites, such as "https://example.org", whose scripts may connect; none allows all. Clients
-	// that are not browsers send no origin and are admitted.
+	// Origins has the web sites, such as "https://example.org", whose scripts may connect; an empty list allows all sites. Clients that are
+	// not browsers send no origin and are admitted.
 	Origins []string
 	// TrustedProxies has the networks whose X-Forwarded-For is trusted; by default none.
 	TrustedProxies []netip.Prefix
@@ -62,7 +62,7 @@ type Listener struct {
 
 	waiting    atomic.Int64   // connections not upgraded yet
 	refused    atomic.Uint64  // connections that ended without an upgrade
-	goroutines sync.WaitGroup // of server
+	goroutines sync.WaitGroup // counts the goroutines of server
 }
 
 // Stats has a Listener's counters.
@@ -146,8 +146,8 @@ func (l *Listener) isClosed() bool {
 	}
 }
 
-// track counts the connections that are not upgraded yet, and the goroutines of server. Serve reports new connections on its own
-// goroutine, so none is reported after it has returned.
+// track counts the connections that are not upgraded yet, and the goroutines of server. Serve reports new connections on its own goroutine,
+// so no new connection is reported after Serve has returned.
 func (l *Listener) track(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -206,7 +206,7 @@ func (l *Listener) upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: %w", err)
 	}
-	return newConn(conn, h.socket), nil
+	return newConn(conn, h.conn), nil
 }
 
 // allowsOrigin reports whether a request's origin is allowed.

@@ -1,9 +1,10 @@
 package websocket
 
 import (
-	"errors"
 	"net"
 	"sync/atomic"
+
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // mutedListener wraps each accepted connection in a mutedConn.
@@ -35,9 +36,4 @@ func (c *mutedConn) Write(p []byte) (int, error) {
 }
 
 // CloseWrite closes the sending side, if the connection supports that.
-func (c *mutedConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *mutedConn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
