@@ -36,7 +36,7 @@ func (b *Broker) command(ctx context.Context, cmd replica.Command) (*adminComman
 	}
 }
 
-// Errors of Disconnect and EndSession. Put returns ErrLevel, too.
+// Errors of Disconnect and EndSession. Broker.Put also returns ErrLevel.
 var (
 	ErrNotConnected = errors.New("the client is not connected")
 	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
@@ -57,7 +57,7 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 
 // EndSession disconnects a client if it is connected, and deletes its session.
 func (b *Broker) EndSession(ctx context.Context, clientID string) error {
-	absent := b.Disconnect(ctx, clientID) // once that is applied, this node's state includes everything before this call
+	absent := b.Disconnect(ctx, clientID) // after Disconnect, this node's state includes all earlier commands
 	if absent != nil && !errors.Is(absent, ErrNotConnected) {
 		return absent
 	}
@@ -132,7 +132,7 @@ func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.C
 // commandBatch collects the outcomes of the commands of one call of Order.
 type commandBatch struct {
 	outcomes []replica.Outcome // its capacity is the number of commands
-	ordered  chan struct{}     // closed after the last one
+	ordered  chan struct{}     // closed when the last command is applied
 }
 
 func (s *commandBatch) applied(d *dispatcher, r *replica.Result) {

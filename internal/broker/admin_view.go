@@ -55,7 +55,7 @@ func (v View) Port() uint16 {
 // Version returns the client's version of MQTT.
 func (v View) Version() mqtt.Version { return v.c.version }
 
-// CleanStart reports whether the client has started clean.
+// CleanStart reports whether the client's CONNECT had the Clean Start flag.
 func (v View) CleanStart() bool { return v.c.handshake.clean }
 
 // Bridge reports whether the client is another broker.
@@ -67,13 +67,13 @@ func (v View) KeepAlive() uint16 { return v.c.keepAlive }
 // Since returns when the client has connected.
 func (v View) Since() time.Time { return v.c.broker.started.Add(time.Duration(v.c.since)).UTC() }
 
-// Received returns what the client has sent.
+// Received returns the counts of messages and bytes that the client has sent.
 func (v View) Received() Traffic { return v.c.received.read(v.c.since, v.c.broker.elapsed()) }
 
-// Sent returns what the client was sent.
+// Sent returns the counts of messages and bytes that were sent to the client.
 func (v View) Sent() Traffic { return v.c.sent.read(v.c.since, v.c.broker.elapsed()) }
 
-// Dropped returns for how many messages at QoS 0 the client's queue had no room.
+// Dropped returns how many messages at QoS 0 were dropped because the client's queue was full.
 func (v View) Dropped() uint64 { return v.c.dropped.Load() }
 
 // Load returns how many messages wait in the client's queue, and how many for its acknowledgement.
@@ -101,7 +101,7 @@ func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.
 	return queued, inFlight
 }
 
-// SubscriptionCount returns the number of Subscriptions.
+// SubscriptionCount returns how many subscriptions the method Subscriptions returns.
 func (v View) SubscriptionCount() int { return len(v.c.routes.subscriptions) }
 
 // Subscriptions returns the subscriptions that are not in the replicated state, in no order.
@@ -115,7 +115,7 @@ func (v View) Subscriptions() iter.Seq[replica.Subscription] {
 	}
 }
 
-// Subscription returns one of Subscriptions, if there is one with that filter.
+// Subscription returns the client's local subscription with this filter, if there is one.
 func (v View) Subscription(filter string) (replica.Subscription, bool) {
 	s, ok := v.c.routes.subscriptions[filter]
 	return s.view(filter), ok

@@ -19,9 +19,9 @@ var (
 	ErrNotBanned   = errors.New("there is no such ban")
 )
 
-// Ban bans a client, a user or an address from the cluster. It returns when the ban is ordered and in force on this
-// node; after an error of ctx it may still come into force. The target must come from replica.NewBanTarget, and the
-// reason must pass replica.CheckBanReason.
+// Ban bans a client, a user or an address from the cluster. It returns when the ban is ordered and in force on this node. If ctx ends
+// first, the ban may still come into force. The target must come from replica.NewBanTarget, and the reason must pass
+// replica.CheckBanReason.
 func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, error) {
 	d, err := b.command(ctx, cmd)
 	switch {
@@ -33,7 +33,7 @@ func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, e
 	return *d.ban, nil
 }
 
-// Unban lifts a ban. It returns when that is ordered and in force on this node; after an error of ctx it may still happen.
+// Unban lifts a ban, and returns when this node has applied the change. If ctx ends first, the ban may still be lifted.
 func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 	d, err := b.command(ctx, &replica.Unban{Target: target})
 	if err == nil && d.outcome != replica.Applied {
@@ -42,7 +42,7 @@ func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 	return err
 }
 
-// Bans returns the bans in force on this node, by kind and value.
+// Bans returns the bans in force on this node, sorted by kind and value.
 func (b *Broker) Bans() []replica.BanEntry { return b.bans.List() }
 
 // banned puts a ban into force on this node. Banned clients are disconnected at the end of the batch, so that many
@@ -58,7 +58,7 @@ func (d *dispatcher) unbanned(e *replica.BanEntry) {
 	d.broker.config.Log.Info("ban is over", d.broker.describeBan(e)...)
 }
 
-// BanEnds returns when a ban ends, by the system's clock; zero for a permanent one.
+// BanEnds returns when a ban ends, by the system's clock. It returns the zero time for a permanent ban.
 func (b *Broker) BanEnds(e *replica.BanEntry) time.Time {
 	if e.Until == math.MaxInt64 {
 		return time.Time{}
@@ -101,7 +101,7 @@ func (b *Broker) isBanned(c *client) bool {
 	if b.bans.Matches(c.id, c.user, c.address) {
 		return true
 	}
-	// An operator may know the user only by its alias.
+	// The log shows an alias for a user name that may be secret, so an operator may have banned that alias.
 	return c.handshake.userSecrecy != public && len(c.user) >= logging.ShortestToken && b.bans.Matches("", logging.Alias(c.user), c.address)
 }
 

@@ -16,8 +16,8 @@ import (
 
 // Authenticator checks passwords.
 type Authenticator interface {
-	// Authenticate returns the login of the user with this password, for a client at that address, which is zero if unknown. It
-	// may block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
+	// Authenticate checks the user's password and returns the login. From is the client's address, or zero if that is unknown. The call may
+	// block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
 	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
 }
 
@@ -38,12 +38,12 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
-// loginTimeouts is how many connect time-outs a login may wait for its password check: two minutes by default. Refusing sooner
+// loginTimeouts times Config.ConnectTimeout is how long a login may wait for its password check: two minutes by default. Refusing sooner
 // would not help, since the client would come back and cost another handshake.
 const loginTimeouts = 12
 
-// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is
-// ignored. One with a client certificate is the user that the certificate names, whatever CONNECT says.
+// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is ignored. A client with a
+// certificate logs in as the user that the certificate names, whatever CONNECT says.
 func (h *handshake) logIn(p *mqtt.Connect) error {
 	c := h.client
 	if c.program != nil {
@@ -55,7 +55,7 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
 	err := h.checkUser(p, proven)
-	stop() // not deferred: a reader that was abandoned must not touch the source
+	stop() // not deferred: if a hook gets stuck, another goroutine takes over c.source
 	return err
 }
 
@@ -129,7 +129,7 @@ var ErrPass = errors.New("the login is for others to decide")
 
 // Attempt describes an attempt to log in.
 type Attempt struct {
-	ClientInfo        // User is as named by the client or its certificate
+	ClientInfo        // its User is the name in the client's certificate, or else in CONNECT
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
 }
@@ -145,7 +145,7 @@ type Grant struct {
 	Open  bool
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil for others.
 	Account Account
-	// Limits replace the user's limits from this login on. Where one is zero, that of Config holds.
+	// Limits replace the user's limits from this login on. For a field that is zero, the limit in Config applies.
 	Limits UserLimits
 	// Expires is when the client is disconnected (0xA0); zero means never.
 	Expires time.Time
@@ -163,7 +163,7 @@ var connectRefusals = map[mqtt.ReasonCode]bool{
 	mqtt.ServerBusy: true, mqtt.Banned: true, mqtt.QuotaExceeded: true, mqtt.ConnectionRateExceeded: true,
 }
 
-// attempt returns what hooks are told about a login; proven is the name in the client's certificate, if any.
+// attempt describes a login for the hooks. Proven is the name in the client's certificate, or "".
 func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	return &Attempt{
 		ClientInfo: ClientInfo{ID: c.id, User: cmp.Or(proven, p.Username), Address: c.address, Version: byte(c.version)},

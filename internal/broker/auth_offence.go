@@ -11,7 +11,7 @@ import (
 
 // Watch blocks addresses that send what no correct client sends. Its methods must not block.
 type Watch interface {
-	// Offend records an offence of the address, which may be zero, and reports whether the address is blocked now.
+	// Offend records an offence and reports whether the address is blocked now. The address is zero if it is unknown.
 	Offend(from netip.Addr) bool
 	// Banned reports whether an address is blocked.
 	Banned(from netip.Addr) bool
@@ -22,8 +22,8 @@ type noWatch struct{}
 func (noWatch) Offend(netip.Addr) bool { return false }
 func (noWatch) Banned(netip.Addr) bool { return false }
 
-// reportOffence reports an offence to Config.Watch. If the address is blocked as a result, its other connections that have not
-// logged in are closed.
+// reportOffence tells Config.Watch about an offence, if the argument is true. If the client's address is blocked as a result, all
+// connections from it that have not logged in are closed.
 func (c *client) reportOffence(offence bool) {
 	if !offence || !c.broker.config.Watch.Offend(c.address) {
 		return

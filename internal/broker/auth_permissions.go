@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Authorizer knows permissions by user and client id.
+// Authorizer decides what a client may do, by its user and its client id.
 type Authorizer = users.Rights
 
 // everythingAllowed is the default Authorizer.
@@ -113,7 +113,7 @@ func (c *client) leaveGroups() {
 	c.unsubscribe(denied)
 }
 
-// recheck removes shared subscriptions that were permitted when they were requested but are not any more.
+// recheck removes the request's shared subscriptions if the client has lost its permission while the request was being ordered.
 func (q *request) recheck() {
 	c := q.client
 	if q.isUnsubscribe || !c.checkDeliveries.Load() {
@@ -141,8 +141,8 @@ func (c *client) unsubscribe(filters []string) {
 	})
 }
 
-// mayReceive reports whether the client may be sent a message on the topic. The topic needs checking only if a
-// subscription is wider than the permissions, or permissions have changed.
+// mayReceive reports whether the client may be sent a message on the topic. The topic needs checking only if a subscription matches topics
+// that the client may not read, or permissions have changed.
 func (c *client) mayReceive(name string, properties []byte) bool {
 	if (!c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
@@ -151,8 +151,8 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal checks the topics that bridges use for undeliverable messages. A message that a bridge has set aside is only
-// for clients that may read its original topic. A message that is being sent back to its bridge is for no client.
+// mayReceiveOriginal checks messages on the dead-letter topics of bridges. A client gets a dead letter only if it may read the message's
+// original topic. No client gets a dead letter that is being sent back to its bridge.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)

@@ -30,14 +30,14 @@ type Broker struct {
 	refusals   *zap.Logger            // logs refusals, with a rate limit
 	counters   counters
 	bans       *ban.Table
-	started    time.Time // the zero of the broker's clock; see elapsed
+	started    time.Time // the time at which the broker's clock starts; see elapsed
 	numbers    atomic.Uint64
 	quit       context.Context // ends when the broker stops
 	cancel     context.CancelFunc
 	userQuotas *quota.Users
 	shares     *quota.Ledger
 	queued     queueTotal
-	throttle   throttle.Throttle // of the clients that read the history
+	throttle   throttle.Throttle // limits the processor time of clients that read the history
 	turns      *fair.Turns       // limits how many readers handle packets at a time
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
@@ -86,7 +86,7 @@ func (b *Broker) SetLimits(change func(*Config)) {
 // until then. If a listener fails, Run stops in the same way and returns the error.
 func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	if b.config.Hooks.Publish != nil || b.config.Hooks.Subscribe != nil {
-		watching, stop := context.WithCancel(context.Background()) // outlives ctx, since readers call hooks until they end
+		watching, stop := context.WithCancel(context.Background()) // outlives ctx: readers call hooks until they end
 		var watcher sync.WaitGroup
 		watcher.Go(func() { b.calls.Watch(watching) })
 		defer watcher.Wait()
@@ -101,7 +101,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	group.Go(func() error {
 		<-ctx.Done()
 		for _, l := range listeners {
-			_ = l.Close() // accept reports the error that matters
+			_ = l.Close() // the accept loop reports a listener's failure
 		}
 		b.closeAll()
 		return nil
@@ -148,5 +148,5 @@ func (b *Broker) Handle(conn net.Conn) {
 	go func() { c.cleanUp(c.serve()) }()
 }
 
-// elapsed is the broker's clock in ns. It is monotonic and never 0.
+// elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is monotonic and never 0.
 func (b *Broker) elapsed() int64 { return int64(time.Since(b.started)) + 1 }

@@ -79,7 +79,7 @@ func (t *connTable) replaceNewest(c *client) (old *client) {
 	return old
 }
 
-// replacesOwn reports whether the client takes over a connection of its own user to this node.
+// replacesOwn reports whether this node already has a connection with the same client id and the same user.
 func (t *connTable) replacesOwn(c *client) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,9 +87,9 @@ func (t *connTable) replacesOwn(c *client) bool {
 	return old != nil && old.userQuota == c.userQuota
 }
 
-// A connection that has not logged in, or is closing, belongs to no user, so no user's share limits it. When the node is full,
-// such a connection is evicted to make room for a new one, if it was refused, is closing, or is slow to send CONNECT. Otherwise
-// anybody could fill the room that is reserved for other users.
+// A user may hold only a part (its share) of a node's connections, but connections that have not logged in, or are closing, count for no
+// user. So that they cannot fill the node, a full node closes (evicts) one of them to accept a new connection. It picks one that was
+// refused, is closing, or is slow to send CONNECT.
 const (
 	// evictAfter is how long a connection has to send CONNECT before it may be evicted.
 	evictAfter = 2 * time.Second

@@ -37,8 +37,8 @@ type client struct {
 	number        uint64          // identifies the connection in commands
 	ctx           context.Context // ends when the connection begins to close
 	cancel        context.CancelFunc
-	since         int64   // when it was accepted, on the broker's clock
-	initialLimits *Config // the limits at that time; CONNACK announces some of them
+	since         int64   // when the connection was accepted, on the broker's clock
+	initialLimits *Config // the limits when the connection was accepted; CONNACK announces some of them
 
 	served     bool // the client was admitted; owned by the reader
 	persistent bool // the session is persistent; constant once admitted
@@ -46,11 +46,11 @@ type client struct {
 	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
 	version          mqtt.Version
 	bridge           bool   // the client is another broker that uses MQTT 3
-	terse            bool   // it wants no reason strings and user properties in acknowledgements
-	ownPositions     bool   // it wants the stream positions of its messages in acknowledgements
+	terse            bool   // the client wants no reason strings or user properties in acknowledgements
+	ownPositions     bool   // the client wants its messages' stream positions in acknowledgements
 	keepAlive        uint16 // seconds, as granted
 	id               string
-	streamKey        fair.Key // the key under which the stream schedules its commands
+	streamKey        fair.Key // identifies the client to the stream, which takes commands from all clients fairly
 	program          *program // the embedding program that owns the client; nil for network clients
 	user             string
 	userQuota        *quota.User // nil until the client has logged in
@@ -60,7 +60,7 @@ type client struct {
 	maxPacket        int        // the client's Maximum Packet Size; 0 means no limit
 	expiry           uint32     // the granted session expiry interval, in seconds
 	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
-	endMatters       bool       // it has a will, or a session that may outlive the connection
+	endMatters       bool       // the client has a will, or a session that may outlive the connection
 	endWaiter        *endWaiter // set if endMatters
 	limits           session.Limits
 
@@ -69,12 +69,12 @@ type client struct {
 
 	announced       atomic.Bool // the CONNECT has been submitted, or will be
 	endedInStream   atomic.Bool // the state machine has ended the connection
-	gapless         atomic.Bool // it has asked for the history, so it is closed rather than lose a message at QoS 0
-	isWorker        atomic.Bool // it has received jobs from a work queue
-	checkDeliveries atomic.Bool // its subscriptions may be wider than its permissions, so each delivery is checked
+	gapless         atomic.Bool // the client reads the history: a full queue disconnects it, even at QoS 0
+	isWorker        atomic.Bool // the client has received jobs from a work queue
+	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 
 	received, sent traffic
-	dropped        atomic.Uint64 // messages for which its queue had no room
+	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
 
 	helpers sync.WaitGroup // the client's goroutines other than the reader
 	ended   chan struct{}  // closed when the End command has been submitted, or is not needed
@@ -119,7 +119,7 @@ func (c *client) serve() error {
 	return c.receive()
 }
 
-// cleanUp ends the connection and releases what it holds. The reader calls it, unless the reader is stuck in a hook.
+// cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine if the reader is stuck in a hook.
 func (c *client) cleanUp(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
@@ -143,7 +143,6 @@ func (c *client) cleanUp(err error) {
 	}
 }
 
-// log logs an event of the client at debug level.
 func (c *client) log(message string, more ...zap.Field) {
 	c.logTo(c.broker.config.Log, zap.DebugLevel, message, more...)
 }
@@ -156,8 +155,8 @@ type input struct {
 	postponed  bool           // the backlog may not be empty
 	acked      bool           // acknowledgements have made room in the send window, and the writer was not woken yet
 	replied    bool           // answers are queued, and the writer was not woken yet
-	submitted  bool           // something after CONNECT has been submitted
-	packet     int32          // bytes of PoolIncomingBytes that the current packet holds
-	call       *hookcall.Call // reused for hook calls; nil before the first
+	submitted  bool           // a command other than CONNECT has been submitted
+	packet     int32          // bytes of PoolIncomingBytes that are charged for the current packet
+	call       *hookcall.Call // reused for hook calls; nil before the first call
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
 }

@@ -16,11 +16,11 @@ const (
 	// linger is how long the broker keeps reading after its last packet. Closing a socket with unread input resets the connection,
 	// and the client might never see that packet.
 	linger = time.Second
-	// lingerBytes limits how much is read during that time.
+	// lingerBytes limits how much the broker reads after its last packet.
 	lingerBytes = 1 << 20
 )
 
-// How a client can end the connection.
+// These errors mean that the client has sent DISCONNECT.
 var (
 	errDisconnect = errors.New("client disconnected")
 	errKeepWill   = errors.New("client disconnected and wants its will published")
@@ -45,7 +45,7 @@ func (o *outbox) disconnect(last mqtt.Disconnect) bool {
 	})
 }
 
-// finish starts to close the connection; last appends the last packet.
+// finish starts to close the connection, or returns false if it is closing already. The function last appends the final packet.
 func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -72,8 +72,8 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 // is closed on another goroutine, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
 	c.close(c.reason(err))
-	saidSo := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
-	c.helpers.Go(func() { c.hangUp(saidSo) })
+	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
+	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
 		close(c.endWaiter.ordered)
 	}
@@ -82,13 +82,13 @@ func (c *client) end(err error) {
 	c.helpers.Wait()
 }
 
-// sendsWill reports whether the will is sent after this error. A client that was refused has none.
+// sendsWill reports whether the will is published after this error. It is not after a normal DISCONNECT or a refused CONNECT.
 func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !errors.Is(err, errRefused) }
 
-// hangUp closes the socket when the last packets have been sent.
-func (c *client) hangUp(saidSo bool) {
+// hangUp closes the socket when the last packets have been sent. SentDisconnect says that the client has sent DISCONNECT.
+func (c *client) hangUp(sentDisconnect bool) {
 	c.outbox.awaitWriter()
-	if saidSo {
+	if sentDisconnect {
 		c.awaitOrder()
 	}
 	c.drainInput()
@@ -163,8 +163,8 @@ const orderTimeout = 5 * time.Second
 // endWaiter learns when the End command of a connection has been ordered.
 type endWaiter struct{ ordered chan struct{} }
 
-// awaitOrder waits until the End of the connection has been ordered, if it has any effect. So a client that waits for
-// the broker to close the connection finds its session up to date on any other node.
+// awaitOrder waits until the connection's End command is ordered, if the client has a will or a persistent session. A client that waits for
+// the broker to close the connection then finds its session up to date on any other node.
 func (c *client) awaitOrder() {
 	if !c.endMatters {
 		return

@@ -35,7 +35,7 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
 	rate := func(name string) secrecy {
 		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }
-		// Short secrets all get the same alias, so treating them as credentials would merge their users.
+		// All short secrets get the same alias. If they counted as credentials, different users would look like one user.
 		switch password := string(p.Password); {
 		case logging.HasWebToken(name), !certified && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
 			return credential
@@ -47,7 +47,7 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
 }
 
-// show returns the name, or an alias if s is least or higher.
+// show returns an alias for the name if the secrecy is least or higher, and otherwise the name itself.
 func (s secrecy) show(name string, least secrecy) string {
 	if s >= least {
 		return logging.Alias(name)
@@ -58,8 +58,8 @@ func (s secrecy) show(name string, least secrecy) string {
 // shownUser returns the user name, or an alias if that is a credential.
 func (c *client) shownUser() string { return c.handshake.userSecrecy.show(c.user, credential) }
 
-// logTo writes a log line about the client, with secret names replaced. All lines about clients must go through it, since topics
-// and errors may repeat those names.
+// logTo writes a log line about the client, with secret names replaced. All lines about clients must use logTo, since topics and errors may
+// repeat those names.
 func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fields ...zap.Field) {
 	entry := log.Check(level, message)
 	if entry == nil {

@@ -32,7 +32,7 @@ const programIDs = topic.ProgramPrefix
 // ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS 2 gets Success, also with zero index and
 // time. If the node stops first, Ordered is not called.
 type program struct {
-	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil: the program does not want results
+	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil if the program wants no results
 
 	mu       sync.Mutex
 	underway []*trackedPublish // publishes whose results were not reported yet, oldest first; guarded by mu
@@ -102,7 +102,7 @@ func (p *program) next() (f *trackedPublish) {
 	return f
 }
 
-// trackedBy returns the publish of a token and the program that wants its result, or nil if no program does.
+// trackedBy returns the publish that a token belongs to, and the program that wants its result. Both are nil if no program does.
 func trackedBy(token replica.Token) (*trackedPublish, *program) {
 	if f, ok := token.Owner.(*trackedPublish); ok && f.client.program != nil && f.client.program.ordered != nil {
 		return f, f.client.program
@@ -150,8 +150,7 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	}
 }
 
-// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so that goroutine must not
-// call it.
+// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so never call it from there.
 func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
 	if f, p := trackedBy(token); p != nil && p.setResult(f, publishResult{code: code}) {
 		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped

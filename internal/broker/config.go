@@ -48,8 +48,8 @@ type Config struct {
 	Stream Stream        // required
 	State  State         // required
 	Users  Authenticator // required
-	// Accounts decides about the logins that Hooks.Authenticate has passed on, and works the same way. It has as much time as
-	// Users; see ConnectTimeout. Nil leaves all logins to Users.
+	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as those of that hook. It
+	// has the same time limit as Users; see ConnectTimeout. Nil leaves all logins to Users.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
@@ -57,8 +57,8 @@ type Config struct {
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
-	// Admit is called for each publish after the hooks. If order is false, the publish is not submitted, and is answered with the
-	// code. Nil submits all.
+	// Admit is called for each publish after the hooks. If it returns false, the publish is answered with the code and is not submitted to
+	// the stream. Nil submits all publishes.
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
@@ -67,7 +67,7 @@ type Config struct {
 	Admits func(embedded bool) bool
 	// Redirect is called for each client that has logged in; nil redirects none.
 	Redirect Redirect
-	// History is the stream that subscribers may read back; nil: there is none.
+	// History stores past messages, which subscribers may read. It is nil if the node has no history.
 	History *history.Store
 	// Tracer follows messages while a trace is on; nil disables tracing.
 	Tracer *trace.Tracer
@@ -76,7 +76,7 @@ type Config struct {
 	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It
 	// must not block. If it returns true, the broker calls Broker.UsersChanged after the batch. It may be nil.
 	Entries func(*replica.Entry) (usersChanged bool)
-	// NamesUsers reports whether the machine level allows user names in the stream; nil means no.
+	// NamesUsers reports whether the state machine's level allows user names in the stream; nil means no.
 	NamesUsers func() bool
 	// Receipts answers requests for receipts; nil refuses them.
 	Receipts *receipt.Issuer
@@ -95,24 +95,24 @@ type Config struct {
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
 
-	// ConnectTimeout limits the time until CONNECT arrives, the ordering of CONNECT (then 0x88), and the time that a publish may
-	// wait for room in the stream (then 0x97). A login may take loginTimeouts times as long (then 0x97). Default 10 s.
+	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason code 0x88), and for a publish to find
+	// room in the stream (0x97). A login may take loginTimeouts times as long (0x97). Default 10 s.
 	ConnectTimeout time.Duration
-	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and the default for those that ask for
-	// none. 0 means no limit: the caller sets the default, 3,600 on the command line.
+	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and the default for those that ask for none. 0 means no limit. New sets no
+	// default; the command line's default is 3,600 s.
 	MaxKeepAlive time.Duration
-	// MaxSessionExpiry limits how long a session may outlive its connection; it is also the expiry of MQTT 3 sessions
-	// that do not start clean. 0 means that no session does: the caller sets the default, 7 days on the command line.
+	// MaxSessionExpiry limits how long a session may outlive its connection. It is also the expiry of MQTT 3 sessions that do not start
+	// clean. With 0, every session ends with its connection. New sets no default; the command line's default is 7 days.
 	MaxSessionExpiry time.Duration
-	// WriteTimeout disconnects a client when the network accepts no data for so long. Default 30 s.
+	// WriteTimeout disconnects a client when the network accepts no data for this duration. Default 30 s.
 	WriteTimeout time.Duration
 
-	// StallDispatchLocal delivers messages that are published during a stall at once to this node's local sessions,
-	// at QoS 0, and not again when they are ordered.
+	// StallDispatchLocal applies while the node has no quorum. Messages are then delivered at once to this node's local sessions, at QoS 0,
+	// and not again when they are ordered.
 	StallDispatchLocal bool
 
-	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The caller sets the default, 10 s on the
-	// command line. System returns further values; nil means none. It is called on the apply goroutine and must not block.
+	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The command line's default is 10 s. System, if not nil,
+	// returns further values for these topics. It is called on the apply goroutine and must not block.
 	SysInterval time.Duration
 	System      func() []SystemValue
 
@@ -122,35 +122,35 @@ type Config struct {
 	MaxConnections int
 	// UserLimits returns a user's current limits on this node; nil means none.
 	UserLimits func(user string) UserLimits
-	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit (else 0x97). 0 means no limit, the
-	// default.
+	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit. Further clients are refused (0x97). 0 means no
+	// limit, the default.
 	MaxConnectionsPerUser int
 	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The broker
 	// delays reading from a faster client, and disconnects it after a minute (0x96). 0 means no limit, the default.
 	MaxPublishRate  int
 	MaxPublishBytes int
-	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (else 0x95). Default 8 MiB plus 128
-	// KiB, so that a payload of 8 MiB fits with any topic.
+	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (reason code 0x95). Default 8 MiB plus 128 KiB,
+	// so that a payload of 8 MiB fits with any topic.
 	MaxPacketSize int
-	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2 (else 0x93). Reading from MQTT 3
-	// clients, which are not told the limit, pauses instead. Default 1,024, at most 65,535.
+	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2 (reason code 0x93). Reading from MQTT 3 clients, which are not
+	// told the limit, pauses instead. Default 1,024, at most 65,535.
 	MaxInflight int
-	// SendMaximum bounds the publishes at QoS 1 and 2 that wait for the client's acknowledgement, if the client's
-	// own Receive Maximum does not. Default 1,024, at most 65,535.
+	// SendMaximum limits the publishes at QoS 1 and 2 that wait for the client's acknowledgement. A client may ask for a lower limit with
+	// its Receive Maximum. Default 1,024, at most 65,535.
 	SendMaximum int
-	// MaxTopicAliases limits the topic aliases that a client may define (else 0x94), and those that it is sent. Default 32, at
-	// most 65,535.
+	// MaxTopicAliases limits the topic aliases that a client may define (reason code 0x94), and those that the broker defines for it.
+	// Default 32, at most 65,535.
 	MaxTopicAliases int
-	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills (else 0x90), and filters (else
-	// 0x8F). Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
+	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills (reason code 0x90), and filters (0x8F).
+	// Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
 	MaxTopicLength int
 	MaxTopicLevels int
-	// MaxSubscriptions limits the subscriptions of one local session (else 0x97). The state machine limits those of persistent
+	// MaxSubscriptions limits the subscriptions of one local session (reason code 0x97). The state machine limits those of persistent
 	// sessions, and shared ones. Default 10,000.
 	MaxSubscriptions int
-	// MaxSubscriptionBytes bounds the memory of the subscriptions of all local sessions (else 0x97). Default 2,000 MiB.
+	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int
-	// MaxIncomingBytes bounds PoolIncomingBytes. It must be many times MaxPacketSize. Default 1 GiB.
+	// MaxIncomingBytes limits the memory for incoming packets. It must be many times MaxPacketSize. Default 1 GiB.
 	MaxIncomingBytes int
 	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is full, a message at
 	// QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97). Default 65,536 and 32 MiB.
@@ -205,7 +205,7 @@ func (c Config) withDefaults() Config {
 
 func never() bool { return false }
 
-// validate checks a Config with its defaults.
+// validate checks a Config whose defaults have been filled in.
 func (c *Config) validate() error {
 	if c.Stream == nil || c.State == nil || c.Users == nil {
 		return errors.New("broker: stream, state and users are required")

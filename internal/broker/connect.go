@@ -27,13 +27,13 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	connectKey  fair.Key         // the stream key of an older connection with this id, if any, so that CONNECT is ordered after it
+	connectKey  fair.Key         // an older connection's streamKey, or else this one's; keeps CONNECT behind older commands
 	clean       bool             // CONNECT has Clean Start
-	nameIsToken bool             // see Grant
-	userSecrecy secrecy          // constant after check
-	idSecrecy   secrecy          // constant after check
+	nameIsToken bool             // copied from Grant.NameIsToken
+	userSecrecy secrecy          // whether the user name must be hidden; constant after handshake.check
+	idSecrecy   secrecy          // whether the client id must be hidden; constant after handshake.check
 	granted     UserLimits       // the limits that a login hook has set
-	will        *replica.Message // nil after announce
+	will        *replica.Message // nil once orderConnect has put it into the Connect command
 	connack     *mqtt.Connack    // the answer on success; nil once admitted
 	reference   string           // the Server Reference for a redirected client
 }
@@ -79,7 +79,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c.source.SetIdleTimeout(c.broker.config.ConnectTimeout)
 	packet, err := c.source.Next()
 	if bad, ok := errors.AsType[*mqtt.Error](err); ok {
-		c.version = bad.Version // the version for the answer; 0 if the client would understand none
+		c.version = bad.Version // the protocol version for the refusal; 0 if the client's version is unknown
 	}
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	return h.openQuota()
 }
 
-// checkWill checks the will as if it were a PUBLISH. It may remove it from the packet.
+// checkWill checks the will as if it were a PUBLISH. It may remove a will that is not permitted from the packet.
 func (h *handshake) checkWill(p *mqtt.Connect) error {
 	w := p.Will
 	if w == nil {
@@ -203,14 +203,14 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	h.connectKey = c.streamKey
 	config := c.initialLimits
 	keepAlive := p.KeepAlive
-	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's
-	// keep-alive probes detect when it has gone. An in-process connection needs none, since its end is never missed.
+	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's keep-alive probes
+	// detect when it has gone. An in-process connection needs no keep alive, since the broker always notices its end.
 	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
 	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
 	c.keepAlive = keepAlive
-	// One and a half times the keep alive [MQTT-3.1.2-22].
+	// The client may be silent for one and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
 	c.limits = session.Limits{
 		Send:          config.SendMaximum,
@@ -269,8 +269,8 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 	return ack
 }
 
-// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With try_private false they
-// are recognized by the topic of their will, unless notifications are off too.
+// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With Mosquitto's setting try_private
+// off they are recognized by the topic of their will, unless its setting notifications is off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(h.client.id)
 }

@@ -83,8 +83,8 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	}
 }
 
-// startClean makes the CONNECT a clean start if nothing is stored for the client, and reports whether it is one. Such
-// a client is told before the CONNECT is ordered that no session is present, and that must still be true afterwards.
+// startClean reports whether the CONNECT is a clean start, and changes it into one if no session is stored for the client. Without a
+// quorum, CONNACK says "no session present" before the CONNECT is ordered, and a clean start keeps that answer true.
 func (h *handshake) startClean(cmd *replica.Connect) bool {
 	c := h.client
 	if cmd.Clean {
@@ -100,8 +100,7 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	return true
 }
 
-// admit connects the client, with the stored state of a persistent session, or nil for a local one. It runs on the apply
-// goroutine.
+// admit queues CONNACK and marks the client as connected, on the apply goroutine. Stored is nil for a local session.
 func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
 	c := o.client
 	o.mu.Lock()

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Redirect decides whether a client should use another server for now (0x9C). It returns that server's name, or "". V5 says
-// whether the client uses MQTT 5 and so can be given the name. It must not block.
+// Redirect decides whether a client should use another server for now (0x9C), and returns that server's name, or "". The argument says
+// whether the client uses MQTT 5, which can carry the name. The function must not block.
 type Redirect func(v5 bool) (reference string, leave bool)
 
 // redirect returns the error that sends a new client elsewhere, or nil.

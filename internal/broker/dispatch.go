@@ -26,15 +26,15 @@ type dispatcher struct {
 	from     string                      // the client id of the current message's publisher
 	newBans  bool                        // the batch has added a ban
 	newUsers bool                        // the batch has changed users, so Broker.UsersChanged must be called
-	replay   bool                        // the Send effects being handled are old messages that the client has asked for
-	lazy     *replay                     // if set, retained messages at QoS 0 are not sent now: this replay fetches them later
-	skipped  bool                        // a message was left to that replay
+	replay   bool                        // the current Send effects carry retained or past messages that the client has asked for
+	lazy     *replay                     // if set, retained messages at QoS 0 are skipped now, and this replay fetches them later
+	skipped  bool                        // a retained message was skipped because lazy is set
 	work     int                         // messages queued and subscriptions found since the writers were woken
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
 	woken    []*client                   // the clients whose writers wakeAll will wake
 
 	published   int64  // the number of messages that were ordered
-	earlyCount  uint64 // the number of messages that were delivered early, before they were ordered
+	earlyCount  uint64 // the number of messages delivered early: without a quorum, before they were ordered
 	localOnly   bool   // the current message is being delivered early
 	earlySerial uint64 // the current message's number among the early ones; 0 if it was not delivered early
 
@@ -47,7 +47,7 @@ type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
-	reading       replica.Reading         // a local session's subscriptions that still read the history; they are not in subscriptions
+	reading       replica.Reading         // local subscriptions that still read the history; the map above lacks them
 	readsHistory  bool                    // a historyReader is running
 	hit           hit
 	woken         bool // the client is in dispatcher.woken
@@ -63,7 +63,7 @@ type hit struct {
 	ids      []uint32
 }
 
-// wakeEvery is the amount of work after which the writers are woken, so that they keep up with a long batch.
+// wakeEvery is the value of dispatcher.work at which the writers are woken, so that they keep up with a long batch.
 const wakeEvery = 4096
 
 // Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
@@ -165,7 +165,7 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	}
 }
 
-// admit connects a client, unless it has been banned or its login revoked since its CONNECT arrived.
+// admit connects a client, unless it was banned or its login was revoked after its CONNECT arrived.
 func (d *dispatcher) admit(c *client) {
 	stored := c.routes.stored
 	c.routes.stored = nil
@@ -181,7 +181,7 @@ func (d *dispatcher) admit(c *client) {
 	}
 }
 
-// admitUnordered connects a client before its CONNECT is ordered, unless its id is known to be bound to another user.
+// admitUnordered connects a client before its CONNECT is ordered, unless its client id is known to belong to another user.
 func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.shownUser()) {
@@ -201,7 +201,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	case r.Token.Kind > 0:
 		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, nil)
 		d.wakeLater(c)
-	case r.Outcome == replica.Refused: // the only way to tell a publisher at QoS 0
+	case r.Outcome == replica.Refused: // at QoS 0, only DISCONNECT can report the refusal
 		c.close(mqtt.QuotaExceeded)
 	}
 }
@@ -213,7 +213,7 @@ func (d *dispatcher) deliver(m *replica.Message, from string, at position, now i
 	d.deliverToHits(m, at, now)
 }
 
-// matchLocal finds the local sessions that get a message on a topic.
+// matchLocal collects in d.hits the clients whose local subscriptions match the topic. From is the publisher's client id.
 func (d *dispatcher) matchLocal(topic, from string) {
 	d.serial++
 	d.hits = d.hits[:0]
@@ -287,7 +287,7 @@ func (d *dispatcher) wakeLater(c *client) {
 }
 
 func (d *dispatcher) wakeAll() {
-	d.broker.queued.publish()
+	d.broker.queued.flush()
 	for _, c := range d.woken {
 		c.routes.woken = false
 		c.outbox.wake()
@@ -297,11 +297,11 @@ func (d *dispatcher) wakeAll() {
 	d.traced = trace.Publication{}
 }
 
-// streamClock relates consensus time to the broker's clock. Consensus time stands still while the cluster is idle
-// (docs/semantics.md, "Time").
+// streamClock pairs a consensus time with the reading of the broker's clock when it was seen. The pair is needed because consensus time
+// stands still while the cluster is idle (docs/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
-// expires returns when a message that was ordered at a consensus time expires, on the broker's clock, or 0 if it never does.
+// expires returns when a message expires on the broker's clock, or 0 for never. Ordered is the message's consensus time.
 func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	if !m.HasExpiry {
 		return 0
@@ -310,7 +310,7 @@ func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	return now + int64(m.Expiry)*second - age
 }
 
-// Restored loads the bans and entries of the restored state. The node calls it before Applied.
+// Restored loads the bans and key-value entries of the restored state. The node calls it before Applied.
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *replica.Entry) { d.broker.config.Entries(e) })

@@ -57,7 +57,6 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	return entries
 }
 
-// deliveryEntry makes the queue entry of a delivery.
 func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
@@ -71,8 +70,8 @@ func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) sessio
 	return e
 }
 
-// shouldQueue reports whether the entry is to be queued. A numbered entry always is: if the client must not get it, it is marked
-// as withheld, and reported as done when it reaches the head of the queue.
+// shouldQueue reports whether the entry is to be queued. An entry with a delivery number is always queued: if the client must not get it,
+// it is marked as withheld, and reported as done when it reaches the head of the queue.
 func (c *client) shouldQueue(e *session.Entry[outgoing], index uint64) bool {
 	if e.Received || c.outbox.accepts(e, index) {
 		return true

@@ -17,14 +17,14 @@ import (
 const (
 	indexProperty  = "foxmq-index"
 	timeProperty   = "foxmq-time"
-	numberProperty = "foxmq-number" // within the index; left out if it is 0
+	numberProperty = "foxmq-number" // tells apart messages with the same index; left out if it is 0
 )
 
-// timeFormat is RFC 3339 with all nanoseconds, so that text order is time order.
+// timeFormat is RFC 3339 with all nine digits of the nanoseconds, so that times can be sorted as text.
 const timeFormat = "2006-01-02T15:04:05.000000000Z"
 
-// orderWanted is the user property that asks for positions, in wire form. It can be searched for: no name or value
-// contains a zero byte, so nothing else in user properties looks like it.
+// orderWanted is the user property that asks for positions, in wire form. A search for these bytes cannot match anything else in a packet's
+// user properties, because they include zero bytes, which no name or value contains.
 var orderWanted = mqtt.UserProperties(nil).Add("foxmq-order", "1")
 
 func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, orderWanted) }
@@ -73,7 +73,7 @@ func withoutPosition(properties []byte) []byte {
 	}
 	f, err := mqtt.ParseForward(properties)
 	if err != nil {
-		return slices.Clone(properties) // unreachable: the packet decoder has checked them
+		return slices.Clone(properties) // unreachable: the packet decoder has checked the properties
 	}
 	var kept mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
@@ -85,8 +85,8 @@ func withoutPosition(properties []byte) []byte {
 	return f.Append(make([]byte, 0, len(properties)+more))
 }
 
-// refuseWithoutPositions refuses the replicated subscriptions of a request with foxmq-order, if the state machine's level does not
-// support positions yet.
+// refuseWithoutPositions refuses the request's persistent and shared subscriptions if the state machine's level is too low to give their
+// messages the positions that foxmq-order asks for.
 func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
 	var supported bool

@@ -39,7 +39,7 @@ func (u *publisher) applied(d *dispatcher, r *replica.Result) {
 	u.done(d, r)
 }
 
-// done answers a publish, unless its connection has been superseded.
+// done answers a publish, unless a newer connection has taken over the client id.
 func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	c := u.client
 	u.countResult()
@@ -56,7 +56,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 	f.ordered = true
 	own := ownEffect(r)
-	d.effects(r, r.Effects[:own]) // effects of timers, such as wills; these were not delivered early
+	d.effects(r, r.Effects[:own]) // effects of timers that were due, such as wills; they are not part of this publish
 	d.earlySerial, d.tracked = f.serial, f
 	d.effects(r, r.Effects[own:])
 	d.earlySerial, d.tracked = 0, nil
@@ -75,8 +75,8 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	}
 }
 
-// applied handles the result of one chunk, and answers after the last one. The effects that follow Subscribed are the retained
-// messages for the chunk's subscriptions.
+// applied handles the result of one chunk of the request's filters, and sends SUBACK or UNSUBACK after the last chunk. The effects that
+// follow the Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
 	if decided < 0 {

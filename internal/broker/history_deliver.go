@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// nearIndexes is how close to the end of the stream a persistent session must be to start switching to live messages.
+// A persistent session starts to switch to live messages when it is within nearIndexes of the end of the stream.
 const nearIndexes = 4096
 
 // queue delivers the next messages to a local session.
@@ -30,8 +30,8 @@ func (h *historyReader) queue() {
 	})
 }
 
-// dropPassedTimes clears the start times of subscriptions once everything up to that time is delivered. From then on the index
-// alone is their position.
+// dropPassedTimes clears a subscription's start time once everything up to that time is delivered. From then on the index alone says where
+// the subscription continues.
 func (h *historyReader) dropPassedTimes() {
 	for i := range h.reading {
 		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
@@ -55,7 +55,7 @@ func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoin
 	return entries
 }
 
-// push queues the entries of messages, on the apply goroutine.
+// push queues the entries that were built for the messages. It runs on the apply goroutine.
 func (h *historyReader) push(messages []replica.Past, entries []session.Entry[outgoing]) {
 	c, now := h.client, h.client.broker.elapsed()
 	for i, p := range messages {
@@ -123,7 +123,7 @@ func (h *historyReader) recall() error {
 	return nil
 }
 
-// notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is ending, it was too large for the
+// notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is ending, the command was too large for the
 // pool of pending transactions, so its messages are read again and submitted in smaller batches.
 func (h *historyReader) notSubmitted(messages int) error {
 	h.dropBatch()
@@ -139,7 +139,7 @@ const idleRecall = 10 * time.Second
 
 func (h *historyReader) applied(d *dispatcher, r *replica.Result) {
 	effects := withoutJobs(r.Effects)
-	own := len(effects) // will be the index of the Recall's first effect
+	own := len(effects) // the loop lowers it to the index of the Recall's first effect
 	for own > 0 && effects[own-1].Kind == replica.Send && effects[own-1].ClientID == h.client.id {
 		own--
 	}

@@ -18,10 +18,10 @@ import (
 // payload is a value for fromProperty with which it can resume (docs/history.md).
 const (
 	progressTopic = "$SYS/progress"
-	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about
-	// to drop the last position.
+	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about to drop
+	// the position that was sent last.
 	progressEvery = time.Second
-	// growthPoll is how often the history is checked for that.
+	// growthPoll is how often the broker checks whether the history is about to drop that position.
 	growthPoll = 10 * time.Millisecond
 )
 
@@ -67,7 +67,7 @@ func (b *Broker) sendProgress(last uint64) {
 func (b *Broker) awaitProgress(index uint64) {
 	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
 	defer cancel()
-	_ = b.config.History.Read(index).Wait(ctx) // only spares an idle node the polling
+	_ = b.config.History.Read(index).Wait(ctx) // blocks while the stream does not grow, so that an idle node does not poll
 	for pace.Sleep(ctx, growthPoll); ctx.Err() == nil && !b.config.History.Outgrows(index); {
 		pace.Sleep(ctx, growthPoll)
 	}
@@ -103,9 +103,8 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 	}
 }
 
-// nextPosition returns the position before which the client's subscriptions have queued all their messages. It is unknown until
-// each subscription has reached its start: a client that resumed from an earlier position would get messages that it has not asked
-// for.
+// nextPosition returns the position from which the client could resume: all its earlier messages have been queued. It is unknown until each
+// subscription has reached its start, since resuming before that would deliver messages that the client has not asked for.
 func (c *client) nextPosition(m *replica.Machine) (at history.Place, known bool) {
 	reading := c.routes.reading
 	if c.persistent {

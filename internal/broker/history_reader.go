@@ -20,10 +20,10 @@ import (
 const (
 	// refreshInterval is how often a waiting historyReader checks whether the subscriptions have changed.
 	refreshInterval = 250 * time.Millisecond
-	// unsubscribeGrace is how long a resumed persistent session has to unsubscribe from history that is gone, before it is
-	// disconnected again.
+	// unsubscribeGrace applies when a resumed persistent session needs a part of the history that is gone. The client has this much time to
+	// unsubscribe before it is disconnected again.
 	unsubscribeGrace = 2 * time.Second
-	// scanBytes is how much is scanned at once, and joinBytes how much at most when switching to live messages.
+	// scanBytes is how much history one scan reads. joinBytes limits the last scan before the switch to live messages.
 	scanBytes = 24 << 10
 	joinBytes = 128 << 10
 	// batchBytes is how much of the history is queued at once.
@@ -36,27 +36,27 @@ type historyReader struct {
 	client  *client
 	store   *history.Store
 	reading replica.Reading // the subscriptions for which batch was read
-	version uint64          // of a persistent session's subscriptions, as the state machine counts it
+	version uint64          // the state machine's version number of a persistent session's subscriptions
 	begun   bool            // no subscription starts in the future
 	now     int64           // the current consensus time, for the expiry of messages
 
-	reader     *history.Reader // nil: the next step opens a new one
+	reader     *history.Reader // nil if the next call of step must open a new reader
 	passed     int64           // consensus time of the last index that was scanned
-	oldest     uint64          // the index at which subscriptions to the oldest message begin
+	oldest     uint64          // the start index for subscriptions that ask for the oldest message
 	batch      []replica.Past  // messages that were read and not delivered yet
 	bytes      int             // size of batch
 	batchLimit int             // the most bytes that are delivered at once
-	failed     error           // the error that reading ran into after batch
+	failed     error           // the error that stopped reading; it is reported after batch is delivered
 	lag        throttle.Lag
 	held       int // bytes taken from PoolHistoryBytes
-	wants      int // size of a batch that was dropped for lack of room in that pool; it is read again when there is room
+	wants      int // bytes of PoolHistoryBytes to wait for, after a batch was dropped for lack of room
 
 	recalled time.Time     // when the last Recall was submitted
 	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
 	pause    time.Duration // the pause after a Recall that did not send all its messages
 }
 
-// startHistoryReader starts the client's history reader unless it runs. It is called on the apply goroutine.
+// startHistoryReader starts the client's history reader unless it is running already. It is called on the apply goroutine.
 func (c *client) startHistoryReader() {
 	if !c.routes.readsHistory {
 		c.routes.readsHistory = true
@@ -94,9 +94,9 @@ func (h *historyReader) run() {
 	}
 }
 
-// hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch
-// is not counted, so it never waits; the limit on readers bounds those. A batch that is larger than any share counts as the
-// largest share.
+// hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch is not
+// counted, so it never waits; PoolReaders limits the number of such batches. A batch that is larger than a user's largest possible share
+// counts only as much as that share.
 func (h *historyReader) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
@@ -113,8 +113,8 @@ func (h *historyReader) hold(bytes int) bool {
 	return true
 }
 
-// awaitRoom waits until the client's queue is empty and the pool has room for h.wants. A batch that counts in the pool must also
-// have been written. It returns false if the connection has ended.
+// awaitRoom waits until the client's queue is empty and PoolHistoryBytes has room for h.wants. If the last batch counts in that pool, it
+// also waits until the batch is written to the connection. It returns false if the connection has ended.
 func (h *historyReader) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
@@ -197,7 +197,7 @@ func (h *historyReader) step() error {
 	return nil
 }
 
-// read fills the batch. A persistent session gets a larger one, since each has to be ordered.
+// read fills the batch. A persistent session gets larger batches, since each of its batches must be ordered by the cluster.
 func (h *historyReader) read() {
 	c := h.client
 	ctx, cancel := context.WithTimeout(c.ctx, refreshInterval)
@@ -221,7 +221,7 @@ func (h *historyReader) read() {
 	}
 }
 
-// anchored reports whether every subscription has a start index; 0 means "the oldest message", which is not known yet.
+// anchored reports whether every subscription has a start index. A subscription to the oldest message has none at first.
 func (h *historyReader) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
@@ -252,7 +252,7 @@ func (h *historyReader) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // earlier settings left it out of the history
+			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // earlier settings kept the message out of the history
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}
@@ -277,7 +277,7 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 		to.Number++
 		return messages, to
 	}
-	h.batch = messages[:0] // its memory is used again when these are delivered
+	h.batch = messages[:0] // the next batch reuses the slice after these messages are delivered
 	return messages, replica.Start{Index: min(h.reader.Index(), h.store.Last()+1)}
 }
 

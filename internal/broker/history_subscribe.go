@@ -18,14 +18,14 @@ import (
 
 // User properties for reading the history (docs/history.md).
 const (
-	fromProperty  = "foxmq-from"  // in SUBSCRIBE: where to begin. SUBACK repeats it
+	fromProperty  = "foxmq-from"  // in SUBSCRIBE it says where to begin; SUBACK repeats it
 	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history
 )
 
 // startCheckTimeout is how long SUBACK waits to learn whether other members have the first index that the client wants.
 const startCheckTimeout = 2 * time.Second
 
-// Why a client cannot read the history.
+// These errors say why a client cannot read the history.
 var (
 	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
 	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
@@ -48,7 +48,7 @@ func parseStart(text string) (*replica.Start, error) {
 }
 
 func startAt(at time.Time) replica.Start {
-	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub saturates
+	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub cannot overflow: it returns the largest Duration
 }
 
 // wantHistory handles the fromProperty of a SUBSCRIBE, if it has one. It may refuse subscriptions that were granted so far.
@@ -143,8 +143,8 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	return nil
 }
 
-// followRestore replaces a start position by a start time if the cluster has reused that index since the client learned it, as
-// happens after a restore. Otherwise the client would miss the new messages below that index.
+// followRestore handles a cluster that was restored from a backup, and so uses old indexes again for new messages. If that happened after
+// the client learned its position, the position is replaced by a start time, or the client would miss messages.
 func followRestore(store *history.Store, from *replica.Start, seen string) error {
 	at, err := time.Parse(time.RFC3339Nano, seen)
 	if err != nil || from.Index < 2 {
@@ -154,7 +154,7 @@ func followRestore(store *history.Store, from *replica.Start, seen string) error
 	switch before, err := store.Entry(min(from.Index-1, last)); {
 	case err == nil && orderTime(before.Time).After(at):
 		*from = startAt(at.Add(time.Nanosecond))
-	case from.Index-1 > last: // the node has no quorum, and cannot tell whether it lags or was restored
+	case from.Index-1 > last: // without a quorum, the node cannot tell whether it lags or was restored
 		return errLagging
 	}
 	return nil

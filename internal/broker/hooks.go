@@ -35,8 +35,8 @@ type Hooks struct {
 	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// These only observe. They are called one after the other for each client, some time after the event. Why is nil after a
-	// DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the connection.
+	// The next three hooks only observe. For each client they are called one after the other, some time after the event. The argument why
+	// is nil after a DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)
@@ -47,7 +47,7 @@ type Hooks struct {
 // ClientInfo identifies a client. It is immutable.
 type ClientInfo struct {
 	ID      string
-	User    string     // "" is anonymous
+	User    string     // "" for an anonymous client
 	Address netip.Addr // remote IP address; zero if there is none
 	Version byte       // an mqtt.Version
 }
@@ -179,8 +179,8 @@ func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	return nil
 }
 
-// refusalOf returns the reason code for a hook's error: the error's own code if it is in answers, else 0x83. It returns errHook as
-// an error, since that must end the connection.
+// refusalOf returns the reason code for a hook's error: the error's own code if it is in answers, and otherwise 0x83. If the hook itself
+// has failed (errHook), it returns that error, which must end the connection.
 func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err
@@ -191,7 +191,7 @@ func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	return mqtt.ImplementationSpecificError, nil
 }
 
-// The reason codes that a hook may refuse with. Those for publishes are valid in PUBACK, PUBREC and CONNACK.
+// These are the reason codes with which a hook may refuse. Those for publishes are valid in PUBACK, PUBREC and CONNACK.
 var (
 	publishRefusals = []mqtt.ReasonCode{
 		mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.QuotaExceeded, mqtt.PayloadFormatInvalid,

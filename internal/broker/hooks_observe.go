@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxPendingEvents is how far the Delivered hook may fall behind before sending to its client pauses.
+// maxPendingEvents is how many calls of the Delivered hook may be pending before sending to the client pauses.
 const maxPendingEvents = 1024
 
 // event calls a hook that only observes.
@@ -57,7 +57,7 @@ func (o *observer) connected() {
 	}
 }
 
-// disconnected reports the end of the connection: the error of its reader, or the reason code if the broker closed it.
+// disconnected queues a call of the Disconnected hook, with the reason code if the broker closed the connection, or else the error.
 func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
 	if o == nil || o.hooks.Disconnected == nil {
 		return
@@ -71,7 +71,7 @@ func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
 	o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Disconnected(ctx, c, why) })
 }
 
-// delivered reports what the writer has sent. It blocks while too many events are pending, until ctx ends.
+// delivered queues a call of the Delivered hook for each sent message. It blocks while too many events are pending, until ctx ends.
 func (o *observer) delivered(ctx context.Context, out *output) {
 	if o == nil || o.hooks.Delivered == nil {
 		return
@@ -162,7 +162,7 @@ func (o *observer) giveUp() {
 	}
 }
 
-// awaitObservers waits for the last events to be observed, but not for hooks that take long.
+// awaitObservers waits until the observing hooks have handled all pending events, for hookcall.Grace at most.
 func (b *Broker) awaitObservers() {
 	for end := time.Now().Add(hookcall.Grace); b.observers.Load() > 0 && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)

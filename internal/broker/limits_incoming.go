@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// PoolIncomingBytes counts the long packets that are being received or handled, and the commands in backlogs.
+// This file charges users for PoolIncomingBytes: the memory for long packets that are being received, and for commands in backlogs.
 
 // incomingWait is how long a packet waits for room. It is limited because a waiting reader does not notice that its client has
 // gone.
@@ -16,11 +16,9 @@ const incomingWait = 30 * time.Second
 
 var errNoRoomToReceive = benignError{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of the memory for long packets"}}
 
-// CountPacket charges the user for a packet that is being received and has grown to the given size.
-//
-// While less than a quarter of the pool is used, a packet takes only its size so far; otherwise a client could reserve much memory
-// by sending a few bytes. Beyond that, it waits for room for a packet of the maximum size; otherwise partly received packets could
-// all wait for each other.
+// CountPacket charges the user for a packet that is being received and has grown to the given size. While less than a quarter of the pool
+// is used, only the size so far is charged, so that a client cannot reserve much memory by sending a few bytes. When the pool is fuller,
+// the reader waits for room for a packet of the maximum size, so that partly received packets cannot all wait for each other.
 func (c *client) CountPacket(bytes int) error {
 	b, held := c.broker, int(c.input.packet)
 	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
@@ -36,8 +34,7 @@ func (c *client) CountPacket(bytes int) error {
 	return nil
 }
 
-// awaitIncoming takes the given number of bytes as soon as the user's share allows it. That time does not count for the keep
-// alive.
+// awaitIncoming waits until the user's share has room for the bytes, and takes them. The wait does not count for the keep alive.
 func (c *client) awaitIncoming(bytes int) error {
 	c.source.Pause()
 	began := time.Now()
@@ -61,8 +58,8 @@ func (c *client) ReleasePacket(keep int32) {
 	}
 }
 
-// resize changes the size of the backlog, and charges the user in steps of netio.FreeBytes. The first step is free, since
-// backlogLimit always allows it. The caller holds mu.
+// resize changes the size of the backlog, and charges the user in steps of netio.FreeBytes. The first step is not charged, since
+// backlogLimit always allows a backlog of that size. The caller holds mu.
 func (b *backlog) resize(more int) {
 	if steps := max(1, (b.bytes+more)/netio.FreeBytes) - max(1, b.bytes/netio.FreeBytes); steps != 0 {
 		b.client.account().Charge(PoolIncomingBytes, steps*netio.FreeBytes)

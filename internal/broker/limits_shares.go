@@ -19,7 +19,7 @@ type (
 	UserLimits = quota.Limits
 )
 
-// The pools (docs/limits.md, "Shares of one node").
+// A pool is a limited resource of a node. Each user may hold only a part of it, its share (docs/limits.md, "Shares of one node").
 const (
 	PoolConnections       = quota.PoolConnections
 	PoolSubscriptionBytes = quota.PoolSubscriptionBytes
@@ -32,7 +32,7 @@ const (
 )
 
 const (
-	// maxHistoryReaders lets one user have 1,024 clients that read the history; the rest is reserved for other users.
+	// maxHistoryReaders is the size of PoolReaders. One user's share of it is 1,024 clients; the rest is reserved for other users.
 	maxHistoryReaders = 1170
 	// maxReceipts is how many receipts are issued at a time.
 	maxReceipts = 32
@@ -54,7 +54,7 @@ func (c *client) account() *quota.Account {
 	return &c.userQuota.Account
 }
 
-// poolState returns the size and reserve of a pool, given its current use.
+// poolState returns the size of a pool and the part that is reserved for other users, given the pool's current use.
 func (b *Broker) poolState(p Pool, used int64) share.Pool {
 	state := share.Of(b.PoolSize(p), used)
 	if p == PoolConnections {
@@ -66,7 +66,7 @@ func (b *Broker) poolState(p Pool, used int64) share.Pool {
 // reservedConnections returns how many connections are kept free for other users. They are few, because operators size a node by
 // its limit and expect one user to reach it.
 func (b *Broker) reservedConnections(limit int64) int64 {
-	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // in the second case all clients are one user
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // if names are ignored, all clients are one user
 		return 0
 	}
 	return (limit + 63) / 64
@@ -81,7 +81,7 @@ func (c *client) await(ctx context.Context, p Pool, n int) bool {
 	return ok
 }
 
-// recordShareRefusal records that the client is refused something because its user has its whole share of a pool.
+// recordShareRefusal records that the client was refused something because its user has used up its share of the pool.
 func (c *client) recordShareRefusal(p Pool) {
 	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.account().Holder.String()}
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
@@ -91,7 +91,7 @@ func (c *client) recordShareRefusal(p Pool) {
 type Holding struct {
 	replica.Holder
 	Held    [Pools]int64
-	fullest float64 // the largest fraction that it holds of any pool
+	fullest float64 // the largest fraction of any pool that the user holds
 }
 
 // Holdings returns the holdings of the users that have clients on this node. Those with the largest fraction of a pool come first.
@@ -118,8 +118,8 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	return list, nil
 }
 
-// limitsOf returns a user's limits: the first that is set of the login's, the user's and the general ones. Clients without a
-// user have none.
+// limitsOf returns a user's limits. Limits granted at login override Config.UserLimits, which overrides MaxConnectionsPerUser. Clients
+// without a user have no limits.
 func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
 	var said UserLimits
 	if user == "" {
@@ -153,8 +153,8 @@ func (h *handshake) openQuota() error {
 		c.account().Charge(PoolConnections, 1)
 		return nil
 	}
-	// A client that takes over its own connection counts twice until that is ordered. It may use half of the reserve, so that many
-	// such clients cannot use up all of it.
+	// A client that takes over its own connection counts twice until its CONNECT is ordered. Such clients may use half of the connections
+	// that are reserved for other users, but no more.
 	limit := b.PoolSize(PoolConnections)
 	if c.account().Take(PoolConnections, 1) || b.conns.replacesOwn(c) && c.account().TakeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
@@ -166,8 +166,7 @@ func (h *handshake) openQuota() error {
 	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of this node's connections"}
 }
 
-// leaveQuota releases the connection's share when it begins to close. Closing may take seconds, during which the connection may be
-// evicted.
+// leaveQuota stops counting a closing connection for its user. Closing may take seconds; meanwhile a full node may evict it.
 func (c *client) leaveQuota() {
 	c.ReleasePacket(0)
 	if c.userQuota != nil {

@@ -18,17 +18,17 @@ type outbox struct {
 	client *client
 
 	mu         sync.Mutex
-	change     sync.Cond                  // on mu: something that the reader may wait for has changed
+	change     sync.Cond                  // uses mu; signals any change that the reader or a helper may wait for
 	phase      phase                      // guarded by mu
 	closedFor  mqtt.ReasonCode            // the reason code with which the broker closed the connection, if any; guarded by mu
-	slow       bool                       // it is closed because the client does not read; guarded by mu
+	slow       bool                       // the connection is closed because the client does not read; guarded by mu
 	writing    bool                       // a writer goroutine runs; guarded by mu
-	delayed    bool                       // a delayed report is scheduled; guarded by mu
-	session    *session.Session[outgoing] // guarded by mu; set before connected
-	unsent     uint64                     // the first delivery number that was never sent, for the End command; guarded by mu, set when closing
+	delayed    bool                       // a report of acknowledgements is scheduled; guarded by mu
+	session    *session.Session[outgoing] // guarded by mu; set before phase becomes connected
+	unsent     uint64                     // the first delivery number that was never sent; guarded by mu, set when closing
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
-	lastReport int64                      // when the last report was made; guarded by mu
+	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
 	aliases alias.Table // owned by the writer

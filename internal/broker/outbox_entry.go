@@ -11,7 +11,7 @@ import (
 // outgoing is a message in a client's queue. All queues share the message itself.
 type outgoing struct {
 	message *replica.Message
-	body    *sharedBody  // nil: the message's bytes count for this client alone
+	body    *sharedBody  // if nil, the message's bytes count for this client alone
 	extras  *entryExtras // nil for most entries
 	applied int64        // when the message was applied, on the broker's clock; 0 if that was before the client connected or subscribed
 }
@@ -20,7 +20,7 @@ type outgoing struct {
 type entryExtras struct {
 	ids        []uint32 // subscription identifiers
 	properties []byte   // if not nil, sent instead of the message's properties
-	replay     *replay  // set only in an entry that marks a replay
+	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
 }
 
@@ -75,7 +75,6 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 	}
 }
 
-// entry makes a queue entry.
 func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
 }
@@ -89,15 +88,14 @@ func (o *outgoing) size() int {
 	return size
 }
 
-// messageSize returns the size of a message in bytes.
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
 // accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message
 // that is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
 func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
-	// A subscription may be wider than the permissions. A message that they filter out counts as lost only if the state machine
-	// had queued it.
+	// A subscription may match topics that the client may not read. A message on such a topic counts as lost only if the state machine had
+	// queued it for the client.
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.recordLostEntry(why, e)
 	}
@@ -131,7 +129,7 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 // fits reports whether the client accepts packets of this size.
 func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <= o.client.maxPacket }
 
-// packet fills p, which is reused, for a message to this client.
+// packet fills p with the PUBLISH for a queue entry. The caller reuses p for many messages.
 func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
 	m := s.Message.message
 	*p = mqtt.Publish{}

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// reportDelay and maxUnreported limit how long, and for how many messages, the stream may not know that a client has
-// acknowledged them (docs/semantics.md, "Sessions").
+// The broker reports a client's acknowledgements to the stream in batches: after reportDelay at the latest, or when there are maxUnreported
+// of them (docs/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
 var maxUnreported = replica.DefaultLimits.Queue / 4
@@ -51,8 +51,8 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	}
 }
 
-// report submits the progress of numbered deliveries, if there is any. The caller holds mu and must not block, so the report goes
-// through the backlog. The connection's End command follows it.
+// report submits an Ack command with the numbered deliveries that the client has acknowledged, if any. The caller holds mu and must not
+// block, so the command goes through the backlog, which also keeps it ahead of the connection's End command.
 func (o *outbox) report() {
 	c := o.client
 	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.endedInStream.Load() {
@@ -66,7 +66,7 @@ func (o *outbox) report() {
 	})
 }
 
-// sent sends PUBREL for the messages that the stream now knows to be received.
+// sent runs when the report has been ordered. It sends PUBREL for the messages whose PUBREC was in the report.
 func (r *ackReport) sent() {
 	o := &r.client.outbox
 	o.whileConnected(func() {

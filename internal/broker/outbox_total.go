@@ -16,18 +16,17 @@ const (
 	shortQueue = 64 << 10
 	// largeMessage is the size in bytes above which a message counts as large.
 	largeMessage = 64 << 10
-	// sharedFrom, in bytes, is the size from which a message counts once for all clients. Tracking smaller ones would
-	// cost more than it gains.
+	// A message of at least sharedFrom bytes counts once for all clients. Tracking smaller ones would cost more than it saves.
 	sharedFrom = 256
 )
 
 // queueTotal limits the bytes that are queued for all clients together, including what writers are sending.
 //
-// Users share the total by the rule of package share. Two rules protect the clients of one user from each other, each for one half
-// of the total. In the first half, a queue may hold as much as the user has left free, so n clients that never read leave 1/(n+1)
-// of it to the others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998). The second
-// half is for queues that hold no more than an equal share of it. So a client that reads still has room if stalled clients came
-// one by one, and the first took more than is now fair.
+// Package share decides how much of the total each user may hold. Two rules protect the clients of one user from each other, each for one
+// half of the total. In the first half, a queue may grow only as long as it is smaller than the part that its user has not used. So n
+// clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory
+// packet switches", 1998). The second half is for queues that hold no more than an equal share of it. So a client that reads still has
+// room, even if clients that stopped reading earlier have filled the first half.
 //
 // Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are an
 // overdraft, which is left out when other users' shares are computed.
@@ -37,15 +36,15 @@ type queueTotal struct {
 	limit       int64
 	taken       atomic.Int64
 	overdraft   atomic.Int64 // the part of taken that is an overdraft
-	unpublished int64        // taken since the last publish, and not included in taken yet
-	seen        int64        // the value of taken at the last publish; it can only have fallen since
+	unpublished int64        // bytes queued since the last flush, which taken does not include yet
+	seen        int64        // the value of taken at the last flush; taken can only have fallen since
 
 	mu    sync.Mutex
-	large map[*replica.Message]*sharedBody // see shareLarge; guarded by mu
+	large map[*replica.Message]*sharedBody // the bodies that shareLarge has returned, by message; guarded by mu
 }
 
-// plenty is the fast path of admit: it reports whether the queue is short and half of the total stays free.
-func (t *queueTotal) plenty(held, more int) bool {
+// hasPlenty is a cheap check that saves calling admit: it reports whether the queue is short and half of the total stays free.
+func (t *queueTotal) hasPlenty(held, more int) bool {
 	return held <= shortQueue && t.seen+t.unpublished+int64(more) <= t.limit/2
 }
 
@@ -75,7 +74,7 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	t.unpublished += ownCost(e)
 	c.userQuota.Enqueued += int64(e.Size)
-	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only the body of an overdraft starts without a holder
+	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only overdrawn creates a sharedBody with no holder
 		t.unpublished += b.size
 		t.overdraft.Add(b.size)
 	}
@@ -91,7 +90,7 @@ func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	c := o.client
 	total := &c.broker.queued
-	if held := o.session.Bytes() + o.leaving; !e.Free && !total.plenty(held, e.Size) {
+	if held := o.session.Bytes() + o.leaving; !e.Free && !total.hasPlenty(held, e.Size) {
 		switch ok, overdraft := total.admit(c, held, e); {
 		case !ok:
 			c.broker.counters.queueTotalFull.Add(1)
@@ -131,15 +130,15 @@ func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 	return true
 }
 
-// publish makes what has been taken visible to other goroutines.
-func (t *queueTotal) publish() {
+// flush adds the bytes queued since the last flush to t.taken, where other goroutines see them.
+func (t *queueTotal) flush() {
 	if t.unpublished != 0 {
 		t.seen = t.taken.Add(t.unpublished)
 		t.unpublished = 0
 	}
 }
 
-// sharedBody counts the bytes of a message that is queued for several clients until none of them needs it.
+// sharedBody counts the bytes of a message once, although it is in several clients' queues, until the last of them releases it.
 type sharedBody struct {
 	size      int64
 	holders   atomic.Int64
@@ -160,8 +159,8 @@ func (t *queueTotal) share(m *replica.Message, clients int) *sharedBody {
 	return b
 }
 
-// shareLarge returns the sharedBody of a large message that is queued for one client at a time, or nil if the message is not
-// large. The caller must unref it.
+// shareLarge returns the sharedBody of a large message that is queued for its clients in separate calls, so that all calls get the same
+// one. It returns nil if the message is not large. The caller must unref the result.
 func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
 	size := messageSize(m)
 	if size <= largeMessage {
@@ -196,7 +195,7 @@ func (t *queueTotal) unref(b *sharedBody) {
 	}
 }
 
-// ownCost, in bytes, is the cost of an entry without its sharedBody.
+// ownCost returns the size of an entry in bytes, less the part that its sharedBody counts.
 func ownCost(e *session.Entry[outgoing]) int64 {
 	if b := e.Message.body; b != nil {
 		return int64(e.Size) - b.size
@@ -204,15 +203,15 @@ func ownCost(e *session.Entry[outgoing]) int64 {
 	return int64(e.Size)
 }
 
-// queueCost adds up what entries that have left a queue had counted.
+// queueCost adds up the sizes of entries that have left a queue, so that queueTotal.release can subtract them at once.
 type queueCost struct {
-	bytes  int // their size in the client's queue
+	bytes  int // the entries' size in the client's queue
 	own    int64
 	bodies []*sharedBody
 }
 
 func (c *queueCost) add(e *session.Entry[outgoing]) {
-	if e.Free && e.Message.body == nil { // a free entry with a body was counted by countRetained
+	if e.Free && e.Message.body == nil { // an entry that is Free counts only if countRetained gave it a body
 		return
 	}
 	c.bytes += e.Size

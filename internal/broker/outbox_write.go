@@ -29,7 +29,7 @@ type output struct {
 	replay *replay
 	packet mqtt.Publish
 	now    int64     // when batch was taken
-	cost   queueCost // what batch had counted in the queue
+	cost   queueCost // the bytes to release from the queue limits once batch is written
 }
 
 var outputs = sync.Pool{New: func() any { return &output{} }}
@@ -43,7 +43,7 @@ func (o *output) release() {
 	outputs.Put(o)
 }
 
-// wake starts the writer if there is something to write.
+// wake locks mu and starts the writer if there is something to write.
 func (o *outbox) wake() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -139,7 +139,7 @@ func (o *outbox) send(out *output) error {
 		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a
 		// message that is counted only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
-		if properties := out.packet.Forward; len(properties) > writeBuffer { // they are the last part of the head
+		if properties := out.packet.Forward; len(properties) > writeBuffer { // the properties are the last bytes that AppendHead added
 			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])
 			if err := o.flush(out, properties); err != nil {
 				return err

@@ -22,10 +22,10 @@ type publisher struct {
 	caughtUp   pace.Signal    // raised when unapplied falls to 0
 	unreleased *unreleasedIDs // nil unless a resumed session has any; set before the client is admitted
 
-	aliases        []string        // by topic alias - 1; "" is undefined
+	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
 	rate           quota.Rate
-	throttledSince int64 // since when the client has exceeded its rate without a pause; 0 if it does not
+	throttledSince int64 // when the client began to exceed its rate without a pause; 0 if it is within its rate
 }
 
 // receive handles a PUBLISH from the client.
@@ -55,10 +55,9 @@ func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 	return f
 }
 
-// process checks a publish and submits it.
 func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	c := u.client
-	if c.ctx.Err() != nil { // it may have been closed while it waited for its turn
+	if c.ctx.Err() != nil { // the connection may have been closed while the reader waited for its turn
 		return errClosing
 	}
 	c.broker.counters.received.Add(1)
@@ -151,8 +150,8 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 	return nil
 }
 
-// deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and
-// drop it [MQTT-3.3.5-2]. A bridge gets the second, since it would resend the message on every connection and block all messages
+// deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and drop it
+// [MQTT-3.3.5-2]. A bridge gets the acknowledgement, since it would otherwise resend the message on every connection and block all messages
 // behind it.
 func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
@@ -281,11 +280,11 @@ func (u *publisher) postpone(token replica.Token) {
 		size:     messageSize(m),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.ReleasePacket(0) // the backlog counts it now
+	c.ReleasePacket(0) // the message is now charged as part of the backlog
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// detach copies a message that may point into the read buffer. After a hook, even a long message may do so in part.
+// detach copies a message that may point into the read buffer. A long message has its own memory, unless a hook has changed it.
 func (u *publisher) detach(m *replica.Message) {
 	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
 		m.Detach()

@@ -9,16 +9,17 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the
-// backlog is not empty. The Receive Maximum limits the number of publishes, and await limits everything else. Publishes of MQTT 3
-// clients and at QoS 0 do not wait here: their reader blocks instead. Reports of acknowledgements always go through the backlog.
+// backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the backlog is
+// not empty. The Receive Maximum limits the number of publishes, and client.backlogLimit limits their bytes and all other commands.
+// Publishes of MQTT 3 clients and at QoS 0 do not wait here: their reader blocks instead. Reports of acknowledgements always go through the
+// backlog.
 //
 // Concurrency: safe for use by many goroutines.
 type backlog struct {
 	client *client
 
 	mu      sync.Mutex
-	change  sync.Cond   // on mu: a command has left
+	change  sync.Cond   // uses mu; signals that a command was removed from waiting
 	waiting []postponed // guarded by mu
 	bytes   int         // size of waiting; guarded by mu
 }
@@ -28,7 +29,7 @@ type postponed struct {
 	cmd      replica.Command
 	token    replica.Token
 	size     int
-	deadline time.Time // when a publish is given up; zero for other commands
+	deadline time.Time // when a publish is refused if it is still not submitted; zero for other commands
 }
 
 func (b *backlog) add(p postponed) {
@@ -95,7 +96,7 @@ func (b *backlog) await(bytes int) {
 // which is then answered with 0x97 (docs/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
 func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
-		return // its CONNECT has been given up, so nothing else would have an effect
+		return // the client's CONNECT was never submitted, so its other commands would have no effect
 	}
 	ctx, from := c.broker.quit, c.streamKey
 	switch {

@@ -18,13 +18,13 @@ func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
 
-// isDirect returns the value of Message.Direct for a topic. Call it before mayPublish: if the level rises in between, the message
-// must not become direct with the permission for an ordinary one.
+// isDirect reports whether a message on the topic goes to one client only ($to/). Call it before mayPublish: if the state machine's level
+// rises between the calls, a message that was permitted as an ordinary one must not become a direct one.
 func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
 
-// warnReserved logs that the client uses a topic or filter whose meaning will change.
+// warnReserved logs that the client uses $to/ or $queue/, which get a special meaning at a higher level of the state machine.
 func (c *client) warnReserved(s string) {
 	c.logTo(c.broker.refusals, zap.WarnLevel, "topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
 		zap.String("topic", s))
@@ -83,6 +83,6 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 // topicWithinLimits reports whether a topic name or filter is within the limits.
 func (b *Broker) topicWithinLimits(s string) bool {
 	limits := b.limits.Load()
-	return len(s) <= limits.MaxTopicLength && // each level but the first takes a byte, so a short topic needs no count
+	return len(s) <= limits.MaxTopicLength && // a topic has at most len(s)+1 levels, so short topics need no counting
 		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// trackedPublish receives the result of a publish that is tracked individually: because a program or a trace wants the result, or
-// because the message is delivered early. Early delivery goes to local sessions during a stall, before the message is ordered
+// trackedPublish receives the result of a publish that is tracked individually: because a program or a trace wants the result, or because
+// the message is delivered early. Early delivery goes to local sessions while the node has no quorum, before the message is ordered
 // (docs/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
-	way    *trace.Way // nil: it is not traced
+	way    *trace.Way // nil if the publish is not traced
 
 	// Guarded by program.mu.
 	hasResult bool
 	result    publishResult // valid if hasResult
 
 	// Owned by the apply goroutine.
-	serial  uint64 // the message's number among those delivered early; 0 if it was not
+	serial  uint64 // the message's number among those delivered early; 0 if it was not delivered early
 	ordered bool   // the message has been applied, so it is too late to deliver it early
 }
 
@@ -71,8 +71,8 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
 	d.wakeAll()
 }
 
-// gotEarly reports whether a subscription already got the current message early. That is so if the subscription existed at the
-// time, so the receivers need not be remembered.
+// gotEarly reports whether a subscription got the current message before it was ordered. Every local subscription that existed at that time
+// got it, so the broker need not remember the receivers.
 func (d *dispatcher) gotEarly(c *client, s subscription) bool {
 	return s.earlyCount < d.earlySerial && !c.persistent
 }

@@ -9,8 +9,8 @@ import (
 // controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
-// A reader normally waits until input that arrived earlier on other connections is handled. It skips that wait once its client has
-// this many publishes that are not applied yet: such a client sends in bulk, and does not time its messages by other clients.
+// A reader normally waits until input that arrived earlier on other connections is handled. It skips that wait once its client has this
+// many publishes that are not applied yet: such a client sends in bulk, and does not wait for other clients before it publishes.
 const streaming = 32
 
 // Errors that end a connection without a reason code.
@@ -38,7 +38,7 @@ func (c *client) receive() error {
 	}
 }
 
-// afterConnect replaces reason codes that only CONNACK may carry, as the error will be sent in a DISCONNECT [MQTT-3.14.2-1]. A second
+// afterConnect replaces reason codes that only CONNACK may carry, because the error will be sent in a DISCONNECT [MQTT-3.14.2-1]. A second
 // CONNECT [MQTT-3.1.0-2] and an AUTH without a method become protocol errors, unless they are malformed.
 func afterConnect(err error) error {
 	if bad, ok := errors.AsType[*mqtt.Error](err); ok && bad.Code != mqtt.MalformedPacket &&
@@ -55,7 +55,7 @@ func (c *client) handle(packet mqtt.Packet) error {
 	case *mqtt.Pubcomp:
 		return c.onPubcomp(p)
 	}
-	c.WakeAcked() // handling the other packets may block
+	c.WakeAcked() // wake the writer first, since handling the other packet types may block
 	switch p := packet.(type) {
 	case *mqtt.Publish:
 		return c.publisher.receive(p)

@@ -96,8 +96,8 @@ func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
 	}))
 }
 
-// onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4], or the stream must know of
-// the PUBREC first.
+// onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4]. In a persistent session, PUBREL is sent later,
+// when the PUBREC has been reported to the stream and ordered.
 func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	var next session.Receipt
 	err := c.outbox.applyAck(func(s *session.Session[outgoing]) (err error) {

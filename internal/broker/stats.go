@@ -9,8 +9,8 @@ import (
 
 // Stats has the broker's counters since its start. Each refusal in docs/semantics.md, "Bad input" has a counter.
 type Stats struct {
-	Clients     int64 // connected now
-	Connections int64 // open now, those without an accepted CONNECT included
+	Clients     int64 // clients that are connected now
+	Connections int64 // connections that are open now, including those without an accepted CONNECT
 
 	QueuedBytes int64 // queued for all clients, as MaxQueuedBytesTotal counts it
 
@@ -45,7 +45,7 @@ type Stats struct {
 	RefusedFilters      uint64 // filters refused for other reasons: invalid, too long, too many
 	RefusedPublishes    uint64 // publishes answered with 0x97: the stream or the store of retained messages was full
 	RefusedTopics       uint64 // publishes and wills whose topic is too long or has too many levels
-	InvalidPayloads     uint64 // publishes and wills whose payload is not the text that it claims to be
+	InvalidPayloads     uint64 // publishes and wills whose payload is declared as UTF-8, but is not
 	QueueDropped        uint64 // messages at QoS 0 for which a client's queue had no room
 	Oversized           uint64 // messages and answers larger than a client's Maximum Packet Size
 	QueueTotalFull      uint64 // messages refused because of the limit on all queues together
@@ -114,14 +114,14 @@ func (b *Broker) Stats() Stats {
 	}
 }
 
-// rateWindow is the length of a measuring window, in ns: 4.3 s. A rate covers the previous window and the current one so far.
+// rateWindow is the length of a measuring interval (window) in ns: 4.3 s. A rate is the average over the previous and current window.
 const rateWindow = 1 << 32
 
 // traffic counts what a client sends, or is sent. One goroutine at a time adds to it, and any may read it.
 type traffic struct {
 	messages, bytes atomic.Uint64
 	window          atomic.Int64  // number of the window with the last message
-	before, earlier atomic.Uint64 // the message count at the start of that window, and of the window before it
+	before, earlier atomic.Uint64 // the message count at the start of that window (before) and of the previous one (earlier)
 }
 
 // add counts messages at a time of the broker's clock.
@@ -141,7 +141,7 @@ func (c *client) CountRead(bytes int) {
 	c.received.add(0, c.broker.elapsed())
 }
 
-// base returns how many messages there had been when the window before this one began.
+// base returns the message count at the start of the window that precedes the given one.
 func (t *traffic) base(window int64) uint64 {
 	switch age := window - t.window.Load(); {
 	case age <= 0:
@@ -152,7 +152,7 @@ func (t *traffic) base(window int64) uint64 {
 	return t.messages.Load()
 }
 
-// Traffic is what a client has sent, or was sent.
+// Traffic counts what a client has sent, or what was sent to it.
 type Traffic struct {
 	Messages, Bytes uint64
 	Rate            float64 // messages per second, over the last few seconds

@@ -29,14 +29,14 @@ func (c *client) recordLoss(reason loss.Reason, count uint64) {
 	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
 }
 
-// recordLostEntry records that an entry is not sent, if its message was acknowledged.
+// recordLostEntry records the loss of a queue entry, if its message was acknowledged to the publisher.
 func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing]) {
 	if acknowledged(e) {
 		c.recordLoss(reason, 1)
 	}
 }
 
-// acknowledged reports whether the entry has a message that was published at QoS 1 or 2, at whatever QoS it is sent.
+// acknowledged reports whether the entry's message was published at QoS 1 or 2. The QoS of the delivery does not matter.
 func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
 
 // recordLostSession records what is dropped with the session of a connection that has ended: what was not sent, and what the

@@ -16,7 +16,7 @@ type subscription struct {
 	noLocal           bool
 	retainAsPublished bool
 	order             bool   // messages come with their position in the stream
-	earlyCount        uint64 // how many messages had been delivered early when the subscription began
+	earlyCount        uint64 // the value of dispatcher.earlyCount when the subscription began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions begin after the client's earlier publishes have been applied, so a message
@@ -83,7 +83,7 @@ func toReplica(s *mqtt.Subscription, order bool) replica.Subscription {
 	}
 }
 
-// wantSystem notes a replicated subscription to $SYS topics.
+// wantSystem remembers a persistent session's subscription to $SYS topics, so that it gets their current values after SUBACK.
 func (q *request) wantSystem(index int, s *mqtt.Subscription, id uint32) {
 	if topic.IsSystem(s.Filter) && s.RetainHandling == 0 {
 		q.system = append(q.system, systemRequest{index, s.Filter, id})
@@ -109,9 +109,9 @@ func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error
 	return mqtt.ReasonCode(s.QoS), nil
 }
 
-// maySubscribe reports whether the client may subscribe to a valid filter at the QoS. If it may read only some of the topics,
-// the subscription is granted, and messages on the others are not delivered. Members of a shared subscription must be
-// allowed to read all of it, or the group would lose messages.
+// maySubscribe reports whether the client may subscribe to a valid filter at the QoS. If it may read only some of the matching topics, the
+// subscription is granted, and only messages on those are delivered. Members of a shared subscription must be allowed to read all matching
+// topics, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
 	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
 	if v.Partly {
@@ -120,12 +120,11 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 	return v.May
 }
 
-// subscription converts a subscription for the dispatcher.
 func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order}
 }
 
-// subscribe makes local subscriptions.
+// subscribe makes local subscriptions for the packet's filters at the given indexes. Index is the stream's current index.
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
 	for _, i := range indexes {
@@ -214,7 +213,6 @@ func (d *dispatcher) drop(c *client, filter string) {
 	c.account().Charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
 
-// removeClient removes the client from the dispatcher.
 func (b *Broker) removeClient(c *client) {
 	for more := true; more; {
 		err := b.config.State.Do(func(*replica.Machine) { more = b.removeChunk(c) })

@@ -25,8 +25,8 @@ func wantsReceipt(p *mqtt.Subscribe) bool {
 	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
 }
 
-// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. The reader waits meanwhile,
-// so a client has one request at a time.
+// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. The reader waits meanwhile, so a
+// client has only one request in progress.
 func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (c *client) published(m *leaf.Item) bool {
 	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}
-	if m.User == "" { // it may also come from a bridge, a program, or a user who connected before the stream recorded user names
+	if m.User == "" { // the message may also be from a bridge, a program, or a user whose name the stream did not record
 		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 	}
 	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
@@ -137,7 +137,7 @@ func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]
 func (c *client) pushFromReader(e session.Entry[outgoing]) error {
 	return c.broker.config.State.Do(func(*replica.Machine) {
 		c.outbox.push(&e)
-		c.broker.queued.publish()
+		c.broker.queued.flush()
 		c.outbox.wake()
 	})
 }

@@ -11,34 +11,34 @@ type request struct {
 	client        *client
 	packetID      uint16
 	codes         []mqtt.ReasonCode // one for each filter
-	local         []int             // indexes of the filters with local subscriptions
-	ordered       []int             // indexes of those with replicated subscriptions
+	local         []int             // indexes of the filters whose subscriptions only this node keeps
+	ordered       []int             // indexes of the filters whose subscriptions the state machine keeps
 	undecided     []int             // the part of ordered that has no result yet; owned by the apply goroutine
 	unapplied     int               // chunks of ordered that were not applied yet; owned by the apply goroutine
-	isUnsubscribe bool              // it is an UNSUBSCRIBE
-	order         bool              // foxmq-order: messages come with their position
+	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
+	order         bool              // the user property foxmq-order asks for the position of each message
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
-	from          *replica.Start    // foxmq-from; nil if it is absent
-	progress      bool              // foxmq-progress; only valid with foxmq-from
+	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
+	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	explanation   explanation
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
-	pending       []pendingSubscription // the replicated subscriptions; owned by the apply goroutine once the first chunk is submitted
+	pending       []pendingSubscription // the subscriptions in ordered; the apply goroutine owns it once a chunk is submitted
 
-	queues   bool                // the machine level has work queues
+	queues   bool                // the state machine's level supports work queues
 	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found
-	terms    *replica.QueueTerms // see readTerms
+	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
 }
 
 // systemRequest is a replicated subscription to $SYS topics, which gets their current values after SUBACK.
 type systemRequest struct {
-	index  int // of the filter in the packet
+	index  int // the filter's index in the packet
 	filter string
 	id     uint32
 }
 
-// decided takes the state machine's reason codes for the next chunk.
+// decided stores the reason codes that the state machine has returned for the next chunk of filters.
 func (q *request) decided(codes []mqtt.ReasonCode) {
 	for i, index := range q.undecided[:len(codes)] {
 		if q.codes[index] = codes[i]; codes[i] >= 0x80 {
@@ -64,8 +64,8 @@ func (q *request) answer() {
 	}
 }
 
-// classify classifies a filter that was not refused, and reports whether its subscription is replicated. Subscriptions of
-// persistent sessions and shared subscriptions are (docs/semantics.md, "Sessions").
+// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions and
+// those of persistent sessions are replicated (docs/semantics.md, "Sessions").
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {

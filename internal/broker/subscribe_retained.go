@@ -7,16 +7,16 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// Limits of one fetch of retained messages: messages, their bytes, and topics looked at.
+// One fetch of retained messages returns at most replayBatch messages and about replayBytes, and looks at replaySteps topics.
 const (
 	replayBatch = 64
 	replayBytes = 128 << 10
 	replaySteps = 1024
 )
 
-// replay is a placeholder in a client's queue for the retained messages of new subscriptions, as of the index at which these
-// began. The writer fetches a few messages at a time, so that a subscription to everything copies nothing. If a retained message
-// has been replaced since that index, the replay skips it: the new one is already in the queue.
+// replay is a placeholder in a client's queue for the retained messages of new subscriptions. The writer fetches a few messages at a time,
+// so that even a subscription to all topics needs little memory. The replay skips a retained message that was published after the
+// subscriptions began (at index), because the client gets that one as a live message.
 type replay struct {
 	index uint64
 	rest  []replayed // the subscriptions that are not done yet
@@ -55,7 +55,7 @@ func (o *outbox) continueReplay(r *replay) error {
 			c.recordLostEntry(loss.ClientSlow, refused)
 			c.closeSlow(mqtt.QuotaExceeded)
 		}
-		c.broker.queued.publish()
+		c.broker.queued.flush()
 	})
 }
 
@@ -118,7 +118,7 @@ func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) 
 type pendingSubscription struct {
 	filter string
 	subscription
-	always bool // it gets retained messages even if it already exists
+	always bool // Retain Handling is 0: retained messages are sent even if the subscription already exists
 }
 
 // addPending notes the next requested subscription. It must be called before the first chunk is submitted, because the apply
@@ -132,7 +132,7 @@ func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 // the client reads. It returns nil if it is not known which subscriptions get retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) < len(codes) {
-		return nil // it is an UNSUBSCRIBE
+		return nil // the request is an UNSUBSCRIBE
 	}
 	chunk := q.pending[:len(codes)]
 	q.pending = q.pending[len(codes):]
@@ -169,8 +169,8 @@ type replayRequest struct {
 	index  uint64
 }
 
-// requestReplay asks for the next batch, and holds up the queue until that comes. Acknowledgements go first, so that few
-// retained messages are queued in the state at a time.
+// requestReplay asks the state machine for the next batch of retained messages, and pauses the queue until it comes. It reports the
+// client's acknowledgements first, so that the replicated session holds few retained messages at a time.
 func (o *outbox) requestReplay(index uint64) {
 	c := o.client
 	o.whileConnected(func() {

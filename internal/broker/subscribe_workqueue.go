@@ -21,7 +21,7 @@ import (
 // settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
 const settingPrefix = "foxmq-queue-"
 
-// Why a client cannot join a queue.
+// These errors say why a client cannot join a queue.
 var (
 	errQueueForm    = errors.New("want $queue/<name>/<filter> or $queue/<name>, without No Local")
 	errQueueUnknown = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
@@ -29,7 +29,7 @@ var (
 	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
 )
 
-// joins reports whether one of the request's filters names a queue.
+// joins reports whether the filter names a work queue, and the state machine's level supports those.
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
 // check checks a subscription, which may be to a work queue, and returns the reason code for SUBACK. If the subscription has only
@@ -69,7 +69,7 @@ func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why er
 	return code
 }
 
-// complete checks a subscription against its queue, gives it the queue's filter, and reports whether the queue exists.
+// complete checks a subscription to a work queue, adds the queue's filter if it is missing, and reports whether the queue exists.
 func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	c := q.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
@@ -82,7 +82,7 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 		q.caughtUp = true
 		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
 		defer cancel()
-		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // without a quorum, the present state decides
+		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // catches up with the cluster; if that fails, the present state is used
 		return c.matchQueue(s, name, filter)
 	}
 	return exists, err
@@ -149,7 +149,7 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	return nil
 }
 
-// withoutJobs returns the effects of a result without the Assigns, which come last.
+// withoutJobs returns the effects of a result without those of kind Assign, which hand out jobs and always come last.
 func withoutJobs(effects []replica.Effect) []replica.Effect {
 	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
 		effects = effects[:len(effects)-1]
@@ -171,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		e := d.deliveryEntry(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			continue // a dead letter stays assigned until the connection ends: if refused, it would come back at once, for ever
+			continue // keep a forbidden dead letter assigned until the connection ends; a refusal would assign it again at once
 		}
 		c.outbox.push(&e)
 		d.work++

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// This file tells the Tracer what happens to messages. A traced publish carries its trace.Way in its trackedPublish, and a traced
+// This file tells the Tracer what happens to messages. A traced publish carries its trace.Timeline in its trackedPublish, and a traced
 // delivery carries its trace.Delivery in its queue entry. So untraced messages need no lookup.
 
 // droppedAtEnd is the reason that traces show for messages that were still queued when the connection ended.
@@ -85,7 +85,7 @@ func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
 // traceDelivery attaches a trace.Delivery to a queue entry if a trace selects it.
 func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
 	p := &d.traced
-	if p.Message != o.message { // it was retained, or has waited in a session
+	if p.Message != o.message { // the message was retained, or has waited in a session
 		p = &trace.Publication{Message: o.message, Index: index}
 	}
 	if delivery := d.broker.config.Tracer.Delivery(p, c.traced()); delivery != nil {
@@ -103,7 +103,7 @@ func (d *dispatcher) traceOverflow(r *replica.Result, e *replica.Effect) {
 	}
 }
 
-// trace returns nil unless the entry is traced.
+// trace returns the entry's trace.Delivery, or nil if the entry is not traced.
 func (o *outgoing) trace() *trace.Delivery {
 	if o.extras == nil {
 		return nil

@@ -3,7 +3,7 @@ package alias
 
 import "github.com/foxmq/foxmq/internal/mqtt"
 
-// minTopicLength is the length in bytes from which a topic gets an alias: the alias property itself takes three.
+// minTopicLength is the length in bytes of the shortest topic that gets an alias. The alias property itself takes three bytes.
 const minTopicLength = 4
 
 // Table assigns the topic aliases that are sent to one client. It is not safe for concurrent use. The zero value assigns none.
@@ -14,17 +14,17 @@ const minTopicLength = 4
 type Table struct {
 	Max   int // the lower of the client's Topic Alias Maximum and the broker's limit
 	known map[string]uint16
-	cells []cell // by alias - 1
+	cells []cell // the index is the alias minus 1
 	hand  int    // the cell that is examined next
 }
 
 type cell struct {
 	topic string
-	used  bool // since the cell was last examined
+	used  bool // the alias was used since the cell was last examined
 }
 
-// Apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an
-// alias makes the packet three bytes longer; if that does not fit, it is sent without one.
+// Apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an alias makes the packet
+// three bytes longer; if it then exceeds the client's limit, it is sent without an alias.
 func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
 	if a.Max == 0 || len(p.Topic) < minTopicLength {
 		return

@@ -42,7 +42,7 @@ func (t *Table) Remove(target replica.BanTarget) {
 	}
 }
 
-// Matches reports whether the client id, the user or the address is banned. Arguments that are not known yet are left empty.
+// Matches reports whether the client id, the user or the address is banned. Pass the zero value for any that is not known yet.
 func (t *Table) Matches(client, user string, from netip.Addr) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -68,7 +68,7 @@ func (t *Table) covers(addr netip.Addr) bool {
 	return false
 }
 
-// List returns the bans, by kind and value.
+// List returns the bans, sorted by kind and value.
 func (t *Table) List() []replica.BanEntry {
 	t.mu.RLock()
 	all := make([]replica.BanEntry, 0, len(t.entries))

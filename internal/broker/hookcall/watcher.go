@@ -1,9 +1,9 @@
 // Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only its own client.
 //
-// A hook runs on the reader goroutine of its client, in the reader's turn, because most hooks return at once and should cost next
-// to nothing. The reader registers each call in a cell. A watcher checks the cells, and ends the turn of a reader that it finds in
-// a call twice, a millisecond apart. A reader whose hook does not return in time is abandoned: another goroutine ends the
-// connection, and the reader's goroutine exits if the hook ever returns.
+// A hook runs on the reader goroutine of its client, in the reader's turn, because most hooks return at once. (Only a few readers may
+// handle packets at a time; see package netio.) The reader registers each call in a cell of a shared table. A watcher goroutine checks the
+// cells every millisecond. If it finds a reader in a call twice in a row, it ends that reader's turn. A reader whose hook does not return
+// in time is abandoned: another goroutine ends the connection, and the reader's goroutine exits if the hook ever returns.
 package hookcall
 
 import (
@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// watchInterval is the time between two checks of the cells, while there is a call or one was slow recently.
+	// watchInterval is the time between two checks of the cells while a call is in progress, or after a recent slow call.
 	watchInterval = time.Millisecond
-	// calmInterval is the time between two checks otherwise. It is longer because waking the watcher costs as much as the fast
-	// hook calls themselves.
+	// calmInterval is the time between two checks when there is no such call. It is longer because waking the watcher costs as much as the
+	// fast hook calls themselves.
 	calmInterval = 5 * time.Millisecond
-	// watchClosely is the number of checks for which a slow call counts as recent.
+	// watchClosely is how many checks are made at watchInterval after a slow call.
 	watchClosely = 1000
 	// watchIdle is the number of checks without a call after which the watcher sleeps until the next call.
 	watchIdle = 20
@@ -42,16 +42,16 @@ var ErrFailed = fmt.Errorf("hook failed: %w", &mqtt.Error{Code: mqtt.Implementat
 type Client interface {
 	HookPanicked(cause any)
 	HookStuck()
-	EndWithoutReader() // the reader goroutine is stuck in the hook, or the hook has ended it
+	EndWithoutReader() // called if the reader goroutine is stuck in the hook, or the hook has called runtime.Goexit
 }
 
 // Watcher tracks the hook calls in progress. It is safe for concurrent use.
 type Watcher struct {
 	cells  []cell
-	asleep atomic.Bool // the watcher sleeps
+	asleep atomic.Bool // Watch is waiting for wake
 	wake   pace.Signal // wakes the sleeping watcher
 
-	mu sync.Mutex // guards the fields of calls without a turn
+	mu sync.Mutex // guards Call.blocking and Call.stop
 }
 
 // NewWatcher returns a Watcher for the given number of turns.
@@ -65,7 +65,7 @@ type cell struct {
 	_    [56]byte
 }
 
-// Call is a reader's call of a hook. It may be run again unless it is Used.
+// Call is a reader's call of a hook. It may be run again unless its method Used returns true.
 type Call struct {
 	LazyContext // the context that the hook gets
 	watcher     *Watcher
@@ -93,7 +93,7 @@ func (k *Call) Run(f func(context.Context) error) error {
 	return k.run(f)
 }
 
-// RunBlocking ends the reader's turn, and then calls a hook that is expected to block. It returns as Run does.
+// RunBlocking ends the reader's turn, and then calls a hook that is expected to block. Its results are the same as those of Run.
 func (k *Call) RunBlocking(f func(context.Context) error) error {
 	k.watcher.registerBlocking(k)
 	return k.run(f)
@@ -107,7 +107,7 @@ func (k *Call) run(f func(context.Context) error) (err error) {
 	return err
 }
 
-// returned is deferred, so that it also runs after a panic or runtime.Goexit in the hook.
+// returned cleans up after a hook. It is deferred, so that it also runs after a panic or runtime.Goexit in the hook.
 func (k *Call) returned(err *error) {
 	cause := recover()
 	if cause != nil {
@@ -184,7 +184,7 @@ func (w *Watcher) check(seen []*Call) (some, slow bool) {
 func (w *Watcher) evict(c *cell, k *Call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.call.CompareAndSwap(k, nil) { // the reader now blocks on mu in end
+	if c.call.CompareAndSwap(k, nil) { // if the hook returns now, its reader waits for mu in Watcher.end
 		w.begin(k)
 	}
 }
@@ -203,7 +203,7 @@ func (w *Watcher) begin(k *Call) {
 	k.stop = context.AfterFunc(k.get(), func() { time.AfterFunc(Grace, func() { w.abandon(k) }) })
 }
 
-// end ends a call without a turn. If its reader was abandoned, it ends the goroutine.
+// end completes a call whose reader has no turn. If the reader was abandoned, end exits the calling goroutine.
 func (w *Watcher) end(k *Call) {
 	if !w.finish(k) {
 		runtime.Goexit()
@@ -211,8 +211,8 @@ func (w *Watcher) end(k *Call) {
 	k.stop()
 }
 
-// finish marks a call without a turn as over, and reports whether it was still in progress. That decides the race between the
-// hook's return and its time-out.
+// finish marks a call whose reader has no turn as over, and reports whether it was still in progress. Both the hook's return and its
+// time-out call finish, and only the first of them gets true.
 func (w *Watcher) finish(k *Call) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old
-// packets first, and a client that has just subscribed expects what another one publishes next. But each connection has its own
-// reader, and if two sockets become readable at about the same time, either reader may run first. So after a wait, a reader lets
-// other readers with unread input go first, if they are few. Among many connections nobody could observe an order.
+// MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old packets
+// first, and a client that has just subscribed expects what another one publishes next. But each connection has its own reader, and if two
+// sockets become readable at about the same time, either reader may run first. So after a wait, a reader lets other readers with unread
+// input go first, if they are few. If many connections have input at once, no client can tell their order, so the reader does not wait.
 
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
@@ -39,7 +39,7 @@ func (a *Arrivals) Close() { a.poll.close() }
 
 // Watch starts to watch the socket of a source, if it has one.
 func (a *Arrivals) Watch(s *Source) {
-	a.each(s, func(fd int) {
+	a.withDescriptor(s, func(fd int) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		for len(a.sources) <= fd {
@@ -52,7 +52,7 @@ func (a *Arrivals) Watch(s *Source) {
 
 // Leave stops watching the socket. Call it before the socket is closed and its descriptor reused.
 func (a *Arrivals) Leave(s *Source) {
-	a.each(s, func(fd int) {
+	a.withDescriptor(s, func(fd int) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.sources[fd] = nil
@@ -60,7 +60,7 @@ func (a *Arrivals) Leave(s *Source) {
 	})
 }
 
-func (a *Arrivals) each(s *Source, f func(fd int)) {
+func (a *Arrivals) withDescriptor(s *Source, f func(fd int)) {
 	if s.socket != nil && a.poll.works() {
 		_ = s.socket.Control(func(fd uintptr) { f(int(fd)) }) // fails if the socket is closed
 	}
@@ -69,10 +69,10 @@ func (a *Arrivals) each(s *Source, f func(fd int)) {
 // arrival is a source with unread input.
 type arrival struct {
 	source  *Source
-	handled uint32 // its count of handled packets when the input was noticed
+	handled uint32 // source.Handled at the time when the input was noticed
 }
 
-// unread returns the other sources that have input while their readers are still parked. It returns none if there are many.
+// unread returns the other sources that have input although their readers have not woken yet. It returns none if there are many.
 func (a *Arrivals) unread(s *Source) (others []arrival) {
 	var ready [fewArrivals + 2]int
 	n := a.poll.ready(ready[:])
@@ -95,7 +95,7 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 	if len(others) > fewArrivals {
 		return
 	}
-	if others = slices.DeleteFunc(others, arrival.harmless); len(others) == 0 {
+	if others = slices.DeleteFunc(others, arrival.mayBeOvertaken); len(others) == 0 {
 		return
 	}
 	s.Pause()
@@ -108,8 +108,8 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 	}
 }
 
-// harmless reports whether the input may be overtaken: it has been handled meanwhile, or consists only of PUBACKs.
-func (a arrival) harmless() bool {
+// mayBeOvertaken reports whether other readers need not wait for this input: it was handled meanwhile, or has only PUBACKs.
+func (a arrival) mayBeOvertaken() bool {
 	const pubackSize = 4 // without a reason code
 	var buf [128 * pubackSize]byte
 	input, ok := peek(a.source.socket, buf[:])

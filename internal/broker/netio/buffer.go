@@ -27,22 +27,22 @@ var Recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
 type readBuffer struct {
 	in *bufio.Reader // nil while there is no input
 
-	// For a plain socket, which can be waited for without a buffer.
+	// These fields are for a plain TCP or Unix socket, on which the reader can wait for input without holding a buffer.
 	raw  syscall.RawConn // nil for other connections
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
-	err  error   // the error of the last call of fill or more
+	err  error   // the error of the last call of the callback fill or more
 
-	// For a plain socket in the middle of a packet.
+	// These fields are for reading the rest of a packet from a plain socket.
 	more func(fd uintptr) (done bool)
 	into []byte
-	n    int // bytes read into that slice
+	n    int // the number of bytes that the callback more has read
 
-	now bool // fd is valid; the field is here to share a word with the next ones
+	now bool // fd is valid; declared here to save padding in the struct
 
-	// For other connections, where the first byte of a packet is read on its own.
+	// These fields are for other connections, where the first byte of a packet is read on its own.
 	first    [1]byte
-	hasFirst bool           // Read has not returned first yet
+	hasFirst bool           // the byte in first has not been returned by Read yet
 	ahead    chan firstRead // set while WatchHangUp reads the first byte, on any kind of connection
 }
 
@@ -88,8 +88,8 @@ func (s *Source) awaitInput() error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// fillBuffer reads the available input, in the reader's turn. If there is none it returns false, and the runtime calls it again
-// when there is some. So waiting needs no more system calls than net.Conn.Read.
+// fillBuffer reads the available input, in the reader's turn. It is a callback for syscall.RawConn.Read: if there is no input it returns
+// false, and is called again when input arrives. So waiting needs no more system calls than net.Conn.Read.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	b := &s.buffer
 	s.TakeTurn()
@@ -113,8 +113,8 @@ func (s *Source) park() {
 	s.parked.Store(true)
 }
 
-// readOn waits for more bytes of a packet. It reads at most TurnWork bytes at a time.
-func (s *Source) readOn(p []byte) (n int, err error) {
+// readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time.
+func (s *Source) readRest(p []byte) (n int, err error) {
 	b := &s.buffer
 	s.yieldTurn()
 	s.beginWait()
@@ -146,8 +146,8 @@ func (s *Source) readMore(fd uintptr) (done bool) {
 	return true
 }
 
-// awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra
-// system call on most of them, since they are buffered.
+// awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra system
+// call on most such connections, since they have their own buffers.
 func (s *Source) awaitByte() error {
 	b := &s.buffer
 	s.releaseBuffer()
@@ -164,7 +164,6 @@ func (s *Source) awaitByte() error {
 	return nil
 }
 
-// takeBuffer gives the client a buffer if it has none.
 func (s *Source) takeBuffer() {
 	b := &s.buffer
 	if b.in == nil {
@@ -174,14 +173,14 @@ func (s *Source) takeBuffer() {
 	}
 }
 
-// ReleaseEmptyBuffer releases the buffer if it is empty.
+// ReleaseEmptyBuffer returns the read buffer to the pool if it has no unread input.
 func (s *Source) ReleaseEmptyBuffer() {
 	if b := &s.buffer; b.in != nil && b.in.Buffered() == 0 {
 		s.releaseBuffer()
 	}
 }
 
-// releaseBuffer returns the buffer to the pool and drops the last message. What is left in the buffer is lost.
+// releaseBuffer returns the buffer to the pool, and tells the owner to forget the last message. Unread input in the buffer is lost.
 func (s *Source) releaseBuffer() {
 	b := &s.buffer
 	if b.in == nil {
@@ -194,8 +193,7 @@ func (s *Source) releaseBuffer() {
 	b.in = nil
 }
 
-// watchAfter is how long a login runs before its connection is watched. Most logins finish much sooner, and so need no extra
-// goroutine.
+// watchAfter is how long WatchHangUp waits before it starts to read. Most logins finish much sooner, and so need no extra goroutine.
 const watchAfter = time.Second
 
 // firstRead is the result of reading into readBuffer.first.
@@ -207,7 +205,7 @@ type firstRead struct {
 // WatchHangUp calls gone if the client closes its connection before stop is called. A client that has given up on its login must
 // leave the queue of password checks. Otherwise its late login would take the client id from its own next connection.
 //
-// It reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
+// WatchHangUp reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
 func (s *Source) WatchHangUp(gone func()) (stop func()) {
 	b := &s.buffer
 	if b.in != nil && b.in.Buffered() > 0 {
@@ -249,8 +247,8 @@ func (s *Source) EndWatch() {
 	}
 }
 
-// WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine
-// may call it. It ignores errors: the caller meets them again when it writes the rest.
+// WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine may call
+// it. It ignores errors: the caller gets the same error when it writes the rest.
 func (s *Source) WriteNow(p []byte) (n int) {
 	if raw := s.buffer.raw; raw != nil {
 		_ = raw.Control(func(fd uintptr) { n = writeNow(fd, p) })

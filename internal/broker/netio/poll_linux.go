@@ -25,7 +25,7 @@ func (p poll) close() {
 	}
 }
 
-// Errors of add and remove are ignored: the only effect is that the order of arrival is not known.
+// add and remove ignore errors. After an error, readers merely do not wait for this socket's earlier input.
 func (p poll) add(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
 }

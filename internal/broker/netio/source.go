@@ -1,9 +1,9 @@
 // Package netio reads packets from a client's connection. It enforces the keep alive, schedules the readers of all connections,
 // and uses sockets directly where that saves memory or system calls.
 //
-// A reader handles packets only in its turn, and all clients share a few turns. A turn ends when the reader has to wait, or after
-// a certain amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be
-// handled, and a client with few packets waits for one or two turns only. No mutex is held while a reader waits for its turn.
+// Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the reader has to wait, or after a certain
+// amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be handled, and a client
+// with few packets waits for one or two turns only. No mutex is held while a reader waits for its turn.
 package netio
 
 import (
@@ -20,7 +20,7 @@ import (
 // FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets never wait for memory.
 const FreeBytes = 64 << 10
 
-// deadlineSlack is how much later than due a silent client may be disconnected. It saves setting a new deadline for most reads.
+// deadlineSlack is how much too late a silent client may be disconnected. It saves setting a new deadline for most reads.
 const deadlineSlack = 250 * time.Millisecond
 
 // Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
@@ -39,22 +39,22 @@ type Source struct {
 	deadline    time.Time     // the socket's read deadline; zero means none
 	Woken       bool          // no packet was handled since the last wait
 	waiting     bool          // deadline has been set for the packet that is awaited
-	part        int32         // bytes of that packet that Read has waited for
+	part        int32         // bytes of the current packet that readRest has returned so far
 	late        time.Duration // an extension of deadline that was not applied yet
 	buffer      readBuffer
 }
 
-// Owner is the client that a Source reads for.
+// Owner is the broker's client whose connection a Source reads.
 type Owner interface {
 	CountRead(bytes int)
 	CountPacket(bytes int) error // called when a long packet has grown to that size; may wait for memory
 	ReleasePacket(keep int32)    // returns the memory that CountPacket has taken, except for keep bytes
-	WakeAcked()                  // called before waiting for input
-	WakeReplied()                // called before any wait
-	ForgetMessage()              // called when the read buffer is released
+	WakeAcked()                  // wakes the writer if acknowledgements allow it to send more; called before waiting for input
+	WakeReplied()                // wakes the writer if answers are queued; called before any wait
+	ForgetMessage()              // drops references into the read buffer; called when the buffer is released
 }
 
-// Init prepares a Source, which must not be copied afterwards. Its reader takes turns under the key.
+// Init prepares a Source, which must not be copied afterwards. The key identifies the client for the fair scheduling of turns.
 func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
 	s.conn, s.Deadlines.conn, s.owner = conn, conn, owner
 	s.reader, s.Turn = mqtt.NewReader(nil, 0, maxPacket).Lending(), turns.Turn(key)
@@ -79,7 +79,7 @@ func (s *Source) Read(p []byte) (n int, err error) {
 				return 0, err
 			}
 		}
-		n, err = s.readOn(p)
+		n, err = s.readRest(p)
 		s.part += int32(n)
 	}
 	s.owner.CountRead(n)
@@ -146,13 +146,13 @@ func (s *Source) Next() (mqtt.Packet, error) {
 	return packet, err
 }
 
-// Work is counted in bytes read, plus a surcharge for what costs more than its bytes.
+// A reader's work is measured in bytes read, plus a fixed amount for each packet and each read.
 const (
-	// TurnWork is the work after which a turn ends if others wait: tens to hundreds of microseconds.
+	// TurnWork is the work after which a turn ends if other readers wait. It takes tens to hundreds of microseconds.
 	TurnWork = 64 << 10
-	// packetWork is the surcharge for a packet.
+	// packetWork is the work that each packet adds.
 	packetWork = 512
-	// readWork is the surcharge for a read, which may return a single byte, such as one fragment of a WebSocket message.
+	// readWork is the work that each read adds. A read may return a single byte, such as one fragment of a WebSocket message.
 	readWork = 512
 )
 
@@ -185,7 +185,7 @@ type Deadlines struct {
 	conn net.Conn
 
 	mu   sync.Mutex
-	last bool // guarded by mu
+	last bool // Finish was called; guarded by mu
 }
 
 func (d *Deadlines) setRead(at time.Time) { d.set(at, d.conn.SetReadDeadline) }

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool is a limited resource of one node, which its users share by the rule of package share.
+// Pool is a limited resource of one node. Package share decides how much of it each user may hold: the user's share.
 type Pool uint8
 
 // The pools (docs/limits.md, "Shares of one node").
@@ -49,7 +49,7 @@ type Ledger struct {
 	used [Pools]int64 // guarded by mu
 }
 
-// NewLedger returns an empty Ledger. State returns the size and reserve of a pool, given its current use.
+// NewLedger returns an empty Ledger. The function state returns a pool's size and reserved part, given its current use.
 func NewLedger(state func(p Pool, used int64) share.Pool) *Ledger {
 	l := &Ledger{state: state}
 	l.NoUser.ledger = l
@@ -64,9 +64,9 @@ type Account struct {
 
 	Dequeued atomic.Int64 // total bytes that have left the queues of the user's clients
 
-	// A user's clients queue up here first, so that other users compete with one of them and not with all.
+	// The clients of one user first wait for each other here, so that only one of them at a time competes with other users.
 	Scanning sync.Mutex           // held by the client that scans the history, or is the next to do so
-	waiting  [Pools]chan struct{} // capacity 1; held by the client that is first in Await; created under Ledger.mu
+	waiting  [Pools]chan struct{} // used as locks: a client holds one while it polls in Await; created under Ledger.mu
 
 	_        [64]byte // keeps Dequeued and Enqueued in different cache lines
 	Enqueued int64    // total bytes that have entered the queues of the user's clients; owned by the apply goroutine
@@ -108,7 +108,7 @@ func (a *Account) TakeBelow(p Pool, n int, limit int64) bool {
 // Charge charges the user regardless of any limit. A negative n returns what was taken.
 func (a *Account) Charge(p Pool, n int) { a.takeIf(p, n, func() bool { return true }) }
 
-// takeIf calls allowed with Ledger.mu held.
+// takeIf charges the user if allowed returns true. It calls allowed with Ledger.mu held.
 func (a *Account) takeIf(p Pool, n int, allowed func() bool) bool {
 	a.ledger.mu.Lock()
 	defer a.ledger.mu.Unlock()

@@ -115,7 +115,7 @@ func (t *Users) Leave(a *User, client string) {
 	}
 }
 
-// Refresh updates the users' limits.
+// Refresh reloads the limits of all users by calling limitsOf.
 func (t *Users) Refresh() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,17 +13,17 @@ const identifiers = 65535
 // changes nodes.
 func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
 
-// flight is a message of a persistent session that was taken from the queue.
+// flight is a message of a persistent session that was taken from the queue, and whose completion is not ordered yet.
 type flight struct {
 	number uint64
 	state  progress
 }
 
-// flights has the messages whose completion has not been ordered, by ascending number. Their numbers are less than
-// 65,535 apart, so that their identifiers are unique (docs/semantics.md, "Sessions").
+// flights lists the flights of a session by ascending delivery number. The numbers are less than 65,535 apart, so that their packet
+// identifiers are unique (docs/semantics.md, "Sessions").
 type flights struct{ list container.FIFO[flight] }
 
-// covers reports whether the number is close enough to the oldest one to have a unique packet identifier.
+// covers reports whether a delivery number is close enough to that of the oldest flight to get a unique packet identifier.
 func (f *flights) covers(number uint64) bool {
 	oldest := f.list.First()
 	return oldest == nil || number-oldest.number < identifiers

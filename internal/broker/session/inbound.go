@@ -10,11 +10,11 @@ type inbound struct {
 	maximum  int // 0: no limit
 	atLeast1 int // messages at QoS 1 awaiting PUBACK
 	pending2 int // messages at QoS 2 awaiting PUBREC
-	// exactly2 has the identifiers at QoS 2 that PUBREL has not released; true after PUBREC was sent.
+	// exactly2 has the packet identifiers of messages at QoS 2 that wait for PUBREL. The value is true once PUBREC was sent.
 	exactly2 map[uint16]bool
 }
 
-// Arrival is how to treat a PUBLISH at QoS 1 or 2.
+// Arrival says how to treat a PUBLISH at QoS 1 or 2.
 type Arrival uint8
 
 // Results of Receive.

@@ -15,12 +15,12 @@ func (s *Session[M]) PubAck(id uint16) error {
 	return nil
 }
 
-// Receipt is how to answer a PUBREC.
+// Receipt says how to answer a PUBREC.
 type Receipt uint8
 
 // Results of PubRec.
 const (
-	Done    Receipt = iota + 1 // do not answer, or not yet
+	Done    Receipt = iota + 1 // send no PUBREL now: the message was refused, or an earlier PUBREC is not ordered yet
 	Release                    // answer with PUBREL
 	Record                     // do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent
 )
@@ -71,10 +71,10 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 	}
 }
 
-// Report has the progress of numbered deliveries, to be sent to the stream. The lists ascend.
+// Report lists delivery numbers by what has happened to their messages. The broker submits it to the stream. Each list is sorted.
 type Report struct {
-	Received []uint64 // PUBREC received
-	Done     []uint64 // complete, or never sent
+	Received []uint64 // the client has sent PUBREC
+	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
 	Refused  []uint64 // the part of Done that was refused or withheld; only filled after Work was called
 }
 
@@ -88,15 +88,14 @@ func (s *Session[M]) Report() Report {
 	return r
 }
 
-// Unreported returns how many messages the next Report completes, and whether it is urgent, because something waits for
-// it to be ordered.
+// Unreported returns how many messages the next Report completes, and whether a packet waits until that Report is ordered.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
-	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.works && len(s.report.Done) > 0 || s.atGap()
+	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
 }
 
-// atGap reports whether the client has acknowledged everything, but the next message cannot be sent until that is reported,
-// because its number is 65,535 or more ahead of the oldest one in flight.
-func (s *Session[M]) atGap() bool {
+// blockedByReport reports whether the client has acknowledged everything, but the next message must wait for the next Report, because its
+// delivery number is 65,535 or more ahead of the oldest one in flight.
+func (s *Session[M]) blockedByReport() bool {
 	head := s.head()
 	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
@@ -121,20 +120,20 @@ func (s *Session[M]) Reported(r Report) (release []uint16) {
 
 // Work marks the client as a worker of work queues. The state machine sends a worker only a few jobs until it learns their
 // outcome. So from now on every report is urgent, and lists refusals separately.
-func (s *Session[M]) Work() { s.works = true }
+func (s *Session[M]) Work() { s.isWorker = true }
 
 // Refuse completes a message at QoS 1 whose PUBACK has a reason code of 0x80 or above.
 func (s *Session[M]) Refuse(id uint16) error {
 	before := len(s.report.Done)
 	err := s.PubAck(id)
-	if s.works {
+	if s.isWorker {
 		s.report.Refused = append(s.report.Refused, s.report.Done[before:]...)
 	}
 	return err
 }
 
-// popped adds a job that was taken from the queue to the report, if no acknowledgement will come because it is at QoS 0. A
-// withheld job counts as refused, so that another client gets it.
+// popped is called for a job that was taken from the queue. A job at QoS 0 gets no acknowledgement, so it is reported as done at once. A
+// withheld job is reported as refused, so that another client gets it.
 func (s *Session[M]) popped(e *Entry[M]) {
 	if e.QoS == 0 {
 		s.report.Done = append(s.report.Done, e.Number)

@@ -1,10 +1,10 @@
 // Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
 // identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
 //
-// A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and
-// acknowledgements complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a delivery
-// number, which determines its packet identifier, and receipts and completions take effect when they are ordered. Messages from
-// shared subscriptions are numbered in local sessions too, so that the stream learns of their completion.
+// A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and acknowledgements
+// complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a delivery number, which determines its
+// packet identifier, and the client's acknowledgements take effect only when the cluster has ordered them. Messages from shared
+// subscriptions are numbered in local sessions too, so that the stream learns of their completion.
 //
 // The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
 // passes received packets to it and sends what it returns.
@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Limits limits a session. Every field must be at least 1, except that Receive 0 means no limit.
+// Limits has the limits of a session. Every field must be at least 1, except Receive, where 0 means no limit.
 type Limits struct {
 	// Send is how many messages at QoS 1 and 2 may be in flight to the client: its Receive Maximum [MQTT-3.3.4-9], or
 	// the server's own limit if that is lower. At most 65,535.
@@ -38,17 +38,17 @@ type Session[M any] struct {
 
 	queue  container.FIFO[Entry[M]]
 	queued int // entries in queue that count towards the limits
-	bytes  int // their total size
+	bytes  int // total size of the entries that queued counts
 	extra  int // entries in queue that are Free and not Numbered
 	front  []Entry[M]
 	paused bool // set by Pause, cleared by Prepend
 
-	out    window
-	unsent uint64 // persistent: no delivery from this number on has been sent
-	report Report
-	urgent bool // report includes messages that were never sent
-	works  bool // see Work
-	in     inbound
+	out      window
+	unsent   uint64 // in a persistent session, no delivery from this number on has been sent
+	report   Report
+	urgent   bool // report includes skipped messages, which block the queue until it is ordered
+	isWorker bool // the client takes jobs from work queues; set by Work
+	in       inbound
 }
 
 // New returns the state of a new local session.
@@ -56,8 +56,8 @@ func New[M any](limits Limits) *Session[M] {
 	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
 }
 
-// NewPersistent returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier
-// connections have not sent. Push their unfinished deliveries before anything else.
+// NewPersistent returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier connections
+// have not sent. The caller must first Push the deliveries that those connections left unfinished.
 func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
 	s := New[M](limits)
 	s.out.persistent, s.unsent = true, unsent
@@ -78,30 +78,29 @@ type Entry[M any] struct {
 	Number   uint64
 	Numbered bool
 	QoS      byte
-	// Retain: send the message with RETAIN [MQTT-3.3.1-8].
+	// Retain says that the message is sent with the RETAIN flag [MQTT-3.3.1-8].
 	Retain bool
-	// Again: an earlier connection may have sent the message, so it is sent with DUP [MQTT-3.3.1-1], and does not expire.
+	// Again says that an earlier connection may have sent the message. It is sent with DUP [MQTT-3.3.1-1], and does not expire.
 	Again bool
-	// Received: the client has the message; send PUBREL instead of PUBLISH.
+	// Received says that the client already has the message, so PUBREL is sent instead of PUBLISH.
 	Received bool
-	// Free: the entry does not count towards the queue's limits. The state machine limits numbered entries. Other free entries are
-	// old messages that the client has asked for, and MaxExtra limits those.
+	// Free says that the entry does not count towards Limits. The state machine limits the free entries that are Numbered. Other free
+	// entries are old messages that the client has asked for, and MaxExtra limits those.
 	Free bool
-	// Withheld: do not send the message, for example because it is too large for the client. Only its delivery number
-	// is completed.
+	// Withheld says that the message is not sent, for example because it is too large. Its number is still reported as done.
 	Withheld bool
-	// Mark: the entry is not a message but a marker for the broker. It gets no packet identifier and is never dropped.
+	// Mark says that the entry is a placeholder of the broker, not a message. It gets no packet identifier and is never dropped.
 	Mark bool
 }
 
-// MaxExtra limits the free entries without a number: twice what one command may replay.
+// MaxExtra limits the entries that are Free and not Numbered. It is twice the old messages that one command may send.
 const MaxExtra = 1 << 17
 
 // Sending is an entry taken from the queue.
 type Sending[M any] struct {
 	Entry[M]
 	PacketID uint16 // 0 at QoS 0 and for entries that are not sent
-	Expired  bool   // do not send it, only count it
+	Expired  bool   // the message has expired: the caller counts it and does not send it
 }
 
 // Verdict is the result of Push.
@@ -111,7 +110,7 @@ type Verdict uint8
 const (
 	Queued   Verdict = iota + 1 // the entry was added
 	Dropped                     // the queue is full, and the message was at QoS 0
-	Overflow                    // the same at QoS 1 or 2, or for a mark: close the session with 0x97, so that the client notices the gap
+	Overflow                    // the queue is full, and the entry must not be dropped: close the connection with 0x97
 )
 
 // Push appends an entry to the queue.
@@ -142,11 +141,11 @@ func (e *Entry[M]) Refusal() Verdict {
 	return Overflow
 }
 
-// Pause holds up the queue until the next Prepend.
+// Pause stops Pop from returning entries until the next call of Prepend.
 func (s *Session[M]) Pause() { s.paused = true }
 
-// Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new
-// subscription, of which the broker fetches a few at a time.
+// Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new subscription, which the
+// broker fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
 	s.paused = false
 	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
@@ -193,7 +192,7 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 		s.out.skip(head.Number)
 		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.persistent
 	}
-	if s.works && head.Numbered {
+	if s.isWorker && head.Numbered {
 		s.popped(head)
 	}
 	s.dropHead()
@@ -215,7 +214,6 @@ func (s *Session[M]) Ready(now int64) bool {
 	return s.out.skipped == 0 && (head.QoS == 0 || !s.out.full(head.Number))
 }
 
-// unsendable reports whether the entry must not be sent.
 func (e *Entry[M]) unsendable(now int64) bool { return e.Withheld || e.expired(now) }
 
 func (e *Entry[M]) expired(now int64) bool { return e.Expires != 0 && e.Expires <= now && !e.Again }

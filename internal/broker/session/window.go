@@ -14,13 +14,13 @@ var (
 type progress uint8
 
 const (
-	idle        progress = iota // complete, and reported if necessary
+	idle        progress = iota // the message is complete, and its completion is ordered if that is necessary
 	awaitsAck                   // QoS 1: PUBLISH sent
 	awaitsRec                   // QoS 2: PUBLISH sent
-	awaitsOrder                 // QoS 2, persistent: PUBREC received, which must be ordered before PUBREL is sent
+	awaitsOrder                 // QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent
 	awaitsComp                  // QoS 2: PUBREL sent
-	finished                    // persistent: complete, but that is not ordered yet
-	skipped                     // persistent: never sent, but that is not ordered yet
+	finished                    // in a persistent session: the message is complete, but the report of that is not ordered yet
+	skipped                     // in a persistent session: the message was not sent, but the report of that is not ordered yet
 )
 
 // begin returns the first state of an entry that is taken from the queue.
@@ -52,7 +52,7 @@ func (w *window) full(number uint64) bool {
 	return w.used >= w.limit || !w.covers(number)
 }
 
-// covers reports whether the number may join those in flight.
+// covers reports whether a message with this delivery number can get a unique packet identifier now.
 func (w *window) covers(number uint64) bool { return !w.persistent || w.flights.covers(number) }
 
 // open assigns a packet identifier to a message. The window must not be full.
@@ -100,7 +100,7 @@ func (w *window) close(id uint16, state *progress) (number uint64, numbered bool
 	return number, numbered
 }
 
-// find returns the progress of a used identifier.
+// find returns the state of the message with a packet identifier, or ErrUnknownID if no such message is in flight.
 func (w *window) find(id uint16) (*progress, error) {
 	found := w.cells.find(id)
 	if w.persistent {
@@ -112,7 +112,7 @@ func (w *window) find(id uint16) (*progress, error) {
 	return found, nil
 }
 
-// cell is a used packet identifier.
+// cell holds a packet identifier and the state of its message.
 type cell struct {
 	id    uint16
 	state progress
@@ -142,7 +142,7 @@ func (s *cells) open(used int, state progress) uint16 {
 
 func (s *cells) at(id uint16) *cell { return &s.taken[int(id)&(len(s.taken)-1)] }
 
-// find returns nil for an identifier that is not in its cell.
+// find returns the state that is stored for a packet identifier, or nil if its cell holds another identifier.
 func (s *cells) find(id uint16) *progress {
 	if len(s.taken) == 0 || s.at(id).id != id {
 		return nil
@@ -150,7 +150,7 @@ func (s *cells) find(id uint16) *progress {
 	return &s.at(id).state
 }
 
-// grow doubles the cells, which keeps identifiers in different cells.
+// grow doubles the number of cells. Identifiers that were in different cells before are in different cells afterwards.
 func (s *cells) grow() {
 	old := s.taken
 	s.taken = make([]cell, max(16, 2*len(old)))

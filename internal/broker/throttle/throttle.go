@@ -16,7 +16,7 @@ const (
 	// never catch up at that rate get 1/laggingShare.
 	usualShare   = 50
 	laggingShare = 2
-	// While the node is idle between two messages, they get 1/spareShare in addition.
+	// While the node is idle between two messages, the readers get another 1/spareShare of the processor time.
 	spareShare = 8
 	// idlePoll is how often a waiting reader checks whether the node is idle.
 	idlePoll = 2 * time.Millisecond
@@ -27,7 +27,7 @@ const (
 	persistentFactor = 4
 	// longestScan limits the time that is charged for a scan, since the process may have been suspended during it.
 	longestScan = 500 * time.Microsecond
-	// shortestWait is the resolution of timers. Shorter waits are skipped, and add up.
+	// shortestWait is the resolution of timers. A shorter wait is skipped, and added to the next one.
 	shortestWait = time.Millisecond
 	// idleAfter is how long after the last publish the readers stop being slowed down.
 	idleAfter = 100 * time.Millisecond
@@ -41,16 +41,16 @@ type Throttle struct {
 	usual     pace.Meter
 	spare     pace.Meter
 	seen      int64 // Published at the last scan
-	busyUntil int64 // when seen last changed, plus idleAfter
+	busyUntil int64 // readers are slowed down until this time: idleAfter after seen last changed
 }
 
-// started is the zero of the Throttle's clock.
+// started is the time at which the Throttle's clock starts.
 var started = time.Now()
 
 func clock() int64 { return int64(time.Since(started)) }
 
-// Scan calls scan as soon as the limit allows it, unless ctx ends first. Scan returns how many messages and bytes it has found for
-// the client. Idle reports whether the node is idle, and persistent whether the client's session is persistent.
+// Scan calls the function scan as soon as the limit allows it, unless ctx ends first. That function returns how many messages and bytes it
+// has found. Idle reports whether the node is idle. Persistent says whether the client's session is persistent.
 func (t *Throttle) Scan(ctx context.Context, idle func() bool, l *Lag, persistent bool, scan func() (messages, bytes int)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -102,10 +102,10 @@ func (t *Throttle) charge(budget *pace.Meter, began int64, work time.Duration, l
 type Lag struct {
 	Published int64 // Throttle.Published at the last update
 	Scanned   int64 // messages scanned since the last update
-	owed      int64 // how many more messages it should have scanned
+	owed      int64 // how many more messages the reader should have scanned
 }
 
-// maxOwed keeps a client that has paused for a long time from getting laggingShare for as long.
+// maxOwed limits Lag.owed, so that a client that has paused for a long time does not get laggingShare for a long time afterwards.
 const maxOwed = 20_000
 
 // update reports whether the reader lags.
