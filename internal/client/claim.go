@@ -23,7 +23,7 @@ type Claim struct {
 	holder  string // identifies this client
 	known   bool   // some client has held the session before
 	backoff pace.Backoff
-	pause   time.Duration // the last step of backoff
+	pause   time.Duration // the last pause that backoff has returned
 	// onStandby is called when another client holds the session, or requested it first.
 	onStandby func()
 }
@@ -37,7 +37,7 @@ const (
 const (
 	// willDelay is how many seconds the holder may be disconnected before another client takes over.
 	willDelay = 1
-	// winnerTimeout is how long the winner may take to connect before the others request the session again.
+	// winnerTimeout is how long the election's winner may take to connect before the other clients request the session again.
 	winnerTimeout = 5 * time.Second
 	// takenOverPause is the minimum pause after another client has taken the session over.
 	takenOverPause = time.Second
@@ -58,12 +58,12 @@ func (c *Claim) hold(_ context.Context, conn *Client) error {
 	return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionHeld + c.holder), QoS: 1, Retain: true}, nil)
 }
 
-// release publishes that the session is free.
+// release publishes that the session is free. It ignores an error, since the will then frees the session.
 func (c *Claim) release(conn *Client) {
-	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil) // if this fails, the will says the same
+	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
 }
 
-// await returns when this client has won the election. Reached says that the server has accepted it before.
+// await returns when this client has won the election. Reached says that an earlier connection to the server succeeded.
 func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
 		err := c.watch(ctx, link)
@@ -107,7 +107,7 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 		return err
 	}
 	defer conn.leave()
-	defer cancel() // runs before leave, which waits for the reading goroutine, which may be blocked on messages
+	defer cancel() // must run before conn.leave, which would wait for an OnMessage that is blocked
 	subscribed := make(chan error, 1)
 	go func() { subscribed <- conn.Subscribe(ctx, c.topic, 1) }()
 	e := election{claim: c, request: func() error {
@@ -142,7 +142,7 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 type election struct {
 	claim     *Claim
 	request   func() error
-	requested bool   // this client's request has come back, so any retained message has arrived too
+	requested bool   // this client has received its own request, so any retained message has arrived too
 	state     string // the retained message; "" if there is none
 	first     string // the first requester since state arrived; "" if there is none
 	won       bool
@@ -154,7 +154,6 @@ func (e *election) free() bool {
 	return !held || holder == e.claim.holder
 }
 
-// handle handles a message on the claim's topic.
 func (e *election) handle(message string) error {
 	requester, isRequest := strings.CutPrefix(message, requestPrefix)
 	if !isRequest {

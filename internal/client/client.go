@@ -1,5 +1,5 @@
-// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes in flight at once, and reports
-// when each is acknowledged. A Publisher and a Subscriber reconnect whenever a connection ends, and continue where they were.
+// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes in flight at once, and reports when each
+// is acknowledged. A Publisher and a Subscriber reconnect whenever a connection ends, and then continue their work.
 //
 // # Concurrency
 //
@@ -36,11 +36,11 @@ type Options struct {
 	// server keeps the session after the connection ends.
 	Resume        bool
 	SessionExpiry uint32
-	// ReceiveMaximum bounds the messages at QoS 1 and 2 that the server sends before it has acknowledgements; 0: 65,535.
+	// ReceiveMaximum limits the unacknowledged messages at QoS 1 and 2 that the server may send; 0 means 65,535.
 	ReceiveMaximum uint16
 	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
 	ManualAck bool
-	// Places asks a server in another process for the stream positions of publishes at QoS 1 and 2.
+	// Positions asks a server in another process for the stream positions of publishes at QoS 1 and 2.
 	Places bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.
@@ -59,17 +59,17 @@ type Options struct {
 	// Goodbye is the DISCONNECT that Disconnect sends.
 	Goodbye mqtt.Disconnect
 
-	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage and also gets the Client, since messages may arrive before Connect returns
+	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage; gets the Client, since it may run before Connect returns
 	beforeDisconnect func(*Client)                // called before a Link disconnects; may be nil
 }
 
 // ErrClosed is returned, and passed to callbacks, for operations that were in progress when the connection ended.
 var ErrClosed = errors.New("connection closed")
 
-// errHeld wraps ErrClosed for a message at QoS 2 that got its PUBREC but not its PUBCOMP.
-var errHeld = fmt.Errorf("%w before the message was released", ErrClosed)
+// errUnreleased wraps ErrClosed for a message at QoS 2 that got its PUBREC but not its PUBCOMP.
+var errUnreleased = fmt.Errorf("%w before the message was released", ErrClosed)
 
-// RefusedError is a server's refusal.
+// RefusedError means that the server has refused a packet, or has sent DISCONNECT.
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
@@ -93,13 +93,13 @@ type ForeignError struct {
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Client is one connection. Fields whose comment names no guard are constant after Dial.
+// Client is one connection. Fields are constant after Connect, unless their comment names a mutex or an owner.
 type Client struct {
 	options  Options
 	version  mqtt.Version
 	conn     net.Conn
 	connack  *mqtt.Connack
-	results  *results // nil unless the connection reports the results of publishes itself
+	results  *results // set only for an in-process connection, which reports the results of publishes itself
 	liveness liveness
 	out      output
 	ids      chan uint16   // packet ids that are free
@@ -119,7 +119,7 @@ type pending struct {
 	qos           byte // set for a PUBLISH
 	held          bool // PUBREC has arrived
 	done          func(mqtt.Packet, error)
-	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Places
+	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Positions
 }
 
 // fail tells the waiting caller that no answer will come.
@@ -127,7 +127,7 @@ func (p *pending) fail() {
 	switch {
 	case p.done == nil:
 	case p.held:
-		p.done(nil, errHeld)
+		p.done(nil, errUnreleased)
 	default:
 		p.done(nil, ErrClosed)
 	}
@@ -163,7 +163,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	}
 	c.out.init()
 	buffer := readBuffer
-	if told, ok := conn.(ordering); ok {
+	if told, ok := conn.(resultConn); ok {
 		c.results = &results{onResult: c.countResult}
 		told.OnOrdered(c.results.next)
 		buffer = pipeBuffer
@@ -171,7 +171,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	r := bufio.NewReaderSize(conn, buffer)
 	if err := c.connect(ctx, r); err != nil {
 		conn.Close()
-		if ctx.Err() != nil { // the end of ctx has closed the connection, and is the real cause
+		if ctx.Err() != nil { // the connection was closed because ctx ended, so report that cause
 			err = context.Cause(ctx)
 		}
 		return nil, fmt.Errorf("connect to %s: %w", conn.RemoteAddr(), err)
@@ -285,7 +285,7 @@ func (c *Client) fail(reason error) {
 	}
 }
 
-// signalIdle wakes Flush; mu is held.
+// signalIdle wakes Flush. The caller holds mu.
 func (c *Client) signalIdle() {
 	if c.idle != nil {
 		close(c.idle)

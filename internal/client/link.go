@@ -20,14 +20,14 @@ const (
 	longestPause  = 5 * time.Second
 	// connectTimeout is how long the server may take for one attempt.
 	connectTimeout = 30 * time.Second
-	// closeTimeout is how long the last packets may take.
+	// closeTimeout limits the wait for the last packets when a client disconnects.
 	closeTimeout = 5 * time.Second
 )
 
 // Link says how to connect and reconnect to a server.
 type Link struct {
 	// Dial opens a connection, possibly to one of several servers. An error that wraps net.ErrClosed means that the server is gone
-	// for good.
+	// permanently.
 	Dial func(ctx context.Context) (net.Conn, error)
 	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the session options.
 	Options Options
@@ -37,8 +37,8 @@ type Link struct {
 	Log   *slog.Logger // nil logs nothing
 }
 
-// run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry
-// says so. Begin sets up each new connection.
+// run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry returns
+// false. The function begin sets up each new connection.
 func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
 	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
 	for reached := false; ; {
@@ -68,7 +68,7 @@ func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, 
 
 var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", connectTimeout)
 
-// errGone means that the server is gone for good.
+// errGone means that the server is gone permanently, so the client does not reconnect.
 var errGone = errors.New("there is no server any more")
 
 // runOnce connects and returns why the connection has ended, or could not be made.
@@ -113,9 +113,9 @@ func (c *Client) leave() {
 	c.Disconnect()
 }
 
-// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after
-// a refusal, since the operator may fix the cause. But it does not take its session back from another client, because that one
-// would do the same.
+// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
+// refusal, since the operator may fix the cause. But it does not take its session back from another client, because the two would then
+// disconnect each other for ever.
 func isPermanent(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {

@@ -14,7 +14,7 @@ type output struct {
 	finished chan struct{} // closed after finish, when everything has been written
 
 	mu     sync.Mutex
-	change sync.Cond // on mu: something was gathered, written, finished or closed
+	change sync.Cond // uses mu; signals any change of buf, last or closed
 	buf    []byte    // guarded by mu
 	last   bool      // finish was called; guarded by mu
 	closed bool      // guarded by mu
@@ -48,14 +48,14 @@ func (o *output) wake() {
 	o.change.Broadcast()
 }
 
-// appendNow adds a packet without waiting. The reading goroutine uses it: its answers are limited by what it reads.
+// appendNow adds a packet without waiting. The reading goroutine uses it, since it adds at most one answer for each packet read.
 func (o *output) appendNow(f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.add(f)
 }
 
-// add appends; mu is held.
+// add adds the packet that f appends, unless the output is finished or closed. The caller holds mu.
 func (o *output) add(f func([]byte) []byte) bool {
 	if o.closed || o.last {
 		return false

@@ -12,12 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Place is a message's position in the stream of all messages. It is zero if unknown: a server in another process reports it only
-// with Options.Places.
+// Position locates a message in the stream of all messages. It is zero if unknown: a server in another process reports it only with
+// Options.Positions.
 type Place struct {
 	Index  uint64
 	Time   time.Time
-	Number uint32 // within the index
+	Number uint32 // tells apart messages with the same Index
 }
 
 // String returns the index, followed by a dot and the number unless that is 0.
@@ -28,7 +28,7 @@ func (p Place) String() string {
 	return fmt.Sprintf("%d.%d", p.Index, p.Number)
 }
 
-// TakePlace removes the user properties in which a server tells a message's position, and returns that position, or zero.
+// TakePosition removes the user properties in which a server sends a message's position, and returns that position, or zero.
 func TakePlace(f *mqtt.Forwarded) (at Place) {
 	var others mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
@@ -62,8 +62,7 @@ type bookmark struct {
 	again      bool // resume with that message itself, not after it
 }
 
-// hasPosition reports whether a message tells how far the subscriber has read. Direct messages do not, since they overtake the
-// history.
+// hasPosition reports whether a message shows how far the subscriber has read. Messages on $to/ do not: they overtake the history.
 func hasPosition(p *mqtt.Publish) bool {
 	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
 }
@@ -95,10 +94,10 @@ func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.next
-	if s.persistent && !s.granted { // messages so far belong to the session's earlier filters, so ignore their position
+	if s.persistent && !s.granted { // messages so far came from the session's older filters, so ignore their positions
 		b = bookmark{from: s.feed.From}
 	}
-	f, _ := mqtt.ParseForward(b.properties) // the client has checked them
+	f, _ := mqtt.ParseForward(b.properties) // cannot fail: the packet decoder has checked the properties
 	at := TakePlace(&f)
 	if !b.again {
 		at.Number++

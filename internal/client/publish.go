@@ -25,8 +25,8 @@ func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos 
 	}
 }
 
-// PublishAsync publishes and returns when the message is queued for writing, which may block. Done, if not nil, is called when the
-// message is fully acknowledged, or at once at QoS 0.
+// PublishAsync publishes and returns when the message is queued for writing, which may block. The callback done, if not nil, is called when
+// the message is fully acknowledged, or at once at QoS 0.
 func (c *Client) PublishAsync(topic string, payload []byte, qos byte, done func(error)) error {
 	return c.Send(&mqtt.Publish{Topic: topic, Payload: payload, QoS: qos}, done)
 }
@@ -44,8 +44,9 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 // Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, done is called exactly
 // once, with the message's stream position if the server reports it. Done may be nil.
 //
-// An in-process connection reports results even after it has ended. There, done is called when the message is ordered or refused,
-// also at QoS 0, or else by Abandon. For a direct message without a recipient it gets errNoRecipient and the position.
+// An in-process connection reports results even after it has ended. On such a connection, done is called when the message is ordered or
+// refused, also at QoS 0. If no result comes, Abandon calls it. For a message on $to/ without a recipient, done gets errNoRecipient and the
+// position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
@@ -156,8 +157,7 @@ func (c *Client) countResult() {
 	}
 }
 
-// Flush waits until everything published so far is acknowledged, and until the server has read what was published at
-// QoS 0 before it.
+// Flush waits until all publishes so far are acknowledged, and the server has read those at QoS 0.
 func (c *Client) Flush(ctx context.Context) error {
 	for {
 		c.mu.Lock()
@@ -197,21 +197,21 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 	}
 }
 
-// ordering is an in-process connection that reports the result of each PUBLISH, in the order in which they were written.
-type ordering interface {
+// resultConn is an in-process connection that reports the result of each PUBLISH, in the order in which the packets were written.
+type resultConn interface {
 	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
 }
 
 // errNoRecipient is returned, together with a position, for a direct message whose recipient does not exist.
 var errNoRecipient = errors.New("the recipient is not connected and has no session")
 
-// results holds the callbacks of the publishes on such a connection that have no result yet.
+// results holds the callbacks of the publishes on a resultConn that have no result yet.
 type results struct {
 	onResult func() // called for each result
 
 	mu    sync.Mutex
 	queue []func(Place, error) // guarded by mu
-	done  int                  // how many at the front of queue have their result; guarded by mu
+	done  int                  // the number of entries at the front of queue that have their result; guarded by mu
 }
 
 func (o *results) push(done func(Place, error)) {
@@ -230,7 +230,7 @@ func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 	o.mu.Lock()
 	if o.done == len(o.queue) {
 		o.mu.Unlock()
-		return // it was abandoned
+		return // Abandon has already ended the publish
 	}
 	done := o.queue[o.done]
 	o.queue[o.done] = nil

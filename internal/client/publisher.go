@@ -12,7 +12,7 @@ import (
 // ErrUncertain is the result of a publish that was sent, but may or may not have been ordered.
 var ErrUncertain = errors.New("the connection ended before the message was acknowledged")
 
-// maxTries limits how often a message is sent. If so many connections end while it is in flight, the message may be the cause.
+// maxTries limits how often a message is sent. If this many connections end while it is in flight, the message may be the cause.
 const maxTries = 10
 
 // Publisher publishes messages and reconnects as needed. After a lost connection it resends an unacknowledged message if it is at
@@ -22,14 +22,14 @@ type Publisher struct {
 	link       Link
 	persistent bool
 	cancel     context.CancelFunc
-	over       chan struct{} // closed when it has ended
+	over       chan struct{} // closed when the Publisher has ended
 	sending    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
 
 	mu      sync.Mutex
-	current *Client       // nil: not connected; guarded by mu
+	current *Client       // nil while there is no connection; guarded by mu
 	changed chan struct{} // closed when current or err changes; guarded by mu
-	err     error         // why it has ended; guarded by mu
-	lost    []*Sent       // to be sent again; guarded by mu
+	err     error         // why the Publisher has ended; guarded by mu
+	lost    []*Sent       // messages to resend on the next connection; guarded by mu
 
 	locals locals // subscriptions on the publisher's own connection
 
@@ -43,10 +43,10 @@ type Sent struct {
 	packet    mqtt.Publish
 	number    uint64
 	tries     int
-	open      bool          // a lost connection has left its packet id in use in the session
-	held      bool          // its PUBREC has arrived
+	open      bool          // the connection was lost, and the server's session may still hold the packet id
+	held      bool          // the message's PUBREC has arrived
 	done      chan struct{} // closed when position and err are set
-	absent    bool          // see NoRecipient
+	absent    bool          // the message's recipient does not exist; see NoRecipient
 	position  Place
 	err       error
 }
@@ -72,7 +72,7 @@ func NewPublisher(link Link) *Publisher {
 	return p
 }
 
-// Send waits for a connection and for room, and returns when the message is queued for writing. Messages go out in the order of
+// Send waits for a connection and for a free packet id, and returns when the message is queued for writing. Messages go out in the order of
 // the calls. The payload is copied; other data that the packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
 	select {
@@ -120,7 +120,7 @@ func (p *Publisher) Close() {
 	if c != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		_ = c.Flush(ctx) // what is left ends with ErrUncertain
+		_ = c.Flush(ctx) // messages that still have no result end with ErrUncertain
 	}
 	p.cancel()
 	<-p.over
@@ -132,8 +132,8 @@ func (s *Sent) Done() <-chan struct{} { return s.done }
 // Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
 func (s *Sent) Result() (Place, error) { return s.position, s.err }
 
-// NoRecipient reports whether the message is done, and went to a client that does not exist. Only a connection within the process
-// tells that.
+// NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no such client exists. Only an in-process
+// connection reports this.
 func (s *Sent) NoRecipient() bool {
 	select {
 	case <-s.done:
@@ -177,8 +177,8 @@ func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	}
 }
 
-// begin sets up a new connection, and resends what the last one has left before anything new is sent. By now the server has ended
-// all earlier connections with this client id, so their messages that are not ordered yet never will be.
+// begin sets up a new connection, and resends the previous connection's unfinished messages before any new ones. By now the server has
+// ended all earlier connections with this client id, so their messages that are not ordered yet never will be.
 func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	if p.last != nil {
 		p.last.Abandon()
@@ -213,7 +213,7 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	return nil
 }
 
-// notify wakes those that wait for a connection. The caller holds mu.
+// notify wakes the goroutines that wait for a connection. The caller holds mu.
 func (p *Publisher) notify() {
 	close(p.changed)
 	p.changed = make(chan struct{})
@@ -257,7 +257,7 @@ func (s *Sent) ended(position Place, err error) {
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
 	lost := errors.Is(err, ErrClosed)
-	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errHeld)
+	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errUnreleased)
 	switch {
 	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keepForResend(s):
 	case untaken || lost:

@@ -14,15 +14,15 @@ import (
 // ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already has the filter.
 var ErrFilterTaken = errors.New("the client has a subscription to the same filter that leaves out its own messages")
 
-// maxLocal bounds, in messages and in bytes, what waits in a subscription on a publisher's connection.
+// maxLocal and maxLocalBytes limit the queue of a subscription on a Publisher's connection, in messages and in bytes.
 const (
 	maxLocal      = 1 << 16
 	maxLocalBytes = 32 << 20
 )
 
-// locals are the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one client
-// both publishes and subscribes. The publisher's acknowledgements must not wait behind a slow receiver, so messages are dropped
-// when its queue is full, and the next one reports the gap.
+// locals are the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one client both
+// publishes and subscribes. The publisher's acknowledgements must not wait behind a slow receiver, so messages are dropped when a
+// subscription's queue is full, and the next message has Gap set.
 type locals struct {
 	lock chan struct{} // capacity 1: held while subscribing or unsubscribing
 
@@ -31,7 +31,7 @@ type locals struct {
 	last uint32                 // the identifier that was given out last; guarded by mu
 }
 
-// Subscribe subscribes on the publisher's own connection, and returns when that is granted.
+// Subscribe subscribes on the publisher's own connection, and returns when the server has granted the subscription.
 func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, error) {
 	l := &p.locals
 	select {
@@ -65,7 +65,7 @@ func (l *locals) add(feed Feed) (*Subscriber, error) {
 	defer l.mu.Unlock()
 	for _, other := range l.all {
 		if other.feed.Filters[0].Filter == feed.Filters[0].Filter {
-			return nil, ErrFilterTaken // the server would replace it
+			return nil, ErrFilterTaken // the server would replace the other subscription
 		}
 	}
 	l.last++
@@ -110,7 +110,7 @@ func (p *Publisher) unsubscribe(s *Subscriber) {
 	close(s.over)
 }
 
-// renew makes all subscriptions on a new connection.
+// renew subscribes again to all filters, on a new connection.
 func (l *locals) renew(ctx context.Context, c *Client) error {
 	l.mu.Lock()
 	all := slices.Collect(maps.Values(l.all))

@@ -54,7 +54,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})
 		return nil
 	case *mqtt.Suback:
-		p.UserProperties = slices.Clone(p.UserProperties) // they point into the read buffer
+		p.UserProperties = slices.Clone(p.UserProperties) // the properties point into the read buffer
 		return c.answered(p.PacketID, p)
 	case *mqtt.Unsuback:
 		return c.answered(p.PacketID, p)

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The packet ids of requests other than PUBLISH. Publishes use the ids from 1 to the window's size, 32,767 at most.
+// Requests other than PUBLISH use these fixed packet ids. Publishes use the ids from 1 to Options.Inflight.
 const (
 	subscribeID   = 0xFFF0
 	unsubscribeID = 0xFFF1
@@ -96,7 +96,7 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	return nil
 }
 
-// refusal returns the error for a reason code. The text is kept where the code says too little.
+// refusal returns the error for a reason code. It includes the server's reason string if the code alone says too little.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
 	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {

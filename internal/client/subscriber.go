@@ -24,11 +24,11 @@ type Feed struct {
 	// ID is the subscription identifier; 0 means none. In a persistent session, messages without it come from filters that the
 	// session had earlier, and are dropped.
 	ID uint32
-	// Places asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not
-	// support that, messages come without it.
+	// Positions asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not support
+	// that, messages come without these properties.
 	Places bool
-	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Places. If it is empty, only
-	// new messages are received.
+	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Positions. If it is empty, only new
+	// messages are received.
 	From string
 	// Properties are further user properties of the SUBSCRIBE.
 	Properties mqtt.UserProperties
@@ -36,12 +36,12 @@ type Feed struct {
 	Unsubscribe []string
 	// Fresh starts a persistent session anew, instead of resuming the one that the server has.
 	Fresh bool
-	// Claim, if not nil, is held while there is a connection.
+	// Claim, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
 	Claim *Claim
 }
 
-// Subscriber receives messages and reconnects as needed. With a persistent session it misses none; without one it marks where some
-// may be missing.
+// Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a local session it sets
+// Received.Gap where messages may be missing.
 type Subscriber struct {
 	link       Link
 	feed       Feed
@@ -49,7 +49,7 @@ type Subscriber struct {
 	cancel     context.CancelFunc
 	ready      chan struct{} // closed when the first SUBSCRIBE has been granted, or another client has the session
 	once       sync.Once     // closes ready
-	over       chan struct{} // closed when it has ended
+	over       chan struct{} // closed when the Subscriber has ended
 	arrived    pace.Signal   // raised when a message was queued
 	room       pace.Signal   // raised when a message was taken from the queue
 
@@ -58,17 +58,17 @@ type Subscriber struct {
 	bytes   int         // payload bytes in queue; guarded by mu
 	gap     bool        // something may be missing before the next message; guarded by mu
 	granted bool        // a SUBSCRIBE has been granted; guarded by mu
-	err     error       // why it has ended; guarded by mu
+	err     error       // why the Subscriber has ended; guarded by mu
 	next    bookmark    // with Feed.From: the position after the queued messages; guarded by mu
 	current *Client     // the latest connection; guarded by mu
 
 	// For a persistent session: messages that have arrived, but that the server may resend after a reconnect. Guarded by mu.
 	open  map[uint16]*Received // not acknowledged yet, by packet id
-	acked [2 * window]uint16   // a ring of the packet ids that were acknowledged last; 0 is unused
+	acked [2 * window]uint16   // ring buffer of the latest acknowledged packet ids; 0 marks an unused element
 	acks  int                  // the number of acknowledgements so far
 }
 
-// Received is a received message. The receiver owns it.
+// Received is a message that a Subscriber has received. The caller of Next owns it.
 type Received struct {
 	mqtt.Publish
 	Gap bool // messages before it may be missing
@@ -168,7 +168,7 @@ func (s *Subscriber) wasGranted() bool {
 	return s.granted
 }
 
-// Ready is closed when the first SUBSCRIBE has been granted, or another client is served and this one stands by.
+// Ready is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Claim.
 func (s *Subscriber) Ready() <-chan struct{} { return s.ready }
 
 // Done is closed when the Subscriber has ended: by Close, or for a reason that Err returns.
@@ -237,7 +237,7 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if (s.current != c || s.feed.From != "") && c.Err() != nil {
-		return // its connection has ended, and a newer one has begun or will receive the message again
+		return // c has ended; a newer connection has begun, or will receive the message again
 	}
 	s.adopt(c)
 	if s.feed.From != "" && p.Topic == progressTopic {
@@ -269,7 +269,7 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.push(r)
 }
 
-// push queues a message; mu is held.
+// push queues a message. The caller holds mu.
 func (s *Subscriber) push(r *Received) {
 	r.Gap, s.gap = s.gap, false
 	s.queue = append(s.queue, r)
@@ -316,7 +316,7 @@ func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 	return false
 }
 
-// reset drops all message state after another client has had the session, since its progress is unknown.
+// reset forgets all messages after another client has used the session, since it is unknown which of them that client has processed.
 func (s *Subscriber) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -325,13 +325,13 @@ func (s *Subscriber) reset() {
 	s.dropQueue()
 }
 
-// dropQueue drops the messages that Next has not returned yet; mu is held.
+// dropQueue drops the messages that Next has not returned yet. The caller holds mu.
 func (s *Subscriber) dropQueue() {
 	s.next.setBefore(s.queue)
 	s.queue, s.bytes = nil, 0
 }
 
-// Stands reports whether this client should still process the message. It returns false once another client has taken the session.
+// StillOwned reports whether this client should still process the message. It is false once another client has taken the session.
 func (r *Received) Stands() bool {
 	s := r.subscriber
 	s.mu.Lock()
@@ -339,7 +339,7 @@ func (r *Received) Stands() bool {
 	return !s.persistent || r.QoS == 0 || s.open[r.PacketID] == r
 }
 
-// Ack acknowledges the message. Until then, the server resends it on each new connection of a persistent session.
+// Ack acknowledges the message. Until Ack is called, the server resends the message on each new connection of a persistent session.
 func (r *Received) Ack() { r.answer(mqtt.Success) }
 
 // Refuse acknowledges a message at QoS 1 with a failure code. A job from a work queue goes back to its queue.

@@ -1,15 +1,15 @@
 // Package bench measures MQTT brokers as their clients see them: delivered messages per second, the time from publish to delivery,
 // and the processor time of the brokers' processes.
 //
-// A run is one workload against one broker that was started for it. The load is a closed loop: a publisher may be ahead of its
-// subscribers only by a window, so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the
-// result says so; a run never hangs. The runs of one workload alternate between the brokers, because a host's speed varies over
-// time: compare the ratios within a round.
+// A run is one workload against one broker that was started for it. A publisher may be ahead of its subscribers only by a fixed number of
+// messages (the window), so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the result says so; a run
+// never hangs. The runs of one workload alternate between the brokers, because a host's speed varies over time: compare the ratios within a
+// round.
 //
 // # Concurrency
 //
-// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only
-// the publishers' gates, which use atomics and a channel. Run and Idle return after all goroutines have ended.
+// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only the
+// publishers' gate structs, which use atomics and a channel. Run and Idle return after all goroutines have ended.
 package bench
 
 import (
@@ -25,13 +25,13 @@ import (
 type Broker struct {
 	Addrs  []string // MQTT listeners of its nodes, at least one
 	Admins []string // host:port of their admin listeners; used by Idle
-	PIDs   []int    // its processes; none if unknown
+	PIDs   []int    // the ids of its processes; empty if they are unknown
 }
 
 // Target is a broker to measure.
 type Target struct {
 	Name string
-	// Start starts or finds a broker. Stop, if not nil, ends it and waits for that.
+	// Start starts a broker or finds a running one. The returned stop, if not nil, ends the broker and waits until it has ended.
 	Start func(ctx context.Context) (b Broker, stop func() error, err error)
 }
 
@@ -40,13 +40,13 @@ type Config struct {
 	Targets   []Target
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
-	Warmup    time.Duration // before measuring; default 1 s
+	Warmup    time.Duration // how long the load runs before measuring starts; default 1 s
 	Settle    bool          // at an unlimited rate, extend the warm-up until a whole window has been delivered
-	Duration  time.Duration // of measuring; default 3 s
+	Duration  time.Duration // how long a run measures; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
-	Version   mqtt.Version  // of MQTT; default 5
-	During    func()        // if not nil, a run measures for as long as this takes, instead of Duration
+	Version   mqtt.Version  // the version of MQTT; default 5
+	During    func()        // if not nil, a run measures until this function returns, and ignores Duration
 }
 
 func (c Config) withDefaults() Config {

@@ -12,7 +12,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// headerSize is the size of a header in bytes.
 const headerSize = 20
 
 // header begins every payload.
@@ -39,7 +38,7 @@ func parseHeader(payload []byte) (h header, ok bool) {
 	}, true
 }
 
-// publisher publishes until the run stops it or its burst is complete.
+// publisher publishes until the run stops it, or until it has sent Workload.Burst messages.
 type publisher struct {
 	run    *run
 	index  int
@@ -53,7 +52,7 @@ func (p *publisher) publish() {
 	defer p.run.active.Add(-1)
 	w := p.run.workload
 	packet := &mqtt.Publish{Topic: p.topic, Payload: make([]byte, w.Size), QoS: w.QoS}
-	acknowledged := p.acknowledged // allocated once
+	acknowledged := p.acknowledged // the method value is allocated once, not for each message
 	start := time.Now()
 	for seq := uint64(0); (w.Burst == 0 || seq < uint64(w.Burst)) && p.gate.enter(seq, p.run.stop); seq++ {
 		if w.Rate > 0 {
@@ -74,7 +73,7 @@ func (p *publisher) keepPace(start time.Time, seq uint64) {
 	time.Sleep(due - time.Since(start))
 }
 
-// acknowledged is called for each publish at QoS 1 and 2. The end of a connection is handled elsewhere.
+// acknowledged receives the result of each publish. It ignores ErrClosed, since Options.OnClose reports a lost connection.
 func (p *publisher) acknowledged(_ client.Place, err error) {
 	if err != nil && !errors.Is(err, client.ErrClosed) {
 		p.run.fail("publish: " + err.Error())
@@ -90,8 +89,8 @@ type subscriber struct {
 	next     []uint64 // by publisher: the next expected sequence number
 	lost     uint64   // missing sequence numbers
 	repeated uint64   // repeated or late sequence numbers
-	counted  uint64   // received during the measurement
-	last     int64    // arrival of the last of these, by the run's clock
+	counted  uint64   // messages received during the measurement
+	last     int64    // when the last counted message arrived, on the run's clock
 	latency  histogram
 }
 
@@ -122,7 +121,7 @@ func (s *subscriber) take(p *mqtt.Publish) {
 type gate struct {
 	window  uint64
 	copies  int32          // subscribers that receive each message
-	arrived []atomic.Int32 // by sequence number modulo window: subscribers reached so far; nil if there is only one
+	arrived []atomic.Int32 // counts each message's receivers, by sequence number modulo window; nil if copies is 1
 	done    atomic.Uint64  // messages that all subscribers have received
 	full    atomic.Bool    // the publisher is waiting
 	room    pace.Signal    // wakes the publisher

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// fineBits sets the resolution: a bucket is at most 1/64 as wide as its values.
+// fineBits sets the resolution: the width of a bucket is at most 1/64 of the values in it.
 const fineBits = 6
 
 // histogram counts durations in buckets that grow with their values. The zero value is empty.
@@ -40,7 +40,7 @@ func (h *histogram) merge(o *histogram) {
 	h.total += o.total
 }
 
-// permille returns the duration that p of 1,000 values do not exceed, at most 1/64 too high, or 0 without values.
+// permille returns the p/1000 quantile of the durations, or 0 if there are none. The result is at most 1/64 too high.
 func (h *histogram) permille(p uint64) time.Duration {
 	rank := (h.total*p + 999) / 1000
 	seen := uint64(0)

@@ -23,8 +23,8 @@ type Idleness struct {
 	Target  string
 	Nodes   int
 	Elapsed time.Duration
-	CPU     time.Duration // of all nodes together
-	Events  uint64        // created by all nodes
+	CPU     time.Duration // processor time of all nodes together
+	Events  uint64        // consensus events that all nodes together have created
 }
 
 // String returns a sentence for the report.
@@ -101,7 +101,7 @@ func lastEvents(ctx context.Context, admins []string) ([]uint64, error) {
 	return all, nil
 }
 
-// direct ignores HTTP_PROXY.
+// direct is an HTTP client that ignores HTTP_PROXY.
 var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 func lastEvent(ctx context.Context, admin string) (uint64, error) {

@@ -21,7 +21,7 @@ func CPUTime(pids ...int) (total time.Duration) {
 	return total
 }
 
-// cpuClock is clock_getcpuclockid(3).
+// cpuClock returns the id of a process's CPU clock, as clock_getcpuclockid(3) does.
 func cpuClock(pid int) int32 {
 	const scheduler = 2 // CPUCLOCK_SCHED
 	return ^int32(pid)<<3 | scheduler

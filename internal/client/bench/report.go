@@ -55,7 +55,6 @@ func (r *Report) Results(workload, target string) []Result {
 	return nil
 }
 
-// columns has the table's headings.
 var columns = []string{
 	"workload", "broker", "delivered/s", "× Mosquitto", "p50", "p99", "p999", "CPU s per 100,000", "remarks",
 }
@@ -101,7 +100,7 @@ func (r *Report) cells(row *row) []string {
 	}
 }
 
-// ratio returns the median of each round's ratio to the reference.
+// ratio divides the row's rate by that of the Reference broker in each round, and returns the median.
 func (r *Report) ratio(row *row) string {
 	reference := r.find(row.workload.Name, Reference)
 	if reference == nil || row.workload.Rate > 0 {

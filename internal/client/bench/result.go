@@ -10,10 +10,10 @@ type Result struct {
 	Delivered      uint64 // messages delivered within Elapsed
 	Elapsed        time.Duration
 	P50, P99, P999 time.Duration // percentiles of the time from publish to delivery
-	CPU            time.Duration // of the broker's processes within Elapsed; 0 if unknown
-	LoadCPU        time.Duration // of this process, which generates the load, within Elapsed; 0 if unknown
+	CPU            time.Duration // processor time of the brokers within Elapsed; 0 if unknown
+	LoadCPU        time.Duration // processor time of this load generator within Elapsed; 0 if unknown
 	Memory         uint64        // peak resident bytes of the broker's processes; 0 if unknown
-	Note           string        // problems; "": every message arrived, once and in order
+	Note           string        // describes problems; "" if every message arrived once and in order
 }
 
 // Rate returns delivered messages per second.
@@ -24,7 +24,7 @@ func (r *Result) Rate() float64 {
 	return float64(r.Delivered) / r.Elapsed.Seconds()
 }
 
-// collect adds up the subscribers' counts, after close.
+// collect adds the subscribers' counts to the result. Call it after run.close.
 func (r *run) collect(result *Result) {
 	var latency histogram
 	var lost, repeated uint64
@@ -36,7 +36,7 @@ func (r *run) collect(result *Result) {
 		last = max(last, s.last)
 		latency.merge(&s.latency)
 	}
-	if r.workload.Burst > 0 { // without the wait for lost messages
+	if r.workload.Burst > 0 { // a burst ends at its last delivery, so time spent waiting for lost messages does not count
 		result.Elapsed = time.Duration(max(0, last-r.began))
 	}
 	result.P50, result.P99, result.P999 = latency.permille(500), latency.permille(990), latency.permille(999)

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// dialsAtOnce clients connect concurrently, and all must be connected within dialWithin.
+	// At most dialsAtOnce clients connect at the same time, and all clients must be connected within dialWithin.
 	dialsAtOnce = 16
 	dialWithin  = 30 * time.Second
 	// lookEvery is how often a run checks for progress.
@@ -35,7 +35,7 @@ type run struct {
 	subscribers []*subscriber
 	measuring   atomic.Bool
 	stop        chan struct{}  // closed to stop the publishers
-	group       sync.WaitGroup // of the publishers
+	group       sync.WaitGroup // waits for the publishers' goroutines
 	active      atomic.Int32   // publishers still running
 
 	failed  chan struct{} // closed by the first call of fail
@@ -66,18 +66,18 @@ func (r *run) fail(note string) {
 func (r *run) measure(ctx context.Context) (Result, error) {
 	defer r.close()
 	stop := sync.OnceFunc(func() { close(r.stop) })
-	defer stop() // Config.During may end the goroutine
+	defer stop() // deferred because Config.During may call runtime.Goexit
 	if err := r.connect(ctx); err != nil {
 		return Result{}, err
 	}
 	var result Result
 	if r.workload.Burst > 0 {
-		result = r.window(func() {
+		result = r.measureDuring(func() {
 			r.start()
 			r.drain(ctx)
 		})
 	} else if r.start(); r.warmUp(ctx) {
-		result = r.window(func() { r.wait(ctx) })
+		result = r.measureDuring(func() { r.wait(ctx) })
 	}
 	stop()
 	r.drain(ctx)
@@ -145,7 +145,6 @@ func (r *run) dial(ctx context.Context, addr string, take func(*mqtt.Publish)) (
 	})
 }
 
-// start starts the publishers.
 func (r *run) start() {
 	r.active.Store(int32(len(r.publishers)))
 	for _, p := range r.publishers {
@@ -153,16 +152,16 @@ func (r *run) start() {
 	}
 }
 
-// warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it also waits for the first
-// window, which a slow broker reads before it delivers at its steady rate.
+// warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it also waits until Workload.Window
+// messages are delivered, because a slow broker reads that many before it delivers at its steady rate.
 func (r *run) warmUp(ctx context.Context) bool {
 	w := &r.workload
 	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }
 	return r.watch(ctx, r.config.Warmup, never) && r.watch(ctx, math.MaxInt64, settled)
 }
 
-// window measures until wait returns.
-func (r *run) window(wait func()) Result {
+// measureDuring measures the time, processor time and memory that are used until the function wait returns.
+func (r *run) measureDuring(wait func()) Result {
 	cpu, own := CPUTime(r.broker.PIDs...), CPUTime(os.Getpid())
 	r.began = r.now()
 	r.measuring.Store(true)
@@ -230,7 +229,6 @@ func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool
 	return true
 }
 
-// never is a done function for watch.
 func never() bool { return false }
 
 // close ends the clients and the publishers.

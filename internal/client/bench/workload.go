@@ -2,23 +2,23 @@ package bench
 
 import "strconv"
 
-// Workload is a load. With equal numbers of publishers and subscribers each publisher has its own subscriber; otherwise
-// every subscriber receives all messages.
+// Workload describes the clients and messages of a run. With equal numbers of publishers and subscribers each publisher has its own
+// subscriber; otherwise every subscriber receives all messages.
 type Workload struct {
 	Name        string
 	Title       string
 	Publishers  int
 	Subscribers int
 	QoS         byte
-	Size        int  // of a payload in bytes, at least headerSize
-	Window      int  // maximum messages on their way, over all publishers
+	Size        int  // bytes in each payload, at least headerSize
+	Window      int  // the most messages that are published but not delivered yet, for all publishers together
 	Inflight    int  // maximum unacknowledged publishes per publisher, at QoS 1 and 2
 	Rate        int  // messages per second over all publishers; 0: unlimited
 	Burst       int  // messages per publisher, measured from the first to the last; 0: publish for the configured duration
 	Echo        bool // each publisher shares a connection with its subscriber, and the connections are spread over all nodes
 }
 
-// Workloads has the standard loads, in order.
+// Workloads lists the standard workloads in the order in which they run.
 var Workloads = []Workload{
 	{
 		Name: "one-to-one", Title: "1 → 1, QoS 0, 64 B",

@@ -37,7 +37,7 @@ type Connection struct {
 	url      string
 	flags    *pflag.FlagSet
 	env      *pflag.FlagSet // the flags that may also be set in the environment
-	reach    *servers       // nil until Link is called
+	reach    *servers       // the servers that the client may use; nil until Link is called
 }
 
 type settings struct {
@@ -66,7 +66,7 @@ type login struct {
 	CAFile   string `flag:"cafile" is:"file" help:"certificates to trust, in PEM form (default the system's)"`
 }
 
-// Bind adds the flags.
+// Bind adds the connection flags to a flag set.
 func (c *Connection) Bind(flags *pflag.FlagSet) {
 	c.flags, c.env = flags, pflag.NewFlagSet("environment", pflag.ContinueOnError)
 	c.env.StringSliceVar(&c.servers, "server", nil,
@@ -89,8 +89,8 @@ func (c *Connection) Bind(flags *pflag.FlagSet) {
 // keepFor is the session expiry that lets a client find its session on another server after a failure.
 const keepFor = 5 * time.Minute
 
-// Link returns how to connect. Call it after the flags are parsed. With resume, the session outlives a lost connection. Tell gets
-// a line for the user when the client switches to another server.
+// Link returns how to connect. Call it after the flags are parsed. If resume is set, the session outlives a lost connection. The function
+// tell is called with a message for the user when the client switches to another server.
 func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
 	if err := config.MergeEnv(c.env, os.Getenv); err != nil {
@@ -114,7 +114,7 @@ func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 // Several reports whether there is more than one server.
 func (c *Connection) Several() bool { return len(c.servers) > 1 }
 
-// Fresh reports whether the session is to be a new one.
+// Fresh reports whether the client starts a new session instead of resuming one.
 func (c *Connection) Fresh() bool { return !c.settings.Keep }
 
 func (c *Connection) endpoints() ([]*endpoint.Endpoint, error) {
@@ -173,7 +173,7 @@ var versions = map[string]mqtt.Version{
 	"mqttv5": mqtt.V5, "5": mqtt.V5, "mqttv311": mqtt.V311, "311": mqtt.V311, "mqttv31": mqtt.V31, "31": mqtt.V31,
 }
 
-// options returns what the CONNECT says.
+// options returns the client options that the flags ask for.
 func (c *Connection) options(resume bool) (client.Options, error) {
 	s := &c.settings
 	if s.Keep && s.ID == "" {
@@ -215,7 +215,7 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 // neverExpires is the session expiry interval that means "never expires".
 const neverExpires = 1<<32 - 1
 
-// tls returns the TLS configuration: the certificates to trust, and the client's own.
+// tls returns the TLS configuration: the certificates to trust, and the client's own certificate.
 func (c *Connection) tls() (*tls.Config, error) {
 	config := &tls.Config{InsecureSkipVerify: c.settings.Insecure}
 	if file := c.login.CAFile; file != "" {

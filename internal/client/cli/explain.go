@@ -27,7 +27,7 @@ func cause(err error) error {
 	}
 }
 
-// Explain shortens a connection error for the user, and adds the server's URL and a remedy. The client must have ended.
+// Explain shortens a connection error for the user, and adds the server's URL and a remedy. Call it only after the client has ended.
 func (c *Connection) Explain(err error) error {
 	if err == nil || c.reach == nil {
 		return err
@@ -112,7 +112,7 @@ func refusalRemedy(refused *client.RefusedError) string {
 
 // foreignRemedy recognizes other protocols by the first bytes of an answer, and returns a hint.
 func foreignRemedy(answer []byte) string {
-	const alert = 21 // TLS's record type, RFC 8446 §5.1
+	const alert = 21 // the type of a TLS alert record, RFC 8446 §5.1
 	switch {
 	case answer[0] == alert:
 		return "this port speaks TLS: use mqtts:// or --cafile"

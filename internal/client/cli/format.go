@@ -19,7 +19,7 @@ type Format []directive
 // directive is a part of a format: literal text, or a field of the message.
 type directive struct {
 	text      string
-	time      *strftime.Strftime // set for @ and a letter
+	time      *strftime.Strftime // set for a time directive, such as @H
 	verb      byte               // the letter after %, or 0
 	left      bool
 	zero      bool
@@ -137,7 +137,7 @@ func (d *directive) append(dst []byte, m *Message) []byte {
 	return append(append(dst, padding...), value...)
 }
 
-// value returns the field that a letter stands for, or nil if the message has none.
+// value returns the field of the message that a format letter stands for, or nil if the message lacks that field.
 func (m *Message) value(verb byte) []byte {
 	number := func(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 	switch verb {
@@ -185,7 +185,7 @@ func (m *Message) position(verb byte) []byte {
 	return strconv.AppendUint(nil, m.Index, 10)
 }
 
-// property returns an MQTT 5 property; nil: the message has none.
+// property returns the MQTT 5 property that a format letter stands for, or nil if the message lacks it.
 func (m *Message) property(verb byte) []byte {
 	p := m.properties()
 	switch {

@@ -33,7 +33,7 @@ type properties struct {
 	User            userJSON `json:"user-properties,omitempty"`
 }
 
-// userJSON is an object that may have a name twice, as MQTT allows.
+// userJSON writes user properties as a JSON object. A name may appear twice in it, as MQTT allows.
 type userJSON mqtt.UserProperties
 
 // MarshalJSON implements json.Marshaler.
@@ -55,7 +55,7 @@ func encode(v any) []byte {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		panic(err) // the values of this file always encode
+		panic(err) // the types in this file can always be encoded
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
 }

@@ -14,7 +14,7 @@ import (
 
 // Printer says how messages are printed. Most fields are flags.
 type Printer struct {
-	Order bool // print the position of each message before it
+	Order bool // print each message's position in front of the message
 
 	safe    bool // the output is a terminal
 	format  string
@@ -25,7 +25,7 @@ type Printer struct {
 	number  int
 }
 
-// Bind adds the flags.
+// Bind adds the output flags to a flag set.
 func (p *Printer) Bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.verbose, "verbose", "v", false, "print the topic before the payload")
 	flags.StringVarP(&p.format, "format", "F", "", "print in a `format` as mosquitto_sub has them, such as '%I %t %p'")
@@ -59,7 +59,7 @@ func (p *Printer) Ready(terminal bool) (err error) {
 func (p *Printer) Append(dst []byte, m *Message) []byte {
 	p.number++
 	m.Number, m.Safe = p.number, p.safe
-	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order { // as mosquitto_sub does
+	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order { // treat an empty payload as mosquitto_sub does
 		if !p.verbose || p.noEnd {
 			return dst
 		}
@@ -75,9 +75,9 @@ func (p *Printer) Append(dst []byte, m *Message) []byte {
 // Message is a message to be printed.
 type Message struct {
 	*mqtt.Publish
-	Time   time.Time // when it was ordered if Index is set, otherwise when it arrived
+	Time   time.Time // when the message was ordered if Index is set, otherwise when it arrived
 	Index  uint64    // its index in the stream; 0 if unknown
-	Within uint64    // its number within the index
+	Within uint64    // tells apart messages with the same Index
 	Number int       // counts the printed messages, from 1
 	Safe   bool      // escape characters that could control a terminal
 }
@@ -96,7 +96,7 @@ func NewMessage(p *mqtt.Publish, positions bool) *Message {
 }
 
 func (m *Message) properties() mqtt.Forwarded {
-	p, _ := mqtt.ParseForward(m.Forward) // the client has checked them
+	p, _ := mqtt.ParseForward(m.Forward) // cannot fail: the packet decoder has checked the properties
 	return p
 }
 

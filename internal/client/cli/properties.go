@@ -17,7 +17,7 @@ import (
 type Properties struct {
 	flags   *pflag.FlagSet
 	partial []partialProperty
-	wire    map[string][]byte // by packet
+	wire    map[string][]byte // the encoded properties, by packet name
 }
 
 // partialProperty is a -D flag whose remaining words are among the arguments.
@@ -64,7 +64,7 @@ func (p *Properties) add(words []string) (err error) {
 	return err
 }
 
-// Rest takes the words of properties out of the arguments.
+// Rest parses the words in args that belong to -D flags, and returns the other arguments.
 func (p *Properties) Rest(args []string) ([]string, error) {
 	var rest []string
 	done := 0

@@ -1,4 +1,4 @@
-// Package endpoint connects to MQTT servers, which it knows by their URLs: mqtt, mqtts, ws, wss, quic and unix.
+// Package endpoint connects to MQTT servers by URL. The schemes are mqtt, mqtts, ws, wss, quic and unix.
 package endpoint
 
 import (
@@ -19,7 +19,7 @@ import (
 // dialTimeout limits opening a connection, not counting the MQTT handshake.
 const dialTimeout = 10 * time.Second
 
-// ports has the default port of each scheme, and unix, which has none.
+// ports maps each known scheme to its default port. The scheme unix has no port.
 var ports = map[string]string{"mqtt": "1883", "mqtts": "8883", "ws": "80", "wss": "443", "quic": "14567", "unix": ""}
 
 // Endpoint is where a server listens.
@@ -35,7 +35,7 @@ func Parse(s string) (*Endpoint, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the URL, which may have a password
+		return nil, errors.Unwrap(err) // the inner error omits the URL, which may contain a password
 	}
 	u.Scheme = strings.ToLower(u.Scheme)
 	port, known := ports[u.Scheme]
