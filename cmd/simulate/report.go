@@ -37,7 +37,7 @@ func (r *row) add(o *row) {
 	}
 }
 
-// note adds a run to the table. It shrinks the first few failures of each kind and invariant.
+// note adds a run to the table. It simplifies the scenarios of the first few failures of each kind and invariant.
 func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Duration) {
 	one := row{
 		runs: 1, rounds: r.Rounds, events: r.Events, virtual: r.Elapsed, took: took, decided: r.Decided,
@@ -78,7 +78,7 @@ func (s *soak) table() string {
 	for _, r := range s.rows {
 		all.add(r)
 	}
-	busy := 1.0 // the share of their time in which workers had a core
+	busy := 1.0 // the fraction of the wall time in which the workers ran on a processor
 	if used := cpuTime(); used > 0 {
 		busy = min(1, float64(used)/float64(max(1, all.took)))
 	}

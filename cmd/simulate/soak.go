@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// smallMembers is the largest cluster size that counts as small. A timed soak keeps nine in ten runs small.
+	// smallMembers is the largest cluster size that counts as small. With -minutes, nine in ten runs are small.
 	smallMembers = 7
 	// traceEvery is the interval, in runs, at which a run is repeated to compare the two traces.
 	traceEvery = 50
-	// shrinkEach is how many failures of one kind and invariant are shrunk.
+	// shrinkEach is how many failures of one kind and invariant are simplified with sim.Shrink.
 	shrinkEach = 2
-	// progressEvery is how often a soak says how far it is.
+	// progressEvery is the interval between two progress lines.
 	progressEvery = 30 * time.Second
 	// drawTries bounds how many seeds are skipped to find a small cluster.
 	drawTries = 50
 )
 
-// soak runs many scenarios on all cores. Its workers share it, guarded by mu.
+// soak is a soak test: it runs many scenarios on all cores. The fields after mu are guarded by it.
 type soak struct {
 	options
 	w     io.Writer
@@ -36,11 +36,11 @@ type soak struct {
 	jobs     int
 	large    int // jobs with more than smallMembers members
 	rows     map[string]*row
-	shrunk   map[string]int // by kind and invariant
+	shrunk   map[string]int // number of failures, by kind and invariant
 	failures []string
 }
 
-// job is a run to make.
+// job is one scenario for a worker to run.
 type job struct {
 	number   int
 	scenario sim.Scenario
@@ -145,7 +145,7 @@ func (s *soak) work(ctx context.Context) error {
 	return nil
 }
 
-// again makes a run a second time and compares the traces.
+// again runs a scenario a second time and checks that both runs have the same hash.
 func again(s sim.Scenario, first sim.Result) *sim.Failure {
 	second, f := sim.Try(s)
 	if f == nil && second.Trace != first.Trace {
@@ -154,7 +154,7 @@ func again(s sim.Scenario, first sim.Result) *sim.Failure {
 	return f
 }
 
-// next draws the next run; nil if there is none.
+// next returns the next job, or nil if all seeds are used.
 func (s *soak) next() (*job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -47,7 +47,7 @@ type Config struct {
 	// Alone decides a round as soon as it has a witness, if the cluster has only one member: no other member could vote
 	// against it. The results are the same, but come one event sooner.
 	Alone bool
-	// RoundsKept is the number of latest decided rounds whose judges' birth rounds are not ancient yet; default 26.
+	// An event is ancient (too old to be ordered) if born before all judges of the last RoundsKept decided rounds; default 26.
 	RoundsKept int
 	// SnapshotEvery adds a snapshot to every round whose number is a multiple of it; 0 disables snapshots.
 	SnapshotEvery uint64
@@ -55,12 +55,12 @@ type Config struct {
 	Observer      Observer // nil outside of tests
 }
 
-// Round is a decided round.
+// Round is a decided round. Its judges are its famous witnesses; the round orders their common ancestors.
 type Round struct {
 	Number  uint64
-	Judges  []event.ID     // by ascending creator
+	Judges  []event.ID     // sorted by creator
 	Events  []Ordered      // in their final order
-	Stale   []*event.Event // became ancient with this round without being ordered, in the order of insertion
+	Stale   []*event.Event // unordered events that became ancient (too old) with this round, in insertion order
 	Ancient uint64         // events with a birth round below this are ancient from now on
 	// Snapshot is the engine's state after this round and before the next. It is nil unless Config.SnapshotEvery
 	// selects the round.
@@ -70,12 +70,12 @@ type Round struct {
 // Ordered is an event with its consensus time.
 type Ordered struct {
 	Event *event.Event
-	Time  int64 // of the first transaction, ns since 1970; transaction i has Time + i·1000
+	Time  int64 // time of the first transaction, ns since 1970; transaction i has Time + i·1000
 }
 
 // Preview describes an event that has not been created yet.
 type Preview struct {
-	Round    int64 // NegInf if it would have none
+	Round    int64 // the event's round, or NegInf if it would have none
 	Advances bool  // its round is above that of its self-parent, or it has no self-parent
 	Echoes   int   // number of creators, its own included, whose witness of that round it would see
 	Near     int   // like Echoes, but a witness of the previous round counts too

@@ -15,14 +15,14 @@ type Engine struct {
 	cfg    Config
 	quorum int
 
-	window []*event.Event // not ancient, in the order of insertion
+	window []*event.Event // events that are not ancient, in the order of insertion
 	held   map[event.ID]heldEvent
 
 	slab
 	active []handle // the vertices in use, in the order of insertion
 
 	pending  uint64     // the round being elected; those below it are decided
-	judges   []event.ID // of the latest decided round, by creator; empty if no round of this graph is decided
+	judges   []event.ID // judges of the latest decided round, by creator; empty if no round of this graph is decided
 	births   []uint64   // lowest birth round of the judges of each round kept; the last entry is for pending − 1
 	ancient  uint64     // events with a birth round below this are ancient
 	last     int64      // consensus time of the last transaction, ns since 1970
@@ -85,7 +85,7 @@ func (e *Engine) Insert(ev *event.Event) []Round {
 	return e.advance()
 }
 
-// Resume returns the rounds that a restored engine can decide without further events, in order. There are some if one event
+// Resume returns the rounds that a restored engine can decide without further events, in order. Such rounds exist if one event
 // decided them together with the round of the snapshot.
 func (e *Engine) Resume() []Round { return e.advance() }
 
@@ -166,7 +166,7 @@ func (e *Engine) RoundOf(id event.ID) int64 { return e.vertices[e.held[id].verte
 // Witness reports whether the event is a witness.
 func (e *Engine) Witness(id event.ID) bool { return e.witness(e.held[id].vertex) }
 
-// recompute recomputes all vertices, parents first, after new judges were installed. It also releases the vertices that are
+// recompute recomputes all vertices, parents first, after the judges have changed. It also releases the vertices that are
 // no longer needed and removes the links to them. That does not affect the result: their round is −∞ for good, and all
 // their ancestors are ordered or ancient too.
 func (e *Engine) recompute() {

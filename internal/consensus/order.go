@@ -12,7 +12,7 @@ import (
 // txStep is the minimum difference, in ns, between the consensus times of two transactions.
 const txStep = 1000
 
-// never marks an event that a judge does not descend from, in the table of times at which the judges' creators first had each
+// never is the entry in the table of times (see receive) for a judge that does not descend from the
 // event. It is higher than any event's time, which fits into 63 bits.
 const never = math.MaxUint64
 
@@ -21,7 +21,7 @@ type received struct {
 	vertex     handle
 	times      []uint64 // when each judge's creator first had the event, ns, ascending
 	generation int32
-	key        event.ID // the whitened event ID
+	key        event.ID // the event ID XOR the judges' IDs; see whiten
 }
 
 // receive returns the common ancestors of the judges that were not ordered before, in the order of insertion. The result is
@@ -64,7 +64,7 @@ func (e *Engine) receive(judges []handle) []received {
 	return set
 }
 
-// order sorts the received events, assigns their consensus times and marks them as ordered. Judges are those of the round.
+// order sorts the received events, assigns their consensus times and marks them as ordered. The judges' IDs break ties.
 func (e *Engine) order(set []received, judges []event.ID) []Ordered {
 	e.findGenerations(set)
 	e.whiten(set, judges)
@@ -81,7 +81,7 @@ func (e *Engine) order(set []received, judges []event.ID) []Ordered {
 	return list
 }
 
-// findGenerations computes generations within the set only, because members may differ in which older events they hold.
+// findGenerations computes each event's depth within the set. Older events do not count, because not all members hold them.
 func (e *Engine) findGenerations(set []received) {
 	for i := range set {
 		h := set[i].vertex

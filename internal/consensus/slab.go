@@ -25,7 +25,7 @@ type vertex struct {
 	firstWitness     handle
 	descends         bool // it is a judge of the latest decided round or descends from one
 
-	judge   bool // of the latest decided round
+	judge   bool // it is a judge of the latest decided round
 	ordered bool
 	gone    bool  // about to be released
 	voter   int32 // index among the voters of the current election
@@ -36,7 +36,7 @@ type vertex struct {
 // The rows of a vertex. Each has one handle per member.
 const (
 	parentsRow  = iota
-	lastSee     // by member: the latest event that the vertex sees, on the canonical branch
+	lastSee     // by member: the latest event that the vertex sees, on the branch that Engine.see chooses
 	firstSee    // by member: the witness that opens the round of the lastSee entry, on that entry's self-chain
 	stronglySee // by member: the witness of the parent round that the vertex strongly sees
 	rowKinds
@@ -46,7 +46,7 @@ const (
 type slab struct {
 	members  int
 	vertices []vertex
-	rows     []handle // rowKinds rows of members handles for each vertex
+	rows     []handle // for each vertex: rowKinds rows, each with one handle per member
 	free     []handle
 }
 
@@ -95,7 +95,7 @@ func (s *slab) addParent(h, parent handle) {
 	}
 }
 
-// unlink removes the links for which drop holds.
+// unlink removes the links to the parents for which drop returns true.
 func (s *slab) unlink(h handle, drop func(*vertex) bool) {
 	v := &s.vertices[h]
 	kept := slices.DeleteFunc(s.parents(h), func(p handle) bool { return drop(&s.vertices[p]) })

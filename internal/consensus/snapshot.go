@@ -8,16 +8,16 @@ import (
 )
 
 // Snapshot is the state from which another engine can continue. Snapshots after the same round are equal on all members
-// except for Events, of which only the subset returned by [Snapshot.Common] is.
+// except for Events. Of these, only the subset returned by [Snapshot.Common] is equal.
 //
 // Round numbers and consensus time continue when a new graph starts. If Judges and Births are empty, no round of the graph
 // is decided yet, and its first round is Round+1. If Events is empty too, the snapshot is the start of a graph.
 type Snapshot struct {
 	Round  uint64         // the latest decided round, in this graph or an earlier one; 0 if there is none
-	Judges []event.ID     // of that round
+	Judges []event.ID     // the judges of that round
 	Births []uint64       // lowest birth round of the judges of each of the latest RoundsKept rounds of this graph
 	Time   int64          // consensus time of the last transaction, ns since 1970
-	Events []*event.Event // all that are not ancient, parents before children
+	Events []*event.Event // all events that are not ancient, parents before children
 }
 
 // Snapshot returns the engine's state. It shares only the events with the engine.

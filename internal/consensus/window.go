@@ -32,7 +32,7 @@ func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	return heldEvent{}
 }
 
-// linked reports whether p matches the child's claim about a parent. P is the event with the claimed ID, or nil.
+// linked reports whether p matches the child's claim about a parent. The argument p is the event with the claimed ID, or nil.
 func linked(p, child *event.Event, claim *event.Parent) bool {
 	if p == nil || p.Creator != claim.Creator || p.Seq != claim.Seq || p.BirthRound != claim.BirthRound {
 		return false
@@ -49,7 +49,7 @@ func (e *Engine) leastBirth(list []handle) uint64 {
 	return least
 }
 
-// expireAncient raises the ancient threshold to the oldest entry of births, removes the events below it, and returns those of them that
+// expireAncient raises the ancient threshold to the oldest entry of births, removes the events below it, and returns those that
 // were not ordered. The threshold never falls, because a judge descends from a judge of the previous round and no event
 // has a lower birth round than its parents.
 func (e *Engine) expireAncient() (stale []*event.Event) {

@@ -62,7 +62,7 @@ var liarKinds = []kind{
 	{"split votes", 2, prolonged("fork at vote")},
 }
 
-// schemers draws a cluster with the maximum number of faulty members, which follow one scheme: mostly one of four, sometimes
+// schemers generates a cluster with the maximum number of faulty members, which follow one scheme: mostly one of four, sometimes
 // two of seven. Links, partitions and clocks may have faults, too.
 func schemers(scheme string) func(s *Scenario, r *rand.Rand) {
 	return func(s *Scenario, r *rand.Rand) {
@@ -76,7 +76,7 @@ func schemers(scheme string) func(s *Scenario, r *rand.Rand) {
 	}
 }
 
-// colluding draws two of seven members that collude.
+// colluding generates a cluster of seven members, two of which collude.
 func colluding(s *Scenario, r *rand.Rand) {
 	schemers("collusion")(s, r)
 	s.Members, s.Schemers = 7, 2

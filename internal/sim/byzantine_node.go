@@ -25,7 +25,7 @@ type scheme interface {
 	show(l *liar, e *event.Event, to int) *event.Event
 }
 
-// open sends everything to everyone. Schemes embed it.
+// open is the scheme that sends all events to all peers unchanged. Schemes embed it.
 type open struct{}
 
 func (open) made(*liar, *event.Event) {}
@@ -132,7 +132,7 @@ func (l *liar) tell(to int, events ...*event.Event) {
 	}
 }
 
-// tellAll sends events to the members for which choose holds.
+// tellAll sends events to the members for which choose returns true.
 func (l *liar) tellAll(choose func(to int) bool, events ...*event.Event) {
 	for to := range l.w.members {
 		if choose(to) {

@@ -11,7 +11,7 @@ import (
 type puppet struct {
 	w     *World
 	index int
-	own   []*event.Event // all that it has made, on all its branches
+	own   []*event.Event // all events that it has created, on all its branches
 	known [][]*event.Event
 	held  map[event.ID]*event.Event
 	round uint64 // highest birth round seen
@@ -64,7 +64,7 @@ func (p *puppet) learn(e *event.Event) {
 	p.known[e.Creator] = list
 }
 
-// answer sends the requested events and some of their parents.
+// answer sends up to 32 of the requested events.
 func (p *puppet) answer(to int, want []event.ID) {
 	var m event.Message
 	for _, id := range want {
@@ -75,7 +75,7 @@ func (p *puppet) answer(to int, want []event.ID) {
 	p.w.net.send(p.index, to, &m)
 }
 
-// act makes events and sends them to some members. It only acts after it has received something, like others do, or the cluster
+// act makes events and sends them to some members. It only acts after it has received something, because otherwise the cluster
 // would never be idle.
 func (p *puppet) act() {
 	w := p.w
@@ -162,7 +162,7 @@ func (p *puppet) selfParent() *event.Event {
 	return p.own[len(p.own)-1]
 }
 
-// otherParents chooses some known events, mostly late ones, and lies about a few.
+// otherParents chooses some known events, mostly the latest ones, and falsifies a few of the claims about them.
 func (p *puppet) otherParents() []event.Parent {
 	w := p.w
 	var parents []event.Parent

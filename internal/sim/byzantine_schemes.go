@@ -14,9 +14,9 @@ type equivocator struct {
 	begins func(l *liar, e *event.Event) bool // whether to fork at this event
 	differ bool                               // the second branch omits one member's events, so that it may vote differently
 
-	start  uint64       // sequence number at which the branches part
-	end    uint64       // sequence number at which the second one ends
-	second *event.Event // the latest of the second branch, nil between two forks
+	start  uint64       // sequence number at which the fork begins
+	end    uint64       // sequence number at which the second branch ends
+	second *event.Event // the latest event of the second branch, nil between two forks
 	branch map[event.ID]bool
 	sides  []bool // by member: sees the second branch
 }
@@ -318,7 +318,7 @@ type flooder struct {
 	spoil func(l *liar, f *event.Event)
 }
 
-// flood is the number of such events for each valid one.
+// flood is the number of events that a flooder adds for each valid one.
 const flood = 10
 
 // made implements scheme.
@@ -333,7 +333,7 @@ func (d *flooder) made(l *liar, e *event.Event) {
 	l.tellAll(everyone, events...)
 }
 
-// orphan adds a parent that does not exist.
+// orphan replaces a parent by one that does not exist.
 func orphan(l *liar, f *event.Event) {
 	if len(f.Parents) > 0 {
 		p := &f.Parents[l.w.rng.IntN(len(f.Parents))]
@@ -349,12 +349,12 @@ func fromFuture(l *liar, f *event.Event) { f.BirthRound += 1 + l.w.rng.Uint64N(1
 // all members, so that each member receives both at the same time and their consensus times are equal. Neither ever
 // becomes a judge, because their chains have no other-parents.
 //
-// They create events about once a round, the second half as often as the first. When an event arrives, the self-parent
+// The first member creates an event about once a round, the second one half as often. When an event arrives, the self-parent
 // of the first member's event is already ordered at some nodes and not at others, while that of the second is ordered
 // at all of them.
 type colluder struct {
 	open
-	ends  [2]*event.Event // of the two chains
+	ends  [2]*event.Event // the last events of the two chains
 	next  int64           // when to create the next events
 	count int
 }

@@ -14,7 +14,7 @@ import (
 type checker struct {
 	w *World
 	*outcome
-	logs          []*nodeRecord           // of the correct nodes
+	logs          []*nodeRecord           // one for each correct node
 	last          int64                   // consensus time of the last ordered transaction
 	events        map[event.ID]*eventInfo // events that correct nodes have inserted
 	chains        [][]event.ID            // events that correct nodes have sent, by creator and sequence number
@@ -58,7 +58,7 @@ type nodeRecord struct {
 	own       uint64            // sequence number of its last own event
 	persisted map[event.ID]bool // events on its disk; true if it has also inserted them
 	born      uint64            // sequence number of its first own event since its process started, 0 before
-	forgot    bool              // its disk has lost something
+	forgot    bool              // its disk has lost data
 	copied    uint64            // the value of own when the disk of any node was last copied
 	restored  uint64            // the last round that it applied from its disk copy, after all disks were lost
 }
@@ -151,7 +151,7 @@ func (c *checker) persist(l *nodeRecord, e *event.Event) {
 	case l.host.number < c.number:
 	case e.Creator != l.host.index:
 		c.chain(e)
-	case known: // the node had lost it
+	case known: // the node created the event earlier, and had lost it
 		l.own = max(l.own, e.Seq)
 	default:
 		c.create(l, f)
@@ -240,7 +240,7 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	return f
 }
 
-// acknowledge records that f and its ancestors are ancestors of a correct member's event with the time stamp. The time is 0 if
+// acknowledge records that a correct member's event, whose time is stamp, descends from f and its ancestors. Stamp is 0 if
 // a new graph begins with transactions that were submitted before the member started.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	stamp = max(stamp, 1)
@@ -267,7 +267,7 @@ func (c *checker) status(h *host) {
 		c.fail(BoundedMemory, "node %d holds %d events, %d wait, %d are asked for", h.index, s.Kept, s.Waiting, s.Missing)
 	}
 	engine := h.driver.Engine()
-	if engine.Held() > recent || engine.Vertices() > recent+2 { // plus handle 0 and the vertex of a preview
+	if engine.Held() > recent || engine.Vertices() > recent+2 { // +2: handle 0 and the vertex of a preview
 		c.fail(BoundedMemory, "the engine of node %d holds %d events and %d vertices", h.index, engine.Held(),
 			engine.Vertices())
 	}

@@ -10,9 +10,9 @@ import (
 // expected tracks what a log must contain when it is opened: all records appended since the start, without a gap, at least up to
 // the last one that no fault can have removed.
 type expected struct {
-	written  []event.ID // must be in the log, except for those removed at the front
-	begun    []event.ID // may follow them in the log, completely or in part
-	safe     int        // how many of written survive a power failure
+	written  []event.ID // events that must be in the log, except for those in removed segments
+	begun    []event.ID // events that may follow written in the log, all or only the first ones
+	safe     int        // how many entries of written survive a power failure
 	kept     uint64     // number of the first segment that was not removed; 0: unknown
 	doubtful bool       // a sync has failed, so later syncs prove nothing
 }

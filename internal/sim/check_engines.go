@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// oracleEvery selects the seeds that are compared with the reference implementation (the oracle): its multiples.
+	// Runs whose seed is a multiple of oracleEvery are compared with the reference implementation (the oracle).
 	oracleEvery = 20
 	// oracleMembers is the largest cluster that is compared. The oracle recomputes the definitions for every event, which takes
 	// time proportional to the square of the graph.
 	oracleMembers = 7
 	// oracleEvents limits the compared events for the same reason. With four members that is usually the whole run.
 	oracleEvents = 1500
-	// shuffleEvery selects the seeds in which a node's graph is inserted again in another order.
+	// In runs whose seed is a multiple of shuffleEvery, a node's graph is inserted again in another order.
 	shuffleEvery = 5
 )
 
@@ -38,7 +38,7 @@ func (w *World) crossCheck() {
 	}
 }
 
-// completeRecord returns the log of a correct node that saw the whole run, or all of the last epoch. It returns nil if there is none.
+// completeRecord returns the record of a correct node that saw the whole run or the whole last epoch, or nil.
 func (w *World) completeRecord() *nodeRecord {
 	for _, l := range w.check.logs {
 		if (!l.host.crashed || l.host.away) && l.host.started && !l.forgot {
@@ -52,7 +52,7 @@ func (w *World) completeRecord() *nodeRecord {
 func (w *World) engine() *consensus.Engine {
 	e, err := consensus.Restore(consensus.Config{Members: w.sc.Members, Mutation: w.sc.Mutation}, w.check.base.Snapshot)
 	if err != nil {
-		panic(err) // a valid start of a graph
+		panic(err) // cannot happen: the snapshot is a valid start of a graph
 	}
 	return e
 }
@@ -63,7 +63,7 @@ func (w *World) compareWithReference(events []*event.Event) {
 	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
 	slow.Begin(w.check.base.Round, w.check.base.Time)
 	slow.Check()
-	var f, s event.ID // digests of what they ordered
+	var f, s event.ID // digests of what the fast and the slow implementation have ordered
 	for i, e := range events[:min(len(events), oracleEvents)] {
 		f, s = insert(fast, e, f), insert(slow, e, s)
 		if err := slow.Violation(); err != nil {

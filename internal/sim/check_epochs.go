@@ -12,7 +12,7 @@ import (
 
 // history has the rounds decided in an epoch, and those of earlier epochs that it builds on.
 type history struct {
-	decided   []consensus.Round // as decided by the first correct node to do so
+	decided   []consensus.Round // each round, as the first correct node decided it
 	digests   []event.ID        // hash of the common log up to each round
 	sequences [][]sequence      // the state after each round
 }
@@ -21,13 +21,13 @@ type history struct {
 type epochCheck struct {
 	number uint64           // number of the current epoch
 	domain event.Domain     // its domain
-	links  []epoch.Link     // the links that lead to it
+	links  []epoch.Link     // proofs of the epoch changes that lead to it
 	base   *driver.Snapshot // the snapshot with which it began; empty for the first epoch
 	past   history          // history of the previous epoch
 	from   uint64           // rounds after this one were decided after all disks were lost
 	forked map[int]bool     // correct members that lost an event and reused its sequence number
 
-	resumed bool // an event that was created after the loss has been ordered
+	resumed bool // an event that was created after all disks were lost has been ordered
 }
 
 // digestAt returns the hash of the log up to a round, or zero for round 0.
@@ -46,7 +46,7 @@ func (c *checker) historyOf(h *host) *history {
 	return &c.history
 }
 
-// leftOut reports whether the node was given up during recovery and is replaying its disk without any connection. Its copy may
+// leftOut reports whether the others have recovered without this node, and it is replaying its disk without any connection. Its copy may
 // end with events that it had written but not inserted, and these may decide a round that no other node has. That round is
 // lost, like everything else that only this node had.
 func (c *checker) leftOut(h *host) bool {
@@ -54,7 +54,7 @@ func (c *checker) leftOut(h *host) bool {
 	return !sealed && !slices.Contains(h.connected, true)
 }
 
-// extendPast appends a round that only a given-up node decided to the previous epoch's history, so that the node's state can
+// extendPast appends a round that only such a left-out node decided to the previous epoch's history, so that the node's state can
 // be checked. Other nodes are not affected.
 func (c *checker) extendPast(r *consensus.Round, digest event.ID) {
 	past, after := &c.past, newState(c.w.sc.Members)
@@ -94,7 +94,7 @@ func (c *checker) recordFork(creator int, first event.ID, second *event.Event) {
 	c.fail(NoBranch, "node %d made %v and %v, both its number %d", creator, first, second.ID(), second.Seq)
 }
 
-// beginEpoch moves the checker to the epoch that a node begins with this link. If it is there already, it checks that the epoch is
+// beginEpoch moves the checker to the epoch that a node begins with this link. If another node began first, both epochs must be
 // the same.
 func (c *checker) beginEpoch(h *host, l *epoch.Link, base *driver.Snapshot) {
 	if c.number > h.number {
@@ -128,7 +128,7 @@ func (c *checker) skipTo(base *driver.Snapshot) (voters map[int]bool) {
 		c.sequences = append(c.sequences, slices.Clone(c.common.sequences))
 	}
 	c.common.round, c.last, c.from = base.Round, base.Time, base.Round
-	c.snapshotVotes[base.Round] = &snapshotVotes{anchor: base.Anchor(), voters: make(map[int]bool)} // the link certifies it
+	c.snapshotVotes[base.Round] = &snapshotVotes{anchor: base.Anchor(), voters: make(map[int]bool)} // the link certifies the snapshot
 	return c.snapshotVotes[base.Round].voters
 }
 

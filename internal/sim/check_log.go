@@ -165,7 +165,7 @@ func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
 	}
 }
 
-// rejoin resets the checker's record of a restarted node to what is on its disk. The node may not have sent all of that.
+// rejoin resets the checker's record of a restarted node to what is on its disk. The node may not have sent all of these events.
 func (c *checker) rejoin(h *host, f *diskEvents) {
 	l, s := h.log, h.disk.snapshot()
 	before := l.persisted

@@ -13,8 +13,8 @@ import (
 // the round was applied, the state is added. Some time later the checkpoint is committed in the steps of store.Commit.
 // The process may crash between any two steps and at each disk write.
 
-// rotate begins a new segment if a checkpoint is due and one of the rounds in Ready has a snapshot. It fails if the process
-// crashes.
+// rotate begins a new segment if a checkpoint is due and one of the rounds in Ready has a snapshot. It returns false if the
+// process crashes or the write fails.
 func (h *host) rotate(r *driver.Ready) bool {
 	due := h.w.now >= h.checkpointed+h.w.sc.CheckpointGap
 	if !h.correct || h.replaying || h.taking != nil || !due || len(r.Snapshots) == 0 {
@@ -36,8 +36,8 @@ func (h *host) rotate(r *driver.Ready) bool {
 	return !h.crashPoint()
 }
 
-// reportSnapshot reports the node's snapshot of an applied round to the checker, if the round has one, and continues the checkpoint of
-// that round.
+// reportSnapshot reports the node's snapshot of an applied round to the checker, if the round has one, and continues the
+// checkpoint of that round.
 func (h *host) reportSnapshot(round uint64) {
 	if s := h.snapshots[round]; s != nil {
 		delete(h.snapshots, round)
@@ -86,7 +86,7 @@ func newCheckpointRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(see
 // snapshotVotes holds the votes of correct nodes on the snapshot of a round.
 type snapshotVotes struct {
 	anchor [32]byte
-	voters map[int]bool // members
+	voters map[int]bool // the members that have voted
 }
 
 // certify records that a node has applied the round of a snapshot.

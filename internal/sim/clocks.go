@@ -7,11 +7,11 @@ type Clocks struct {
 	Skew    int64   // clocks are off by up to this, in ns
 	Steps   bool    // clocks also jump forwards and backwards
 	Drift   float64 // clocks gain or lose up to this share of the time that passes
-	Freezes bool    // clocks stand still now and then
+	Freezes bool    // clocks stop for a while now and then
 	Wrong   int     // number of members, the last ones, whose clocks are an hour ahead
 }
 
-// clockKinds generate scenarios with clocks.
+// clockKinds generate scenarios with faulty clocks.
 var clockKinds = []kind{
 	{"clock steps", 1, func(s *Scenario, r *rand.Rand) {
 		s.size(r)
@@ -35,7 +35,7 @@ type clock struct {
 	still int64   // the time at which it has stopped; 0 while it runs
 }
 
-// newClock draws the clock of a member's node.
+// newClock returns a clock with random errors for a member's node.
 func (w *World) newClock(index int) clock {
 	c := clock{skew: w.between(-w.sc.Skew, w.sc.Skew+1)}
 	if w.sc.Drift > 0 {

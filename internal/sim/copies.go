@@ -16,7 +16,7 @@ type Copies struct {
 	Copied      int    // number of copies of each node; 0: the disks are not lost
 	Apart       int64  // maximum extra time between two copies, once all nodes have made progress
 	Images      bool   // the copies are disk images: a node does not know that it starts from a copy
-	MayMiss     bool   // the last member only starts after the operators of the others have given it up
+	MayMiss     bool   // the last member only starts after the others have recovered without it
 	Stance      Stance // how faulty members behave during recovery
 	Answer      int    // maximum number of events per message while nodes exchange events from the copies; 0: the default
 	RestoredBug RestoredBug
@@ -77,7 +77,7 @@ const (
 // diskCopy is a copy of a node's disk.
 type diskCopy struct {
 	disk
-	known []uint64 // by member: the number of its last event there
+	known []uint64 // by member: the sequence number of its last event in the copy
 }
 
 // restoration is the progress of the copies and the restore.
@@ -248,8 +248,8 @@ func (w *World) restored() {
 // events that faulty members have kept.
 func (w *World) resumed() bool { return w.check.resumed }
 
-// giveUp makes the operators of waiting nodes give up the members that block recovery. It repeats that until ordering resumes,
-// because a node forgets it when such a member connects.
+// giveUp tells the waiting nodes, as operators would, to recover without the members that block them. It repeats until ordering resumes,
+// because a node forgets this instruction when such a member connects.
 func (w *World) giveUp() {
 	var without []int
 	if w.sc.Stance != Agreeable {
@@ -283,7 +283,7 @@ func (h *host) messageLimit() int {
 	return 0
 }
 
-// restoring reports whether the run must continue because of the copies.
+// restoring reports whether the run must continue because the restore from copies is not finished.
 func (w *World) restoring() bool {
 	return w.sc.Copied > 0 && (!w.resumed() || w.late != nil || w.check.rounds() < w.check.from+w.sc.Rounds/2)
 }

@@ -3,15 +3,15 @@ package sim
 import "math/rand/v2"
 
 // Crashes has the parameters of crashes and disk faults. The affected members are otherwise correct. Members that never
-// return count as faulty: together with the liars they are at most f.
+// return count as faulty: together with the Byzantine members they are at most f.
 type Crashes struct {
-	Stopped int  // number of members, the first ones after the liars, that stop for good
+	Stopped int  // number of members, the first ones after the Byzantine ones, that stop and never return
 	Dead    int  // number of members, the last ones, that never start
 	Late    bool // nodes start at different times
 	Found   bool // nodes with empty disks start one by one, many seconds apart
 
 	Kill          float64 // probability of a crash at each point between writing, sending and applying
-	KillAt        int     // number of the point, counted over all nodes from 1, at which a node crashes; 0: none
+	KillAt        int     // a node crashes at the KillAt-th such point, counted over all nodes; 0: never
 	Down          int     // maximum number of nodes that are down at the same time because of Kill
 	Fate          Fate    // what happens to the disk of a node that crashes
 	Away          int64   // maximum time that a node is down
@@ -24,7 +24,7 @@ type Crashes struct {
 	CheckpointGap int64   // minimum time between two checkpoints
 	Apply         int64   // maximum time that applying a round takes
 	Kept          int     // number of ancient events kept for nodes that lag; 0: the default
-	DiskBug       DiskBug // injected into every node
+	DiskBug       DiskBug // a known bug to plant in every node
 }
 
 // Fate is what happens to the disk of a node that crashes.
@@ -56,7 +56,7 @@ func (c *Crashes) forgets() bool {
 	return c.Fate == Wiped || c.Fate == RolledBack || c.Fate == Rotten || c.Fate == PowerLost && !c.Sync
 }
 
-// crashKinds generate scenarios with crashes and disks.
+// crashKinds generate scenarios with crashes and disk faults.
 var crashKinds = []kind{
 	{"kill", 4, func(s *Scenario, r *rand.Rand) { s.restarts(r, Spared) }},
 	{"power", 2, func(s *Scenario, r *rand.Rand) { s.restarts(r, PowerLost) }},
@@ -70,10 +70,10 @@ var crashKinds = []kind{
 	{"left behind", 1, leftBehind},
 	{"full disk", 1, fullDisk},
 	{"slow apply", 1, slowApply},
-	{"founding", 0, founding}, // not in Random, which would change the kinds of existing seeds
+	{"founding", 0, founding}, // weight 0, so that Random keeps the kinds of existing seeds
 }
 
-// cluster draws the number of members and how they write to their disks.
+// cluster randomly chooses the number of members and how they write to their disks.
 func (s *Scenario) cluster(r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 5, 6, 7)
 	s.Jitter = pick(r, 0.1, 1)

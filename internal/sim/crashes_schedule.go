@@ -99,7 +99,7 @@ func (h *host) damageDisk(fate Fate) {
 	h.log.forgot = h.log.forgot || h.w.sc.forgets()
 }
 
-// returnAfter restarts a crashed node after so many ns.
+// returnAfter restarts a crashed node after the given time, in ns.
 func (h *host) returnAfter(ns int64) {
 	h.returns = true
 	life := h.life
@@ -164,7 +164,7 @@ func (w *World) repair() {
 	}
 }
 
-// lost reports whether the node needs a checkpoint of another one.
+// lost reports whether the node needs another node's checkpoint.
 func (h *host) lost() bool {
 	return h.lacksState() || h.driver.State() == driver.Lost && !h.state.ended
 }

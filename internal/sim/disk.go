@@ -14,7 +14,7 @@ import (
 )
 
 // disk is the disk of a simulated node. It has the store's real log, on files with the faults of the scenario, and a
-// checkpoint. The base of the checkpoint is stored in the log. Its state, for which the store uses another file format,
+// checkpoint. The checkpoint's snapshot (base) is stored in the log. Its state, for which the store uses another file format,
 // is simulated and replaced as a whole.
 type disk struct {
 	files  *faultfs.FS
@@ -23,19 +23,19 @@ type disk struct {
 	log    *store.Log // nil until open
 	checkpoint
 	expected
-	held   []*event.Event // not written until the next urgent events
+	held   []*event.Event // events that are only written together with the next urgent ones
 	full   bool           // writing fails now and then, or always
-	buffer []byte         // for encoding
+	buffer []byte         // reused for encoding snapshots
 	late   []store.Record // records that the bug WritesLate has not written yet
 	notes  []byte         // encoded epoch.Notes
 	epoch  uint64         // the epoch of the log and the checkpoint
-	domain event.Domain   // of the epoch
+	domain event.Domain   // signature domain of that epoch
 }
 
 // checkpoint is what a node starts from: the state after a round, the driver's snapshot of that round, and the segment with
 // which the log continues.
 type checkpoint struct {
-	round   uint64 // 0: there is none, and the log goes back to the beginning
+	round   uint64 // 0 means no checkpoint: the log has all events since the beginning
 	base    *driver.Snapshot
 	read    bool // base has been read from the disk
 	state   state
@@ -169,7 +169,7 @@ func (d *disk) writeBase(c *checkpoint) error {
 	return d.log.WriteBase(c.segment, d.buffer)
 }
 
-// commit commits the checkpoint.
+// commit makes c the checkpoint from which the node restarts.
 func (d *disk) commit(c *checkpoint) {
 	d.checkpoint = *c
 	d.safe = max(d.safe, c.from)
@@ -200,7 +200,7 @@ func (d *disk) install(c checkpoint) error {
 	return err
 }
 
-// stop ends the process that uses the disk. The machine may lose power.
+// stop ends the process that uses the disk. If power is true, the machine also loses power.
 func (d *disk) stop(power bool) {
 	d.files.Restart(power)
 	d.late, d.held = nil, nil

@@ -12,7 +12,7 @@ import (
 // Disk faults, and how a node reacts to them.
 
 const (
-	// flushGap is the time after which written data is synced, unless every write is, in ns.
+	// flushGap is the time, in ns, after which written data is synced if writes are not synced at once.
 	flushGap = 100e6
 	// retryGap is the time after which a failed write is repeated, in ns.
 	retryGap = 250e6

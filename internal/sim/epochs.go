@@ -26,16 +26,16 @@ const (
 
 // epochState is a node's state concerning epochs.
 type epochState struct {
-	notes    epoch.Notes  // as they are on its disk
+	notes    epoch.Notes  // the epoch data that is stored on its disk
 	number   uint64       // number of its current epoch
 	domain   event.Domain // domain of that epoch
 	recovery *epoch.Assembly
 	report   event.Stand // its latest recovery report
 	begins   bool        // it may make events although it has lost some
-	checks   uint64      // counts scheduled checks; only the latest one counts
+	checks   uint64      // number of scheduled recovery checks; only the latest one runs
 }
 
-// memberKeys returns the keys with which members sign their seals. They are the same in all worlds.
+// memberKeys returns the keys with which members sign their recovery reports. They are the same in all worlds.
 var memberKeys = sync.OnceValues(func() (private []*ecdsa.PrivateKey, public []*ecdsa.PublicKey) {
 	for i := range event.MaxMembers {
 		seed := sha256.Sum256([]byte{byte(i), byte(i >> 8)})
@@ -93,7 +93,7 @@ func (w *World) epochOf(member int) uint64 {
 	return w.check.number
 }
 
-// lacksState reports whether the node is in a later epoch than the first, but has no state of it.
+// lacksState reports whether the node is past the first epoch, but has no checkpoint of its current epoch.
 func (h *host) lacksState() bool { return h.correct && h.number > 0 && h.disk.round == 0 }
 
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
@@ -182,7 +182,7 @@ func (h *host) endEpochLater(told event.Stand) {
 	})
 }
 
-// urgent reports whether events must be synced at once: own events, and all that lead to a state that the node is about to
+// urgent reports whether events must be synced at once: own events, and all events that lead to a state that the node is about to
 // seal. If a peer has returned own events that the node had lost, it records that on disk first.
 func (h *host) urgent(events []*event.Event) bool {
 	made := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
@@ -364,7 +364,7 @@ func (h *host) moveLiarToEpoch() {
 func (h *host) beginGraph() {
 	d, err := driver.Restore(h.config(), *h.w.check.base, h.clock())
 	if err != nil {
-		panic(err) // a valid start of a graph
+		panic(err) // cannot happen: the snapshot is a valid start of a graph
 	}
 	h.driver = d
 }

@@ -11,14 +11,14 @@ const (
 	// loadTime bounds, in virtual ns, how long a run may take to decide its rounds under load.
 	loadTime = 300e9
 	// drainRounds is the K of the liveness invariant: every submitted transaction is ordered within this many rounds after the
-	// last fault. That includes events that went stale in a partition: the rounds until they do, and those of the second
+	// last fault. The limit leaves time for an event to become stale in a partition, and for its transactions' second
 	// attempt.
 	drainRounds = 80
 	// drainTime is the same limit in virtual ns.
 	drainTime = 120e9
 	// safetyTime is the longest virtual time of a run in which faults never end, in ns.
 	safetyTime = 60e9
-	// soloRounds is the limit for a single transaction in an idle cluster.
+	// soloRounds is the number of rounds within which an idle cluster must order a single transaction.
 	soloRounds = 10
 	// idleTime is how long an idle cluster is watched, in virtual ns.
 	idleTime = 10e9

@@ -9,11 +9,11 @@ import (
 // host is a simulated node: a driver with its disk, clock, clients and connections. A faulty member may run two hosts.
 type host struct {
 	w            *World
-	index        int // in the address book
+	index        int // index in the address book
 	correct      bool
 	driver       *driver.Driver
 	source       *source
-	localClock   clock // its clock
+	localClock   clock // the node's own clock, which may be wrong
 	started      bool
 	crashed      bool
 	life         int         // number of crashes so far; scheduled actions of an earlier process check it
@@ -24,22 +24,22 @@ type host struct {
 	fetching     bool        // it cannot catch up from events, and is looking for a checkpoint
 	connected    []bool      // by member: connected, as far as the driver knows
 	audience     []bool      // by member: it exchanges messages with that member; nil: with all
-	liar         *liar       // nil unless it follows a scheme
-	timer        uint64      // counts the timers set; only the last one counts
+	liar         *liar       // nil unless it is a Byzantine member with a scheme
+	timer        uint64      // number of timers set; only the last one fires
 	log          *nodeRecord // the checker's record of this node
 	disk         disk
 	disks        uint64                      // number of disks that it has had
 	backup       disk                        // an earlier copy of the disk
 	taking       *checkpoint                 // the checkpoint that is being made, or nil
 	checkpointed int64                       // when the last checkpoint ended
-	snapshots    map[uint64]*driver.Snapshot // by round: those of rounds that are not applied yet
+	snapshots    map[uint64]*driver.Snapshot // snapshots of the rounds that are not applied yet, by round
 	state        state                       // the applied state
-	backlog      []consensus.Round           // decided and not applied yet
+	backlog      []consensus.Round           // rounds that are decided and not applied yet
 	paused       bool                        // its process is paused
 	held         []func()
 	program      program
 	copies       []diskCopy // copies of its disk
-	leaving      int        // the moment at which it is stopped to be copied; 0: none
+	leaving      int        // anyMoment or afterEvent if it is to be stopped and copied, else 0
 	away         bool       // its machine has not joined this member list yet, or has moved to a later one
 	incarnation  uint64     // carried over from the previous member list; 0 if none
 	epochState
@@ -124,7 +124,7 @@ func (h *host) config() driver.Config {
 		Mutation: w.sc.DriverMutation,
 
 		Forgotten: h.notes.Forgotten,
-		Exclusive: h.index >= w.sc.liars(), // twins are expected to continue
+		Exclusive: h.index >= w.sc.liars(), // two Byzantine hosts with one key must keep running
 	}
 }
 

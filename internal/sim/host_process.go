@@ -109,7 +109,7 @@ func (h *host) apply() {
 
 // crash ends the process.
 func (h *host) crash() {
-	h.crashed, h.returns = true, false // unless the caller schedules a restart
+	h.crashed, h.returns = true, false // the caller may still schedule a restart
 	h.stuck, h.flushing, h.paused, h.fetching, h.held = false, false, false, false, nil
 	if len(h.disk.held) > 0 {
 		h.log.forgot = true

@@ -135,7 +135,7 @@ type ballot struct {
 	candidate event.ID
 }
 
-// witnessKey identifies the witness of a creator and round, as computed while another round is pending.
+// witnessKey identifies the witness of a creator and round. Witnesses depend on the pending round, so that is part of the key.
 type witnessKey struct {
 	pending uint64
 	round   int64

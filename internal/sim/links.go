@@ -9,7 +9,7 @@ type Layout int
 // Layouts. Members are assigned to the sites in rotation.
 const (
 	Equal    Layout = iota // everyone is equally far from everyone
-	TwoSites               // one on each side of an ocean
+	TwoSites               // one site on each side of an ocean
 	Atlantic               // two regions on each side of the Atlantic
 	Global                 // seven regions, all over the world
 	Remote                 // all are in one rack except the last member, which is 500 times as far away
@@ -58,7 +58,7 @@ type link struct {
 	mean   int64 // delay in ns without faults
 	free   int64 // when everything that is queued will be sent, in virtual time
 	queue  []*packet
-	queued int // bytes in it
+	queued int // bytes in the queue
 }
 
 // packet is a message in transit.
@@ -91,8 +91,8 @@ func newLinks(sc *Scenario) [][]link {
 	return links
 }
 
-// enqueue adds a message of the given size to the queue of the link, which sends rate bytes per second. If the queue would
-// exceed room bytes, the whole queue is dropped and enqueue fails.
+// enqueue adds a message of the given size to the link's queue. Rate is the link's speed in bytes per second. If the queue would
+// grow beyond room (in bytes), the whole queue is dropped and enqueue returns false.
 func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	for len(l.queue) > 0 && l.queue[0].departs <= now {
 		l.queued -= l.queue[0].size

@@ -44,7 +44,7 @@ type source struct {
 	host     *host
 	calls    []call   // indexed by transaction.client
 	queue    []uint64 // indices of the calls submitted in this incarnation, in order
-	next     int      // index in queue of the next one for an event
+	next     int      // index in queue of the next call to put into an event
 	tag      uint64   // this incarnation, 0 before its first event with payload
 	commands [][]byte // membership commands that wait for an event
 	waiting  int      // number of unanswered calls
@@ -104,7 +104,7 @@ func (s *source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	return dst
 }
 
-// answer records that a transaction was applied. After a restart nobody waits for the earlier ones.
+// answer records that a transaction was applied. Transactions from before a restart are not answered.
 func (s *source) answer(tx transaction) {
 	if c := &s.calls[tx.client]; tx.incarnation == s.tag && !c.answered {
 		c.answered = true
@@ -112,7 +112,7 @@ func (s *source) answer(tx transaction) {
 	}
 }
 
-// rewind rewinds the queue to the first transaction that was not applied. The state machine ignores later ones unless they are
+// rewind moves the queue back to the first transaction that was not applied. The state machine ignores later ones unless they are
 // sent again after it.
 func (s *source) rewind(t sequence) {
 	s.next = 0

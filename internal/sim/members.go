@@ -29,7 +29,7 @@ type SwitchBug int
 const (
 	NoSwitchBug      SwitchBug = iota
 	DomainReturns              // the domain depends on the members alone
-	LetsGoAtOnce               // a member takes no part in the old graph once it has applied the last round
+	LetsGoAtOnce               // a member leaves the old graph as soon as it has applied the last round
 	SwitchesAtIndex            // a member applies nothing after the deciding transaction
 	JoinsWithout               // a new member takes part in the new graph without the state
 	SwitchesUnsynced           // a power loss before the next checkpoint undoes the switch
@@ -42,7 +42,7 @@ func changing(s *Scenario, r *rand.Rand) {
 	*s = s.Resized(min(s.Members, maxListMembers))
 	s.Switches = pick(r, 1, 1, 2, 2, 3)
 	s.SnapshotEvery, s.CheckpointGap = cmp.Or(s.SnapshotEvery, 8), min(s.CheckpointGap, 200e6)
-	if s.Upgrade { // members change after the level has risen, which needs all of them up at once
+	if s.Upgrade { // members can only change after the level has risen, and for that all must run at the same time
 		s.RiseAfter, s.Kill = min(s.RiseAfter, 20*s.Delay), 0
 	}
 	if s.SnapshotEvery > 8 && !s.forgets() { // a node must have time to replay its long log before it crashes again
@@ -65,10 +65,10 @@ type listChain struct {
 	before, next *World
 	machines     []*machine       // by slot
 	plan         *membership.List // the list that the operators want next; nil if none yet
-	newcomers    []*machine       // the new members of plan
+	newcomers    []*machine       // the members that plan adds
 	commands     []pollCommand
 	first        state  // the state with which the graph begins
-	enough       uint64 // the round after which the load may end
+	enough       uint64 // the round after which clients may stop submitting
 }
 
 // machine is a node that outlives membership changes.
@@ -77,7 +77,7 @@ type machine struct {
 	host    *host                // its current host; nil for a new member or a puppet
 	links   []*membership.Change // the membership changes that it has followed
 	learner learner
-	keeps   *World // set if it was removed, but still serves the state with which that world begins
+	keeps   *World // if it was removed: the next world, whose initial state it still serves
 }
 
 // pollCommand is a command for the membership poll: an approval, or a new member's confirmation that it is ready. A transaction

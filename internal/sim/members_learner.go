@@ -11,7 +11,7 @@ import (
 
 // learner is a new member that follows the graph without creating events, as in internal/node.
 type learner struct {
-	driver *driver.Driver // nil: it has no checkpoint
+	driver *driver.Driver // nil until it has fetched a checkpoint
 	state  state
 	read   map[*nodeRecord]int // how many events of each member it has read
 	stalls int                 // number of reads without progress from a member that was ahead
@@ -47,7 +47,7 @@ func (w *World) learn(m *machine) {
 	w.after(w.between(w.sc.Delay, 8*w.sc.Delay), func() { w.learn(m) })
 }
 
-// fetch takes a member's checkpoint if that is certified.
+// fetch takes a member's checkpoint if enough members have voted for it.
 func (l *learner) fetch(from *host) {
 	w := from.w
 	anchor, ok := w.check.certified(from.disk.round)
@@ -65,7 +65,7 @@ func (l *learner) fetch(from *host) {
 	}
 	l.driver.Hold(true)
 	l.state, l.read = from.disk.state.clone(), map[*nodeRecord]int{}
-	l.state.supports = level.Highest // whatever program has written the checkpoint
+	l.state.supports = level.Highest // the learner's program may be newer than the one that wrote the checkpoint
 }
 
 // follow reads the events that a member has inserted, and applies the rounds that they decide.

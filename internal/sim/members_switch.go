@@ -11,8 +11,8 @@ import (
 
 // switchState is a process's progress in switching to the next member list.
 type switchState struct {
-	end     *membership.Change   // the change according to its own state; set once the log is synced
-	votes   map[int]event.Vote   // by slot
+	end     *membership.Change   // the membership change that its own state leads to; set once the log is synced
+	votes   map[int]event.Vote   // votes for the end of the graph, by slot
 	shown   []*membership.Change // verified changes from the first list on, if they go beyond the current list
 	tries   int                  // attempts to reach the end of the graph since shown was set
 	carried bool                 // it has switched from the previous graph without a restart
@@ -70,7 +70,7 @@ func (w *World) voteOf(slot int, c *membership.Change) event.Vote {
 	return v
 }
 
-// addVote records a vote for the end of the graph. With enough votes, the change becomes a valid link.
+// addVote records a vote for the end of the graph. With enough votes, the change becomes a link: a proof of the next list.
 func (h *host) addVote(v event.Vote) {
 	if h.end == nil || v.Digest != h.end.Next {
 		return
@@ -106,8 +106,8 @@ func (w *World) validLinks(links []*membership.Change) bool {
 // reachable reports whether the machine can answer requests now.
 func (m *machine) reachable() bool { return m.keeps != nil || m.host != nil && m.host.awake() }
 
-// askMembers asks the members for votes, links, and the rest of the graph. Now and then it also asks a random machine, as an
-// operator's address book would make it do. That matters if all members have left.
+// askMembers asks the members for votes, links, and the rest of the graph. Now and then it also asks a random machine, as it
+// would with an address that an operator gave it. That matters if all members have left.
 func (h *host) askMembers() {
 	w, life := h.w, h.life
 	if h.shown != nil {

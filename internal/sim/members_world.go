@@ -56,7 +56,7 @@ func (s *state) nextInitial(to *World) state {
 }
 
 // startNextWorld creates the world of the next list when the first node has decided the last round. Liars may enter it at once;
-// correct nodes need the link.
+// correct nodes need the proof of the change.
 func (w *World) startNextWorld() {
 	end, base := w.check.common.end()
 	if end.List != w.plan {
@@ -84,7 +84,7 @@ func (w *World) startNextWorld() {
 // after returns the scenario for the next list, without the faults that happen once.
 func (s Scenario) after(members int) Scenario {
 	s.Rate = s.Rate * int64(members) / int64(s.Members)
-	s.Slow = min(s.Slow, members-1) // or one link would be slowed again and again
+	s.Slow = min(s.Slow, members-1) // otherwise the same link could be slowed several times
 	s.Members, s.Switches = members, s.Switches-1
 	s.Dead, s.Stopped, s.Found, s.Copies, s.Upgrades = 0, 0, false, Copies{}, Upgrades{}
 	return s
@@ -116,8 +116,8 @@ func (c *checker) oneList() {
 	}
 }
 
-// waitForMachine keeps a host of a later list stopped until its machine joins. A liar joins early, late or never, and also stays in the
-// old graph.
+// waitForMachine keeps a host of a later list stopped until its machine joins. A liar joins early, late or never, and also
+// stays in the old graph.
 func (h *host) waitForMachine() {
 	w := h.w
 	h.crashed, h.away = true, true

@@ -16,15 +16,15 @@ type Network struct {
 	Loss, Duplicates float64
 	Held             float64 // probability that a message is overtaken by many later ones
 	Slow             int     // number of one-way links that are always ten times as slow
-	Rate             int64   // bytes per second of each link, in each direction; 0 is without bound
+	Rate             int64   // bytes per second of each link, in each direction; 0 means unlimited
 	Queue            int     // size of a link's queue in bytes; if it is exceeded, everything in it is dropped
 	Storm            bool    // single directions of links become slow and fast again all the time
-	Stalemate        bool    // delays are chosen so that elections drag on
+	Stalemate        bool    // delays are chosen so that elections take many rounds
 	Episodes         bool    // partitions begin and heal repeatedly
 	Cuts             Cuts    // type of the partitions
 }
 
-// networkKinds generate scenarios with links.
+// networkKinds generate scenarios with network faults.
 var networkKinds = []kind{
 	{"equal", 1, func(s *Scenario, r *rand.Rand) { s.size(r) }},
 	{"jitter", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.Jitter = 1.6 }},
@@ -42,7 +42,7 @@ var networkKinds = []kind{
 	{"storm", 1, stormy},
 }
 
-// size draws the number of members. Large clusters are rare, because their runs take long.
+// size randomly chooses the number of members. Large clusters are rare, because their runs take long.
 func (s *Scenario) size(r *rand.Rand) {
 	s.Members = pick(r, 1, 2, 3, 4, 4, 4, 4, 4, 4, 4, 5, 6, 7, 7, 7, 7)
 	switch n := r.IntN(1000); {
@@ -71,7 +71,7 @@ func narrow(s *Scenario, r *rand.Rand) {
 	s.Queue = 64 << 10
 }
 
-// silent is a cluster with f members that never start, and links that are slow.
+// silent generates a cluster with f members that never start, and some slow links.
 func silent(s *Scenario, r *rand.Rand) {
 	s.size(r)
 	s.Dead, s.Slow = faults(s.Members), r.IntN(3)
@@ -83,14 +83,14 @@ func oneWay(s *Scenario, r *rand.Rand) {
 	s.Episodes, s.Cuts = true, pick(r, OneWay, OneDeaf, OneMute, Chain)
 }
 
-// farMember is a cluster of members near each other and one that is far away.
+// farMember generates a cluster of members near each other and one that is far away.
 func farMember(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 5, 7)
 	s.stretch(Remote, 50e6)
 }
 
-// stormy is a cluster of correct nodes on links whose speed keeps changing. Elections take longer, and nodes adopt rounds that
-// others opened.
+// stormy generates a cluster of correct nodes on links whose speed keeps changing. Elections take longer, and nodes enter
+// rounds that other nodes have opened.
 func stormy(s *Scenario, r *rand.Rand) {
 	s.Members = 4 + r.IntN(4)
 	s.Jitter, s.Storm, s.Gap = 1, true, 20e6
@@ -115,9 +115,9 @@ func (n *Network) randomNetwork(r *rand.Rand) {
 // network decides when and whether a message arrives.
 type network struct {
 	w     *World
-	links [][]link  // from, to
-	cut   [][]bool  // from, to: nothing arrives
-	lag   [][]int64 // from, to: factor by which the delay is longer than usual
+	links [][]link  // indexed by sender, then receiver
+	cut   [][]bool  // indexed like links: true if nothing arrives
+	lag   [][]int64 // indexed like links: factor by which the delay is longer than usual
 }
 
 func newNetwork(w *World) *network {
@@ -138,7 +138,7 @@ func newNetwork(w *World) *network {
 	return n
 }
 
-// delay draws how long a message from one member to another takes.
+// delay returns the random time that a message from one member to another takes.
 func (n *network) delay(from, to int) int64 {
 	mean := n.links[from][to].mean
 	spread := int64(float64(mean) * n.w.sc.Jitter)
@@ -195,7 +195,7 @@ func (n *network) send(from, to int, m *event.Message) {
 	}
 }
 
-// held draws for how long a message is held back while others overtake it.
+// held returns the random time for which a message is held back while others overtake it.
 func (n *network) held() int64 {
 	if w := n.w; w.chance(w.sc.Held) {
 		return w.between(0, 40*w.sc.Delay)

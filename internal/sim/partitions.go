@@ -7,9 +7,9 @@ type Cuts int
 const (
 	AnyCuts  Cuts = iota // a random type each time
 	TwoSides             // members are on one side or the other, by chance
-	Halves               // both sides are as large as possible
+	Halves               // the members are split into two halves
 	OneAlone             // one member is cut off
-	OneWay               // single directions between two members
+	OneWay               // random links are cut in one direction
 	OneDeaf              // one member can send but not receive
 	OneMute              // one member can receive but not send
 	Chain                // each member reaches only those next to it
@@ -88,7 +88,7 @@ func (w *World) cutAll(severed func(from, to int) bool) {
 	}
 }
 
-// tellCuts reports cut links to the drivers after a delay, as a transport does.
+// tellCuts reports cut links to the drivers, as a transport does.
 func (w *World) tellCuts() {
 	w.eachHost(func(h *host) {
 		for p := range w.members {

@@ -17,7 +17,7 @@ type transaction struct {
 	client      uint64 // index in source.calls
 }
 
-// transactionSize in bytes.
+// transactionSize is the length of an encoded transaction in bytes.
 const transactionSize = 25
 
 func (t *transaction) encode() []byte {
@@ -27,7 +27,7 @@ func (t *transaction) encode() []byte {
 	return binary.BigEndian.AppendUint64(b, t.client)
 }
 
-// decode fails if the bytes are not a transaction.
+// decode returns false if the bytes are not a transaction.
 func decode(b []byte) (transaction, bool) {
 	if len(b) != transactionSize {
 		return transaction{}, false

@@ -34,7 +34,7 @@ var upgradeKinds = []kind{{"upgrades", 2, func(s *Scenario, r *rand.Rand) {
 	s.Upgrade, s.Away = true, pick(r, 5*s.Delay, 50*s.Delay)
 	s.RiseAfter = pick(r, 1, 20*s.Delay, 100*s.Delay)
 	s.Gap = pick[int64](r, 30e6, 30e6, 2e9)            // with the last value, promises expire
-	s.Span = int64(s.Members)*80*s.Delay + s.RiseAfter // most have time to rise
+	s.Span = int64(s.Members)*80*s.Delay + s.RiseAfter // long enough for most clusters to rise
 	s.Kill, s.Down = pick(r, 0, 0.0005), 1
 }}}
 
@@ -123,13 +123,13 @@ func (h *host) askLevels(r *rand.Rand) {
 	}
 	h.release()
 	next, at := h.program.tracker.Next(h.clock())
-	hasty := r.IntN(20) == 0 // proposes without all promises, as a faulty member might
+	hasty := r.IntN(20) == 0 // it then proposes without all promises, as a faulty member might
 	if next > h.state.level && h.clock() >= at || hasty {
 		h.proposeRise(level.Highest, r)
 	}
 }
 
-// proposeRise asks each member for its level promise, and after a while submits a rise with those that it got.
+// proposeRise asks each member for its level promise, and after a while submits the level change with the promises that it got.
 func (h *host) proposeRise(next uint64, r *rand.Rand) {
 	promises, life := make([]*event.Word, h.w.sc.Members), h.life
 	for _, l := range h.w.check.logs {
@@ -173,7 +173,7 @@ func (h *host) release() {
 	}
 }
 
-// riseTag is the first byte of a transaction that raises the level. Its length differs from that of all other transactions.
+// riseTag is the first byte of a transaction that raises the level. Such a transaction differs in length from all others.
 const riseTag = 0xff
 
 func encodeRise(next uint64, promises []*event.Word) []byte {

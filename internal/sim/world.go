@@ -34,8 +34,8 @@ import (
 
 // Result has the statistics of a run without a violation.
 type Result struct {
-	Rounds  uint64          // decided by the most advanced node
-	Events  int             // made by correct nodes
+	Rounds  uint64          // rounds decided by the most advanced node
+	Events  int             // events created by correct nodes
 	Steps   int             // messages delivered, ticks and so on
 	Elapsed time.Duration   // in virtual time
 	Longest time.Duration   // longest time under load without a decided round
@@ -70,14 +70,14 @@ type World struct {
 	members []member
 	check   *checker
 	cuts    []string // the cut links that were last reported to the watcher
-	solo    bool     // the single transaction after the load is submitted
+	solo    bool     // the single transaction for the idle cluster has been submitted
 
 	elections elections
 	restoration
 	listChain
 }
 
-// member is an entry of the address book. It is run by a correct node, by twins or by a puppet.
+// member is an entry of the address book. It is run by a correct node or by a Byzantine one (see Liars).
 type member struct {
 	hosts  []*host
 	puppet *puppet
@@ -87,7 +87,7 @@ type member struct {
 // action is a function that is scheduled for a virtual time.
 type action struct {
 	at    int64
-	order uint64 // of two at the same time, the one scheduled first runs first
+	order uint64 // of two actions at the same time, the one scheduled first runs first
 	do    func()
 }
 

@@ -10,7 +10,7 @@ import (
 const (
 	maxRecent   = 8192
 	claimEvery  = 100 * time.Millisecond
-	claimWithin = time.Second // timeout, so that a node that hangs cannot delay claims to the others beyond linger
+	claimWithin = time.Second // timeout, so that a hanging node cannot delay other claims until the timelines have expired
 )
 
 // claim asks a node to add its timelines of some messages to a trace.
@@ -78,7 +78,7 @@ func (t *Tracer) remember(w *Way) {
 	if t.recentFull.Load() {
 		return
 	}
-	// Leave room during a warm-up: claims for the new trace concern messages from the end of the warm-up on.
+	// While a trace warms up (see start.go), keep half of recent free for the messages that the trace will claim afterwards.
 	for t.expiring.Len() >= maxRecent/2 && slices.ContainsFunc(t.recordings, (*recording).warmsUp) {
 		t.forgetOldest()
 	}
@@ -106,7 +106,7 @@ func (t *Tracer) timelineOf(k key) *Way {
 	return &Way{tracer: t, key: k}
 }
 
-// claimHere adds the timelines that another node has claimed to the trace. If recent had no room for a message, only the steps
+// claimHere adds the timelines that another node has claimed to the trace. If Tracer.recent had no room for a message, only the steps
 // of its event are known.
 func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 	for _, k := range c.Keys[:min(len(c.Keys), maxMessages)] {

@@ -39,14 +39,14 @@ type Tracer struct {
 	claim *rpc.Question[claim, struct{}]
 
 	active     atomic.Pointer[[]*recording] // recordings that run or stopped less than linger ago; nil if none
-	recentFull atomic.Bool                  // recent is full
+	recentFull atomic.Bool                  // the map recent has maxRecent entries
 	claimed    atomic.Uint64                // the highest stream position in a claim, which this node may not have reached yet
 	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex
 	recordings []*recording           // the oldest first; guarded by mu
 	recent     map[key]*Way           // timelines that other nodes may still claim; guarded by mu
-	expiring   container.FIFO[expiry] // expiry times of recent, oldest first; guarded by mu
+	expiring   container.FIFO[expiry] // when the entries of recent expire, oldest first; guarded by mu
 }
 
 // Pool returns how many of the node's own transactions wait to be applied, and how many have been applied.

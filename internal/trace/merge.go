@@ -10,10 +10,10 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// maxSteps is more than a correct node reports of one message.
+// maxSteps limits the steps of one message in a node's report. A correct node reports fewer.
 const maxSteps = 5*2*maxReceivers + 4*maxEvents + 4
 
-// merge combines the reports into messages, the oldest first. The reports were created at most the duration within apart.
+// merge combines the reports into messages, the oldest first. The argument within bounds the time between any two reports.
 func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
 	ordered, messages := map[key][]part{}, []Message{}

@@ -13,7 +13,7 @@ const (
 	maxTraces = 8
 	// linger is how long a message can be claimed, and how long messages are still followed after their trace has stopped.
 	linger  = 3 * time.Second
-	keptFor = time.Hour // after a trace has stopped
+	keptFor = time.Hour // how long a trace is kept after it has stopped
 )
 
 // recording is a trace on one node.
@@ -26,7 +26,7 @@ type recording struct {
 	from, until time.Time
 	ordered     map[key]*Way
 	unordered   map[key]*Way // messages that were refused, or still wait to be ordered
-	unclaimed   []key        // keys of ordered that still have to be claimed from the other nodes
+	unclaimed   []key        // ordered messages for which the other nodes have not been sent a claim yet
 }
 
 func (r *recording) describe() Trace {

@@ -69,7 +69,7 @@ func (t *Tracer) Delivery(p *Publication, to Client) *Delivery {
 	for _, r := range t.actives() {
 		named := r.selectsClient(to)
 		if named {
-			room = 2 * maxReceivers // other receivers must not crowd it out
+			room = 2 * maxReceivers // the traced client is recorded even if other receivers have reached the limit
 		}
 		if (named || p.Way == nil && r.selectsTopic(p.Message.Topic)) && !r.stopped.Load() {
 			t.offer(p, to)
@@ -133,15 +133,15 @@ func (t *Tracer) attachTimeline(p *Publication) {
 	case w == nil:
 		p.Way = t.timelineOf(p.key())
 		t.remember(p.Way)
-	case w.key.Index != p.Index: // it was received here, and is ordered now
+	case w.key.Index != p.Index: // this node received the message, which is ordered now
 		waiting := w.key
 		w.key = p.key()
 		t.remember(w)
 		for _, r := range t.recordings {
-			if r.ordered[w.key] != nil { // a faster node has claimed it
+			if r.ordered[w.key] != nil { // a faster node has already claimed the message
 				r.ordered[w.key] = w
 			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
-				r.add(w) // the trace was stopped while it waited
+				r.add(w) // the trace was stopped while the message waited to be ordered
 				r.unclaimed = append(r.unclaimed, w.key)
 			}
 			delete(r.unordered, waiting)

@@ -54,7 +54,7 @@ func (s *Spec) Check() error {
 	return nil
 }
 
-// network returns IPAddress as a prefix, which is zero if it is none.
+// network returns IPAddress as a prefix, or the zero prefix if IPAddress is empty or invalid.
 func (s *Spec) network() netip.Prefix {
 	if address, err := netip.ParseAddr(s.IPAddress); err == nil {
 		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())

@@ -11,7 +11,7 @@ import (
 // A new trace first warms up: it follows messages but keeps none. Otherwise a busy cluster would fill it with messages that
 // were already in flight, whose first steps were not recorded.
 const (
-	drainTimeout = 2 * time.Second // limit for each node to apply the transactions in its pool
+	drainTimeout = 2 * time.Second // how long each node waits for its pending transactions to be applied
 	drainPoll    = 20 * time.Millisecond
 	catchUp      = 250 * time.Millisecond // time for the other nodes to apply them too
 )
@@ -64,7 +64,7 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 	return r.describe(), nil
 }
 
-// drainHere waits until as many transactions have left the pool as are in it now.
+// drainHere waits until the node's transactions that are pending now have been applied, or drainTimeout is over.
 func (t *Tracer) drainHere(ctx context.Context, _ *struct{}) (struct{}, error) {
 	waiting, left := t.pool()
 	goal, end := left+uint64(waiting), time.Now().Add(drainTimeout)

@@ -11,7 +11,7 @@ import (
 // Bounds on a Timeline.
 const (
 	maxReceivers = 10
-	maxEvents    = 4 // a message is packed again if its event goes stale
+	maxEvents    = 4 // a message is put into a new event if its event came too late to be ordered
 )
 
 // Timeline records the steps that one node has taken with a message. The methods of a nil Timeline do nothing.
@@ -71,7 +71,7 @@ type Delivery struct {
 	last     Kind // guarded by timeline.tracer.mu
 }
 
-// deliver returns a new Delivery, or nil if the timeline already has the given maximum.
+// deliver returns a new Delivery, or nil if the timeline already has the given number of receivers.
 func (w *Way) deliver(receiver string, most int) *Delivery {
 	if w == nil {
 		return nil

@@ -103,9 +103,9 @@ type Kind string
 // The steps, in the order in which they are taken.
 const (
 	Received     Kind = "received"     // the PUBLISH has been read
-	Pooled       Kind = "pooled"       // it has passed all checks, and waits in the pool
+	Pooled       Kind = "pooled"       // it has passed all checks, and waits to be put into an event
 	Packed       Kind = "packed"       // it is in an event
-	Sent         Kind = "sent"         // the event is signed and in the log, and leaves
+	Sent         Kind = "sent"         // the event is signed, written to the log and being sent
 	Stored       Kind = "stored"       // like Sent, in a single-node cluster
 	Arrived      Kind = "arrived"      // another node has received and verified the event
 	Decided      Kind = "decided"      // a round has ordered the event

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A peer may send a forged snapshot. The receiver checks it against its Anchor, a hash that a supermajority has signed, so a
+// A peer may send a forged snapshot. The receiver checks it against the Anchor, a hash that a supermajority has signed, so a
 // forgery only costs the time until the receiver asks another peer. The fields are protected as follows:
 //
 //   - Round, Judges, Births, Time and Thresholds are covered by the anchor. They are the same on all members that decided
@@ -21,7 +21,7 @@ import (
 //   - Gaps mark events that own events must not build on yet, because other nodes may be unable to insert them. The receiver
 //     sets all gaps to 0: every node that decides the round has to insert the ancestors of its judges anyway.
 //   - Last holds at most one event of each creator, signed by it, none of which affects consensus any more. If one is omitted,
-//     the receiver cannot report it to its creator after that has lost its data; but the creator asks n−f members. The
+//     the receiver cannot report it to its creator after that has lost its data; but the creator asks other members too. The
 //     receiver's own last event is reported by n−f members and added with AddLast. A forged event can only be on the
 //     forger's own chain.
 //   - Signatures are not part of IDs. The receiver verifies them with EachEvent.
@@ -47,7 +47,7 @@ func (s *Snapshot) Check(members int) error {
 	return nil
 }
 
-// checkBeginning checks all fields but Last. Only the round and the time may vary.
+// checkBeginning checks that the snapshot equals the result of Beginning for its round and time, except for Last.
 func (s *Snapshot) checkBeginning(int) error {
 	want := Beginning(s.Round, s.Time)
 	want.Last = s.Last
@@ -57,7 +57,7 @@ func (s *Snapshot) checkBeginning(int) error {
 	return nil
 }
 
-// checkRound checks all fields but Last.
+// checkRound checks the snapshot of a decided round, except for Last.
 func (s *Snapshot) checkRound(members int) error {
 	if err := s.checkNumbers(); err != nil {
 		return err

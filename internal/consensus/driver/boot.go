@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// bootGrace is how long, in ns, a node that could start keeps asking if a peer reports an own event of it that
+	// bootGrace is how long, in ns, a node that could start keeps asking if a peer reports an event of this node that
 	// no peer has sent yet.
 	bootGrace = 2e9
 	// bootTimeout is how many ns a node that cannot start waits without a decided round before its state is Lost.
@@ -18,16 +18,16 @@ const (
 // boot is the state of the observation phase after a start. The disk may be an old copy, so the node asks its peers for its
 // last event. If it reused that event's sequence number, it would fork.
 type boot struct {
-	active       bool  // observation is over
+	active       bool  // the observation phase is over
 	founded      bool  // the cluster exists, or is to be founded without the absent members
 	eventSeenAt  int64 // when this node first learned of any event, or last received an own one; 0 if neither happened
-	enough       int64 // since when enough peers have reported only own events that are held; 0 if they have not
+	enough       int64 // since when enough peers have reported only own events that this node has; 0 if they have not
 	lastAnswerAt int64 // when the latest peer reported this node's chain for the first time
 	answeredAt   int64 // since when enough peers have answered at all; 0 if they have not
 	due          int64 // when to check again
 	lost         bool
-	ready        bool         // observation would be over if the node were not held
-	last         *event.Event // the own event that was added to a peer's snapshot, not ancient and in no log; nil if none
+	ready        bool         // observation would be over if Hold did not stop the node
+	last         *event.Event // own event from Snapshot.Last that is neither ancient nor in the log; nil if none
 	reported     event.ID     // the own event that a peer reported last
 
 	forgotten bool         // the node has lost own events that it had sent
@@ -53,7 +53,7 @@ func (d *Driver) observe() {
 	giveUp := max(b.answeredAt, d.decidedAt) + bootTimeout
 	b.lost = met < need && b.answeredAt > 0 && d.time >= giveUp
 	start := max(b.enough+d.startDelay(answered, met), d.ownEventsDeadline(met))
-	if met < answered { // each peer counts once, so that none can delay the start for long
+	if met < answered { // only a peer's first answer counts, so that no peer can delay the start for long
 		start = max(start, b.lastAnswerAt+bootGrace)
 	}
 	b.ready = met >= need && d.time >= start
@@ -68,7 +68,7 @@ func (d *Driver) observe() {
 }
 
 // answers counts the nodes, this one included, that have reported this node's chain (answered), and those of them whose
-// reported tips are all held (met).
+// reported tips this node has (met).
 func (d *Driver) answers() (answered, met int) {
 	answered, met = 1, 1
 	for p := range d.peers {
@@ -111,7 +111,7 @@ func (d *Driver) booting() int {
 	return count
 }
 
-// hasLastOwn reports whether the last known own event is held.
+// hasLastOwn reports whether this node's last known event is in the window.
 func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {

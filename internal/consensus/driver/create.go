@@ -24,7 +24,7 @@ type creator struct {
 	changed    bool            // events were inserted since the last preview
 	echoRound  int64           // highest round in which an own event sees witnesses of a supermajority
 	submitted  int64           // when the latest transaction was submitted, by this node's clock
-	opening    int64           // the latest round that an own event could open
+	opening    int64           // the latest round in which an own event could be the first witness
 	openAt     int64           // when opening that round became possible, in the driver's own time
 	lingerTill int64           // until when the event that opens it has to wait, in the driver's own time
 	undecided  int             // number of own events since a round was last decided
@@ -78,7 +78,7 @@ func (d *Driver) plan() (plan, bool) {
 	}
 	p := plan{others: d.otherParents()}
 	news := len(p.others) > 0
-	if due && !d.capped() && (payload || work && news) { // (c), (d)
+	if due && !d.capped() && (payload || work && news) { // reasons (c), (d)
 		p.preview = d.preview(p.others)
 		return p, !d.linger(p.preview)
 	}
@@ -90,10 +90,10 @@ func (d *Driver) plan() (plan, bool) {
 		return plan{}, false
 	}
 	c.changed = false
-	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // (a), (b)
+	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
 }
 
-// capped reports whether events of kinds (c) and (d) must wait because too many own events are not echoed yet. A peer echoes
+// capped reports whether events for reasons (c) and (d) must wait because too many own events are not echoed yet. A peer echoes
 // an event by creating a descendant of it. There are two exceptions:
 //
 //   - If all payload is ordered, no peer has a reason to create events, so new payload must not wait for their echo.
@@ -241,7 +241,7 @@ func (d *Driver) makeEvent(p plan) bool {
 	return true
 }
 
-// compose fills in an own event.
+// compose builds the next own event, without ID and signature.
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
@@ -295,7 +295,7 @@ func (d *Driver) createDue() int64 {
 		return never
 	case next != nil:
 		return d.roundRobinDue(next)
-	case work && c.changed: // (a) or (b) may have been delayed by earliestCreation
+	case work && c.changed: // an event for reason (a) or (b) may have been delayed by earliestCreation
 		return max(d.earliestCreation(), c.lingerTill)
 	case d.capped():
 		return never

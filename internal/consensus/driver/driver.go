@@ -25,7 +25,7 @@
 // snapshot's Anchor. The caller decodes it, calls Adopt, verifies the signatures, adds this node's Own event with AddLast,
 // writes the result to disk, and restores from it with an empty log.
 //
-// After every start the node first observes: the disk may be an old copy, so peers have to tell the node its last event.
+// After every start the node only observes until peers have reported its last event, because its disk may be an old copy.
 // [Driver.Hold] keeps a node from creating events.
 //
 // Times are in nanoseconds since 1970 by this node's clock. Backward clock steps are tolerated: timers keep their remaining
@@ -75,7 +75,7 @@ type Config struct {
 	// cluster's time without a clock step. The result must never decrease. Nil means 0.
 	Ahead func() int64
 
-	Engine   consensus.Config // Members is filled in
+	Engine   consensus.Config // the driver sets Engine.Members
 	Policy   Policy
 	Limits   Limits
 	Mutation Mutation
@@ -103,8 +103,8 @@ type Policy struct {
 	// nor is the first to see a supermajority of the round's witnesses. Within these bounds the interval is 0.45 times the
 	// measured one-way delay. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
-	// MaxAverageInterval bounds, in ns, the minimum average interval between own events of any kind. Within this bound that interval is
-	// a twelfth of the delay to the slowest connected peer, so that this peer can keep up; default 40 ms.
+	// Own events are on average at least a twelfth of the slowest connected peer's delay apart, so that this peer can keep up.
+	// MaxAverageInterval is the upper limit of that interval, in ns; default 40 ms.
 	MaxAverageInterval int64
 	// MaxPayload is the limit passed to Source.Fill, in bytes; default 1 MiB.
 	MaxPayload int
@@ -150,7 +150,7 @@ type Ready struct {
 	// Ordered lists newly decided rounds, without their snapshots.
 	Ordered []consensus.Round
 	// Snapshots has the driver's state after each round of Ordered whose number is a multiple of
-	// Config.Engine.SnapshotEvery. A log that starts with all of Persist continues each of them; events that are also in
+	// Config.Engine.SnapshotEvery. A new log that starts with Persist fits each of these snapshots; events that are also in
 	// the snapshot do no harm.
 	Snapshots []Snapshot
 	// Stale lists own events of this incarnation that will never be ordered, by ascending sequence number. After
@@ -245,9 +245,9 @@ type Driver struct {
 	behindAt    int64          // since when the node is behind, in the driver's own time; 0 if it is not
 	stuckBehind bool           // the node has been behind for a while without deciding a round
 	held        bool           // the caller forbids creating events
-	progressAt  int64          // when an event was last inserted, or none was waiting, in the driver's own time
+	progressAt  int64          // last time at which an event was inserted or none was waiting, in the driver's own time
 	thresholds  [margin]uint64 // ancient thresholds after the latest decided rounds, the oldest first
-	idleAt      int64          // when there was last no payload to order, in the driver's own time
+	idleAt      int64          // last time at which there was no payload to order, in the driver's own time
 	changes     uint64         // number of inserted events
 	visit       uint64         // number of traversals of the window
 	dropped     uint64
@@ -323,7 +323,7 @@ func (d *Driver) Connected(peer int, now int64) {
 // Disconnected tells the driver that messages can no longer be sent to the peer.
 func (d *Driver) Disconnected(peer int) {
 	d.peers[peer].connected = false
-	d.peers[peer].empty = false // until it says so again
+	d.peers[peer].empty = false // the peer must report again that it has no events
 	d.peers[peer].out = nil
 	d.setIntervals()
 }

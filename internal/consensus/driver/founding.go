@@ -21,7 +21,7 @@ func (d *Driver) founding() bool {
 		(!consensus.MutationsBuilt || d.cfg.Mutation != FoundsWithQuorum)
 }
 
-// recordFounding records whether a peer's message shows that the cluster exists, or that the peer knows of none.
+// recordFounding records whether a peer's message shows that the cluster exists, or that the peer knows of no cluster.
 func (d *Driver) recordFounding(from int, m *event.Message) {
 	b := &d.boot
 	switch {
@@ -36,7 +36,7 @@ func (d *Driver) recordFounding(from int, m *event.Message) {
 }
 
 // absent returns the members that this node still waits for before it founds a cluster: those that have not reported on their
-// current connection that they know of none.
+// current connection that they know of no cluster.
 func (d *Driver) absent() (members []int) {
 	if !d.founding() {
 		return nil

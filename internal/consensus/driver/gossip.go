@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// longAnswerEvents is the number of events at which a message counts as part of a long answer instead of a push. A message that is at
-	// least half full counts as one too.
+	// A message with at least longAnswerEvents events counts as part of a long answer, not as a push. So does a message that is at
+	// least half full.
 	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
@@ -17,11 +17,11 @@ const (
 // peer is what is known about a peer.
 type peer struct {
 	connected       bool
-	booting         bool             // it is observing, according to its last message
+	booting         bool             // its last message said that it has just started and creates no events yet
 	answered        bool             // it has answered a message of this node with the Boot flag
 	empty           bool             // it reported on this connection that it knows no events
 	ownTips         []event.Tip      // this node's tips as the peer last reported them
-	reached         uint64           // highest birth round of the events that it sent, and so a round that it has reached
+	reached         uint64           // highest birth round of the events that it sent; it has reached that round
 	wants           int              // outstanding requests for events that it reported
 	unasked         bool             // some of its events were not requested because of maxWants
 	asked           int              // requests to it since its last answer
@@ -32,7 +32,7 @@ type peer struct {
 	forks           uint64           // number of forks in its chain
 	handed          uint64           // bytes sent to it on request
 	repeated        uint64           // the part of those bytes that it had been sent before
-	timerResetAt    uint64           // 1 + the value of Driver.changes when its connecting last restarted the timer of stranded
+	timerResetAt    uint64           // 1 + Driver.changes when restartStrandedTimer last took effect for this peer
 	tipsSentAt      int64            // when tips were last sent to it, in the driver's own time
 	tipsSentChanges uint64           // the value of Driver.changes at that time
 	out             []*event.Message // messages to send; events may still be added to the last one
@@ -118,7 +118,7 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	return missed
 }
 
-// walk calls into for the vertices and their ancestors, each once and in no particular order. It continues to the
+// walk calls the function into for the given vertices and their ancestors, each once and in no particular order. It continues to the
 // parents of those for which into returns true.
 func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	d.visit++

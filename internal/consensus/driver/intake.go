@@ -52,8 +52,8 @@ func (d *Driver) enqueue(a arrival) {
 	d.wantAll(missing, a.from)
 }
 
-// recordDropped records that a waiting event was dropped. If another event waits for it, it is requested again, on behalf
-// of the peer that sent that other event.
+// recordDropped records that a waiting event was dropped. If it is the parent of a waiting event, it is requested again,
+// first from the peer that sent the child.
 func (d *Driver) recordDropped(e *event.Event) {
 	d.dropped++
 	if children := d.waiting.children[e.ID()]; len(children) > 0 {
@@ -150,7 +150,7 @@ func (d *Driver) expire(id event.ID) {
 // refuses reports whether an event exceeds its creator's limits.
 //
 // Which branches of a fork arrive first differs from node to node, and each node has to insert those that other correct
-// nodes build on. So the limits do not apply if a waiting event descends from this one whose creator may be correct: it
+// nodes build on. So the limits do not apply if this event has a waiting descendant whose creator may be correct: that creator
 // has not forked and is within its own limits. Two faulty members therefore cannot vouch for each other without end.
 // The limits do not apply either if such events come from more creators than may be faulty.
 func (d *Driver) refuses(a arrival) bool {

@@ -13,7 +13,7 @@ type Memory int
 // Values of Memory.
 const (
 	Unsettled Memory = iota // too few members have reported the node's chain, or one reported an event that no peer has sent yet
-	Whole                   // the node has all own events that n−f members know, itself included, or it already creates events
+	Whole                   // the node has all own events known to n−f members (it counts as one), or it already creates events
 	Forgotten               // a peer sent an event that the node created and has lost
 )
 
@@ -59,7 +59,7 @@ func (d *Driver) Hold(held bool) {
 	}
 }
 
-// restartStrandedTimer restarts the timer of stranded when a peer connects, because that peer may have the missing events. Each peer can do
+// restartStrandedTimer restarts the timeout of [Driver.stranded] when a peer connects, as it may have the missing events. A peer can do
 // that only once between two inserted events. Otherwise a peer that keeps restarting would keep this node waiting for ever.
 func (d *Driver) restartStrandedTimer(peer int) {
 	if p := &d.peers[peer]; p.timerResetAt != d.changes+1 {

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// The interval between own events depends on the delays to the peers, which are measured by echoes.
+// The interval between own events depends on the delays to the peers. A delay is measured when a peer builds on an own event.
 const (
 	// firstDelay is the one-way delay, in ns, that is assumed before the first measurement.
 	firstDelay = 10e6
@@ -44,12 +44,12 @@ func (d *Driver) measure(peer int, own uint64) {
 	d.setIntervals()
 }
 
-// slowPeerDivisor determines the minimum average interval between own events, which is the delay to the slowest connected peer divided
-// by this number.
+// The minimum average interval between own events is the delay to the slowest connected peer, divided
+// by slowPeerDivisor.
 //
 // An event of that peer has the birth round that was pending one delay ago, and arrives another delay later. If the
 // other members were close to each other and had decided all kept rounds by then, none of its events could ever be
-// ordered. A round takes two events of each member, so they decide at most this many rounds in the meantime.
+// ordered. A round takes two events of each member, so they decide at most slowPeerDivisor rounds in the meantime.
 const slowPeerDivisor = 12
 
 // setIntervals computes the intervals between own events from the delays to the connected peers; see Policy.
@@ -125,7 +125,7 @@ func (d *Driver) activeMembers() int {
 	return n
 }
 
-// spacing returns the minimum interval, in ns, before an event of kind (c) or (d) in docs/consensus.md. A single-node cluster
+// spacing returns the minimum interval, in ns, before an event for reason (c) or (d) in docs/consensus.md. A single-node cluster
 // waits only if that lets it sign once for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator

@@ -38,7 +38,7 @@ func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && l
 // Snapshot returns the driver's state. It shares only the events with the driver.
 func (d *Driver) Snapshot() Snapshot { return d.complete(d.engine.Snapshot(), d.engine.Ancient()) }
 
-// complete adds the driver's part to a snapshot of the engine. Ancient is the threshold at the time of the snapshot.
+// complete adds the driver's part to a snapshot of the engine. The argument ancient is the threshold at the time of the snapshot.
 // All events that were not ancient then must still be in the window.
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	s := Snapshot{Snapshot: of, Thresholds: append([]uint64(nil), d.thresholds[:]...)}

@@ -11,7 +11,7 @@ const (
 	// thousands of events does not delay other requests. All of them fit into one message. Events beyond the limit
 	// are requested when the peer sends its tips again.
 	maxWants = event.MaxMessageIDs
-	// maxTipAsks is how often an event is requested that is only known from a peer's tips. The next tips start over.
+	// maxTipAsks limits the requests for an event that is only known from a peer's tips. Later tips can start new requests.
 	maxTipAsks = 3
 	// maxAskDelay bounds, in ns, how long the node waits for an event to be pushed before it requests it.
 	maxAskDelay = 100e6
@@ -22,7 +22,7 @@ const (
 	maxSilence = 500e6
 )
 
-// want is an event to request.
+// want is a missing event that this node has to request.
 type want struct {
 	id    event.ID
 	from  int   // the peer that reported the event
@@ -37,7 +37,7 @@ type want struct {
 type wants struct {
 	byID map[event.ID]*want
 	list []*want
-	due  int64 // the earliest due time, or before it
+	due  int64 // no request is due before this time
 
 	heavyTill int64 // until when requests wait for heavy events in transit
 }
@@ -119,7 +119,7 @@ func (d *Driver) needed(w *want) bool {
 	return false
 }
 
-// sendRequests sends the requests that are due and still needed. It sends no further request to a peer before that has answered
+// sendRequests sends the requests that are due and still needed. It sends no further request to a peer until that peer has answered
 // or has had the time to.
 //
 // A node that catches up needs hundreds of answers, and every event that is pushed to it names more missing ones.
@@ -159,7 +159,7 @@ func (d *Driver) sendRequests() {
 		d.wants.due = min(d.wants.due, w.due)
 		return false
 	})
-	var landmarks []event.Tip // the same for all
+	var landmarks []event.Tip // computed once for all requests
 	for p, ids := range due {
 		if len(ids) > 0 {
 			if landmarks == nil {
@@ -187,13 +187,13 @@ func (d *Driver) nextRequestTime(from int64) int64 {
 	return at
 }
 
-// requestTimeout returns how many ns to wait for the peer's answer. Asked is the number of requests that it has not answered.
+// requestTimeout returns how many ns to wait for the peer's answer. The argument asked counts the requests that it has not answered.
 func (d *Driver) requestTimeout(peer, asked int) int64 {
 	timeout := max(int64(minAskTimeout), 8*d.peers[peer].delay)
 	return min(timeout<<min(asked, 8), maxAskTimeout)
 }
 
-// waitsForReporter reports whether the first request for w has to wait until the peer that reported the event may be asked again. That
+// waitsForReporter reports whether the first request for w must wait until the peer that reported the event may be asked again. That
 // peer has the event if it is correct, and the others may not. The rule does not apply if another peer has connected since.
 func (d *Driver) waitsForReporter(w *want) bool {
 	p := &d.peers[w.from]
@@ -231,8 +231,8 @@ func (d *Driver) onlyPeer(peer int) bool {
 }
 
 // requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the
-// size of a message. The request goes to the next peer, so that a faulty one cannot keep it by sending other events. It
-// must only be called if some of the received events were inserted. Otherwise two nodes could exchange requests and
+// size of a message. The request goes to the next peer, so that a faulty peer cannot stall it by sending other events. This
+// method must only be called if some of the received events were inserted. Otherwise two nodes could exchange requests and
 // refused events without end.
 func (d *Driver) requestRest(peer int) {
 	for _, w := range d.wants.list {

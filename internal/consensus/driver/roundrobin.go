@@ -8,7 +8,7 @@ package driver
 // A member that is late is skipped until its next event. After maxMisses skips the usual rules apply until the next span of
 // rounds begins. Then all members try round robin again together.
 const (
-	spanRounds = 128 // rounds
+	spanRounds = 128 // rounds in one span
 	maxMisses  = 16  // skips that are tolerated in one span
 )
 

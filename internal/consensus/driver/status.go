@@ -16,10 +16,10 @@ type Status struct {
 	Missing   int          // events that were requested from peers
 	Dropped   uint64       // events dropped since the start because of a limit
 	Double    Double       // the first event that another process signed with this node's key
-	Foreign   bool         // a peer sent an own event that this process did not create, but an earlier run or another process
+	Foreign   bool         // a peer sent an event of this node that an earlier run or another process created
 	Memory    Memory       // whether the node has all its own events
 	Held      bool         // the node must not create events, see Hold
-	Ready     bool         // the node creates events, or would if it were not held
+	Ready     bool         // the node creates events, or would if Hold did not stop it
 	Founding  bool         // the node observes, has no data, and knows of no existing cluster
 	Absent    []int        // members that must connect before the cluster can be founded; nil if the node does not wait for any
 }
@@ -34,7 +34,7 @@ const (
 	Behind                 // peers are several rounds ahead; fetching missing events
 	Active                 // creating events
 	Doubled                // another process signs with this node's key; not creating events until restarted
-	Waiting                // ready to create events, but held
+	Waiting                // ready to create events, but stopped by Hold
 )
 
 // lostTimeout is how many ns a node may be behind without deciding a round before its state is Lost.
@@ -43,7 +43,7 @@ const lostTimeout = 10e9
 // PeerStatus is what is known about a peer.
 type PeerStatus struct {
 	Connected bool
-	Observing bool   // according to its last message
+	Observing bool   // its last message said that it has just started and creates no events yet
 	Lag       uint64 // own events created since the last one that the peer has echoed
 	Delay     int64  // estimated one-way delay in ns
 	Forks     uint64 // number of forks in its chain; a correct member has none
@@ -102,7 +102,7 @@ func (d *Driver) State() State {
 	return Active
 }
 
-// behindRounds is the lead at which this node counts as behind: more than f creators must be that many rounds ahead.
+// This node counts as behind if more than f creators are at least behindRounds rounds ahead of it.
 const behindRounds = 3
 
 // behind reports whether events show that at least one correct node is, or was, several rounds ahead.

@@ -18,7 +18,7 @@ type waiter struct {
 type waiting struct {
 	limits   *Limits
 	byID     map[event.ID]*waiter
-	children map[event.ID][]*waiter // by parent that was not held when the child came, whether it is needed or not
+	children map[event.ID][]*waiter // waiting events by the ID of each parent that was missing when they arrived
 	peers    []peerWaiters
 }
 
@@ -61,7 +61,7 @@ func (w *waiting) add(e *event.Event, from int, missing []event.ID) (forgotten [
 	return forgotten
 }
 
-// remove removes x.
+// remove removes x from its peer's heap and from both maps.
 func (w *waiting) remove(x *waiter) {
 	h := &w.peers[x.from]
 	h.list.Remove(x.index)

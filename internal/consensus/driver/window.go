@@ -13,30 +13,30 @@ import (
 type vertex struct {
 	event      *event.Event
 	index      uint64    // order of insertion; parents have a lower index
-	height     uint64    // more than that of its parents
+	height     uint64    // one more than the highest height of its parents
 	skipped    bool      // its creator was skipped in round robin after this event
 	selfParent *vertex   // nil if absent, removed, or not what the event claims
-	parents    []*vertex // those held when the event was inserted
+	parents    []*vertex // the parents that were in the window when the event was inserted
 	learned    int64     // when it was inserted, by this node's clock
 	since      int64     // when it was inserted, in the driver's own time
 	own        uint64    // highest sequence number of this node's chain among its ancestors, itself included
 	gap        uint64    // highest claimed birth round of a missing parent, its own or an ancestor's; 0 if none
 	chainGap   uint64    // like gap, but only for itself and its self-ancestors
 	confirmed  bool      // its creator had not forked, or an event of a creator without forks descends from it
-	unordered  bool      // firm, has payload and is neither ordered nor ancient
+	unordered  bool      // confirmed, has payload and is neither ordered nor ancient
 	done       bool      // ordered or ancient
 	ancient    bool
 	mine       bool    // this process created it or an ancestor of it
-	vouched    bool    // it starts a branch beyond the limit, and was accepted because voucher sent it
-	voucher    int     // the member that sent it
-	last       bool    // removed, except that it is kept as its creator's last event
-	gone       bool    // removed
+	vouched    bool    // it starts a branch beyond the limit, and was accepted because another member sent it
+	voucher    int     // the member that sent it, if vouched is true
+	last       bool    // it is kept only because it is its creator's last event
+	gone       bool    // removed from the window
 	known      members // peers known to have it
-	sent       members // peers it was sent to, the last of them at sentAt
-	sentAt     int64   // in the driver's own time
+	sent       members // peers to which it was sent recently
+	sentAt     int64   // when it was last sent, in the driver's own time
 	handed     members // peers it was sent to on request
 	visited    uint64  // the last traversal that visited it
-	wanted     uint64  // the last traversal that started here because a peer requested the event
+	wanted     uint64  // the last traversal for a peer's request that named this event
 }
 
 // matches reports whether v matches a parent claim.
@@ -60,13 +60,13 @@ type window struct {
 	byRound map[uint64][]*vertex // by birth round: events that are not ancient
 	ancient uint64               // events with a birth round below this are ancient
 	old     queue                // ancient events, oldest first
-	older   queue                // events added by recollect, which are older than those in old
+	older   queue                // events added by addOlder, which are older than those in old
 	bytes   int                  // payload bytes of all events
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
 	vouched []int                // by voucher: number of vouched events that are not ancient
 	next    uint64               // index of the next vertex
-	earlier uint64               // index of the next vertex added by recollect
+	earlier uint64               // index of the next vertex added by addOlder
 
 	unorderedEvents, unorderedBytes int // events with payload that are not ordered yet, and their payload bytes
 }
@@ -105,7 +105,7 @@ func newWindow(members int, limits *Limits) *window {
 	}
 }
 
-// firstIndex leaves room below it for the events added by recollect, which are older.
+// firstIndex is the index of the first vertex. Lower indices are for the older events that addOlder adds.
 const firstIndex = 1 << 62
 
 // add adds an event that is not ancient and links it to those of its parents that are held. Self is this node's index.
@@ -166,7 +166,7 @@ func (w *window) vouch(v *vertex, voucher int) {
 	}
 }
 
-// confirm marks v and its ancestors as firm. Only the payload of firm events is a reason to create events. On the
+// confirm marks v and its ancestors as confirmed. Only the payload of confirmed events is a reason to create events. On the
 // branches of a fork, each node may hold different events that no other event refers to. If each node created events to
 // order its own, no payload would get the support of enough nodes.
 func (w *window) confirm(v *vertex) {
@@ -187,7 +187,7 @@ func (w *window) confirm(v *vertex) {
 	}
 }
 
-// confirmAll marks all events as firm if more creators have forked than may be faulty. That can happen when all
+// confirmAll marks all events as confirmed if more creators have forked than may be faulty. That can happen when all
 // machines lose power and with it the ends of their logs. If the only payload left were on forked branches and did not
 // count, no round would be decided, and the forks would never become ancient.
 func (w *window) confirmAll() {

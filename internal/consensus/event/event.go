@@ -46,15 +46,15 @@ type Event struct {
 	Creator    int      // index of the creator in the address book
 	Seq        uint64   // 1 for a creator's first event, then one more each
 	BirthRound uint64   // the creator's pending round at creation, 1 at the start; never below a parent's
-	Parents    []Parent // the self-parent first (absent iff Seq is 1), then at most one per other creator, by ascending creator
-	Time       int64    // when the newest parent or payload was learned, by the creator's clock, ns since 1970
-	Coin       byte     // the creator's contribution to coin rounds; bit 0 counts
+	Parents    []Parent // the self-parent first (none if Seq is 1), then at most one parent per other creator, sorted by creator
+	Time       int64    // when the creator got the newest parent or transaction, by its own clock, ns since 1970
+	Coin       byte     // the creator's contribution to coin rounds; only bit 0 is used
 	Payload    []byte   // transactions, each a uvarint length and that many bytes
 	Signature  Signature
 
 	id     ID
 	txs    int
-	digest [sha256.Size]byte // of the payload, so that writing an event again does not hash it again
+	digest [sha256.Size]byte // hash of the payload, so that writing an event again does not hash it again
 }
 
 // ID returns the event's identity. The event must be sealed or decoded.

@@ -12,7 +12,7 @@ type Word struct {
 	Creator int
 	Level   uint64
 	Time    int64 // consensus time of the promise, in ns; the promise expires some time later
-	// Without lists the members that the creator's operator agrees to upgrade without, in ascending order.
+	// Without lists the members whose promises the creator's operator does not wait for, in ascending order.
 	Without   []int
 	Signature Signature
 }

@@ -52,7 +52,7 @@ type Message struct {
 // Append appends the message's encoding.
 func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
 
-// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads of least bytes or more
+// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads with len >= least
 // get a slice of their own and are not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 	last := m.append(dst, func(e *Event, dst []byte) []byte {

@@ -24,7 +24,7 @@ import (
 //	:b,d2'  the other-parents, by ascending creator: a letter takes that member's latest event in the rows above,
 //	        a name that event. Only names need commas around them.
 //
-// These words have a line of their own, the first three above all rows:
+// Each of these keywords has a line of its own. The first three must come before all rows:
 //
 //	members 4   the size of the cluster, if the last members have no event
 //	coin 3      the coin period, if it is not the default
@@ -154,7 +154,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	return ev, name, nil
 }
 
-// cutNumber removes a suffix such as "@2" from head and returns the number. Without that suffix it returns otherwise.
+// cutNumber removes a suffix such as "@2" from head and returns the number. The argument otherwise is the default.
 func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	before, digits, found := strings.Cut(head, sign)
 	if !found {

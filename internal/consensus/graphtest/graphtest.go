@@ -95,7 +95,7 @@ func (in *Intake) Offer(ev *event.Event) (inserted []*event.Event, decided []con
 		in.known[w.ID()] = true
 		decided = append(decided, in.view.Insert(w)...)
 		inserted = append(inserted, w)
-		i = 0 // those before it may have waited for it
+		i = 0 // earlier events in the list may have waited for this one
 	}
 	return inserted, decided
 }

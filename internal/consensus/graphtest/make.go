@@ -29,7 +29,7 @@ func (w *world) create(n *node) *event.Event {
 	if err := ev.Seal(domain); err != nil {
 		panic("graphtest: " + err.Error()) // every plan creates well-formed events
 	}
-	for i := range ev.Signature { // consensus verifies none, and must not look at any
+	for i := range ev.Signature { // consensus does not verify signatures, and must not depend on them
 		ev.Signature[i] = byte(w.rng.Uint32())
 	}
 	n.own = append(n.own, ev)
@@ -74,7 +74,7 @@ func (w *world) otherParents(n *node) []*event.Event {
 	return parents
 }
 
-// stamp reads the member's clock.
+// stamp returns the time for the member's next event.
 func (w *world) stamp(n *node) int64 {
 	now := startTime + int64(w.step)*w.clock + n.skew
 	if n.frozen {
@@ -84,7 +84,7 @@ func (w *world) stamp(n *node) int64 {
 	return n.last
 }
 
-// payload draws up to three transactions, mostly none.
+// payload returns up to three random transactions, mostly none.
 func (w *world) payload() (payload []byte) {
 	for range max(0, w.rng.IntN(6)-2) {
 		payload = event.AppendTransaction(payload, binary.BigEndian.AppendUint32(nil, w.rng.Uint32()))
@@ -116,7 +116,7 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 		p.BirthRound = 1 + w.rng.Uint64N(ev.BirthRound)
 	case 2: // a time that is not after the self-parent's
 		ev.Time -= w.rng.Int64N(ev.Time - startTime + 1)
-	case 3: // a parent that does not exist, long ago
+	case 3: // an ancient parent that does not exist
 		if ancient := n.view.Ancient(); ancient > 1 {
 			p.ID[0]++
 			p.BirthRound = 1 + w.rng.Uint64N(ancient-1)
@@ -126,7 +126,7 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 	}
 }
 
-// misdateEvent draws a birth round from the lowest that the parents allow to two beyond the pending one.
+// misdateEvent sets the birth round to the lowest one that the parents allow, or up to two rounds more.
 func (w *world) misdateEvent(ev *event.Event) {
 	ev.BirthRound = leastBirthRound(ev)
 	if w.rng.IntN(2) == 0 {

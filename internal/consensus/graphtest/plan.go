@@ -114,7 +114,7 @@ func draw(rng *rand.Rand, seed uint64) plan {
 	return p
 }
 
-// refine draws a kind and applies it.
+// refine chooses a random kind of graph and applies it to the plan.
 func (p *plan) refine(rng *rand.Rand) {
 	total := 0
 	for _, k := range kinds {
@@ -130,7 +130,7 @@ func (p *plan) refine(rng *rand.Rand) {
 	}
 }
 
-// makeLong plans for some 60 decided rounds, so that most events go ancient.
+// makeLong plans about 60 decided rounds, so that most events become ancient.
 func (p *plan) makeLong(rng *rand.Rand) {
 	p.members = 1 + rng.IntN(4)
 	p.events = 170 * p.members
@@ -145,7 +145,7 @@ func (p *plan) makeLarge(rng *rand.Rand) {
 	p.commonView = true
 }
 
-// members draws a small cluster, mostly of four.
+// members returns the random size of a small cluster, most often 4.
 func members(rng *rand.Rand) int {
 	return []int{1, 2, 3, 4, 4, 4, 4, 4, 5, 5, 6, 7}[rng.IntN(12)]
 }

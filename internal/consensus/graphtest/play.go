@@ -54,7 +54,7 @@ func (p *play) createEvent(s step) {
 		panic("graphtest: " + err.Error()) // every step makes an event of a valid shape
 	}
 	id := ev.ID()
-	copy(ev.Signature[:], id[16:]) // consensus verifies none, and must not look at any
+	copy(ev.Signature[:], id[16:]) // consensus does not verify signatures, and must not depend on them
 	p.byID[id] = ev
 	a.made = append(a.made, ev)
 	p.offerWithAncestors(a, ev)
@@ -147,7 +147,7 @@ func (p *play) clock(state int) int64 {
 	now := startTime + int64(p.now)*p.tick
 	switch state {
 	case 5:
-		return startTime // stands still
+		return startTime // the clock has stopped
 	case 6:
 		return now - 20*p.tick
 	case 7:
@@ -176,9 +176,9 @@ const (
 	wrongBirth                  // claims that a parent has another, lower birth round
 	wrongID                     // claims that a parent has another one's id
 	noSuchParent                // claims an ancient parent that does not exist
-	early                       // is not later than its self-parent
-	lowBirth                    // is of the lowest birth round that its parents allow
-	highBirth                   // is of a birth round that is not pending yet
+	early                       // has a time that is not after its self-parent's
+	lowBirth                    // has the lowest birth round that its parents allow
+	highBirth                   // has a birth round that is not pending yet
 )
 
 // lie falsifies an event as the step says, and reports whether that is faulty behaviour.

@@ -14,14 +14,14 @@ type Explanation struct {
 type Candidate struct {
 	ID   event.ID
 	Fame Fame
-	Late bool // not famous, without an election
+	Late bool // inserted too late, and so not famous without any vote
 }
 
 // Voter is a witness of a later round.
 type Voter struct {
 	ID       event.ID
 	Distance int64      // its round minus that of the candidates
-	Opener   event.ID   // firstWitness(voter), at which votes are counted
+	Opener   event.ID   // the event that opened the voter's round; it determines whose votes are counted
 	Saw      []event.ID // the witnesses of the round before its own that the opener strongly saw, by creator
 	Votes    []Vote     // one for each candidate
 }
@@ -38,7 +38,7 @@ type Vote struct {
 type Received struct {
 	ID         event.ID
 	Times      []int64 // when the judges' creators first had it, ns, ascending
-	Generation int     // among the events received
+	Generation int     // depth among the events that this round orders
 	Whitened   event.ID
 }
 

@@ -16,7 +16,7 @@ const txStep = 1000
 type received struct {
 	*vertex
 	times      []int64 // when each judge's creator first had the event, ascending
-	generation int     // within this round's events
+	generation int     // depth among the events that this round orders
 }
 
 // decide orders the common ancestors of the pending round's judges and moves on to the next round.
@@ -40,7 +40,7 @@ func (o *Oracle) decide(judges []*vertex) consensus.Round {
 	return r
 }
 
-// receive returns the common ancestors of the judges that are neither ancient nor received before, in the order
+// receive returns the common ancestors of the judges that are neither ancient nor ordered before, in the order
 // of arrival.
 func (o *Oracle) receive(judges []*vertex) []received {
 	have := map[*vertex][]bool{} // for each judge and its self-ancestors: which events are its ancestors
@@ -143,8 +143,8 @@ func xor(a, b event.ID) event.ID {
 	return a
 }
 
-// expireAncient raises the ancient threshold to the lowest birth round among the judges of the oldest round kept. It returns the events
-// that became ancient without being ordered, in the order of arrival.
+// expireAncient raises the ancient threshold to the lowest birth round among the judges of the oldest round kept. It returns the
+// events that became ancient without being ordered, in the order of arrival.
 func (o *Oracle) expireAncient() []*event.Event {
 	least := o.judges[0].BirthRound
 	for _, j := range o.judges {

@@ -24,7 +24,7 @@ type Oracle struct {
 	byID  map[event.ID]*vertex
 
 	pending uint64    // the round being elected; those below it are decided
-	judges  []*vertex // of the last decided round, by creator; nil before there is one
+	judges  []*vertex // judges of the last decided round, by creator; nil before there is one
 	births  []uint64  // the lowest birth round of the judges of each decided round, oldest first
 	ancient uint64    // events with a birth round below this are ancient
 	last    int64     // consensus time of the last transaction ordered, ns
@@ -42,8 +42,8 @@ type vertex struct {
 	index   int       // index in Oracle.graph
 	parents []*vertex // the parents that match the event's claims, in the event's order
 	self    *vertex   // the self-parent, if a link to it exists
-	ordered bool      // received in a decided round
-	stale   bool      // went ancient before it was ordered
+	ordered bool      // a decided round has ordered it
+	stale   bool      // became ancient before it was ordered
 
 	facts // computed anew in each evaluation
 }

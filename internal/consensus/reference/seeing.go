@@ -12,7 +12,7 @@ type facts struct {
 	parentRound  int64     // the highest round of its parents
 	generation   int       // 0 for events of round −∞, else one more than the highest among its parents
 	descends     bool      // it is a judge of the last decided round or descends from one
-	lastSee      []*vertex // by member: the latest event of that member that it sees, on the canonical branch
+	lastSee      []*vertex // by member: the latest event of that member that it sees, on the branch that lastSeen chooses
 	stronglySees []*vertex // by member: the witness of its parent round that it strongly sees
 }
 
@@ -34,7 +34,7 @@ func (o *Oracle) computeFacts(x *vertex) {
 	x.lastSee = o.lastSeen(x)
 	x.stronglySees = o.stronglySeen(x)
 	if count(x.stronglySees, func(w *vertex) bool { return w != nil }) >= o.quorum {
-		x.round++ // case 6
+		x.round++ // case 6 in docs/consensus.md
 	}
 }
 

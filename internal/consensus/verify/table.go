@@ -31,7 +31,7 @@ func widthFor(members int) int {
 	}
 }
 
-// signer is a member's key, with its table once the member has signed enough.
+// signer is a member's key, with a precomputed table after tableAfter valid signatures.
 //
 // Concurrency: safe for use by many goroutines. While one builds the table, the others verify without it.
 type signer struct {

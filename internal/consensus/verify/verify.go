@@ -17,7 +17,7 @@ import (
 //
 // Concurrency: safe for use by many goroutines; events of several peers are verified in parallel.
 type Verifier struct {
-	Refused atomic.Uint64 // invalid signatures; the caller adds those of votes
+	Refused atomic.Uint64 // number of invalid signatures; the caller also counts invalid votes here
 
 	signers  []signer // by member
 	events   cache[signed]

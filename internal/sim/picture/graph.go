@@ -113,7 +113,7 @@ func (g *graph) updateRounds(engine *consensus.Engine, nodes []*node) {
 	}
 }
 
-// within returns the nodes of the rounds from one to another, and those without a round between them.
+// within returns the nodes whose round is in the given range, and the nodes without a round at the same heights.
 func (g *graph) within(from, to int64) []*node {
 	low, high := math.MaxInt, -1
 	for _, n := range g.nodes {

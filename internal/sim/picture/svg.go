@@ -37,7 +37,7 @@ type drawing struct {
 	strings.Builder
 	shown  map[*node]bool
 	lanes  [][]int // by creator and branch: the lane, or −1 if none of it is shown
-	total  int     // lanes
+	total  int     // number of lanes
 	low    int     // level of the lowest row
 	levels int
 }

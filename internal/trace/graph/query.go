@@ -69,7 +69,7 @@ func (r *Recorder) copyTo(dst []Vertex, index uint64) (g Graph, n int, err error
 		if at < 0 {
 			return g, 0, ErrNotRecorded
 		}
-		first = min(first, max(0, at-n/4)) // the events that order it come after it
+		first = min(first, max(0, at-n/4)) // show mostly later events, because they decide the event's order
 	}
 	for i := range n {
 		dst[i] = **r.inserted.At(first + i)

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	keptEvents   = 8192 // some seconds of a busy cluster
-	keptMessages = 3    // per event
-	keptAround   = 24   // sightings per round
+	keptEvents   = 8192 // enough for a few seconds of a busy cluster
+	keptMessages = 3    // messages kept per event
+	keptAround   = 24   // Sighting values kept per decided round
 )
 
 // Recorder keeps the latest events, without their payloads, while recording is on (see Watch).
@@ -38,10 +38,10 @@ type recording struct {
 	begun   chan struct{} // closed by the first Record
 	pending uint64        // the round that is being decided; 0 before the first Record
 
-	arrived  map[event.ID]*Vertex // since the last Record; not all of them will be inserted
-	byID     map[event.ID]*Vertex // index of inserted
+	arrived  map[event.ID]*Vertex // events seen since the last Record; not all of them will be inserted
+	byID     map[event.ID]*Vertex // the vertices in inserted, by event ID
 	inserted container.FIFO[*Vertex]
-	applied  container.FIFO[*Vertex] // those with transactions, by index
+	applied  container.FIFO[*Vertex] // applied vertices with transactions, by stream position
 	open     []*Vertex               // vertices whose rounds may still change
 }
 
@@ -104,7 +104,7 @@ func (r *Recorder) Turn(engine *consensus.Engine, inserted []*event.Event, decid
 	})
 }
 
-// begin records what the engine still holds.
+// begin starts the recording with the events that the engine still holds.
 func (r *Recorder) begin(engine *consensus.Engine) {
 	held := engine.Snapshot()
 	for _, e := range held.Events[max(0, len(held.Events)-MaxEvents):] {
@@ -121,7 +121,7 @@ func (r *Recorder) insert(e *event.Event, now time.Time) {
 		return
 	}
 	v := r.arrived[e.ID()]
-	if v == nil { // it has waited for a parent
+	if v == nil { // the event arrived before the last Record, and has waited for a parent
 		v = r.newVertex(e, now)
 	}
 	if v.Creator == r.self {

@@ -7,20 +7,20 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Vertex is the record of an event. The Recorder keeps changing it, so others must use Recorder.Read. It refers to no other vertex and
-// to no payload, and may be kept for long.
+// Vertex is the record of an event. The Recorder keeps changing it, so others must use Recorder.Read. It refers to no other
+// vertex and to no payload, so keeping it costs little memory.
 type Vertex struct {
 	Event
-	Sent    time.Time  // of an own event: when it was in the log and about to leave
+	Sent    time.Time  // only for own events: when it was written to the log and about to be sent
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // sightings from the time at which it was ordered
+	Around  []Sighting // send and arrival times of the latest events when this one was ordered
 
 	id      event.ID
 	parents []event.Parent
 	numbers numbers
 }
 
-// numbers maps the slots that events name to member numbers. If it is nil, they are equal.
+// numbers maps a creator's slot to its member number. If it is nil, each slot equals its member number.
 type numbers []int
 
 func (n numbers) of(slot int) int {
