@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Link proves the transition from one epoch to the next. It holds the members' seals, by ascending creator, on the state with
-// which the next epoch starts. At least a supermajority signed it, and they all gave up the members that did not.
+// Link proves the transition from one epoch to the next. It holds the seals (signed recovery reports) on the next epoch's first state,
+// sorted by creator. At least a supermajority has signed, and each signer names all members that have not.
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
@@ -70,7 +70,7 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	return nil
 }
 
-// sameState reports whether two members report the same state and have given up the same members.
+// sameState reports whether two reports have the same round, the same state and the same list of excluded members.
 func sameState(a, b *event.Stand) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
@@ -134,7 +134,7 @@ func DecodeLinks(b []byte) (links []Link, err error) {
 	return links, nil
 }
 
-// Changes reports whether the members change by any of the links.
+// Changes reports whether any of the links is a change of members.
 func Changes(links []Link) bool {
 	return slices.ContainsFunc(links, func(l Link) bool { return l.Change != nil })
 }

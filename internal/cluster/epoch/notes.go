@@ -14,10 +14,10 @@ import (
 // lost no events.
 type Notes struct {
 	Links     []Link // from epoch 0 to the current one
-	Forgotten bool   // it lost events that it signed in this epoch, and has created none since
-	Sealed    bool   // it has sealed a state, and must not create events in this epoch any more
-	Anew      bool   // it has sealed an empty state as the start of the current epoch
-	Behind    bool   // it has missed a change of members, so it cannot catch up from its old data
+	Forgotten bool   // the member has lost events that it signed in this epoch, and has created none since
+	Sealed    bool   // the member has sealed a state, and must not create events in this epoch any more
+	Anew      bool   // the member has sealed an empty state as the start of the current epoch
+	Behind    bool   // the member has missed a change of members, so it cannot catch up from its old data
 }
 
 // Number returns the number of the current epoch.

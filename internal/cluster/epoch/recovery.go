@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock, and how long a newly connected member may take to
-	// send one.
+	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock. It is also how long a newly connected member
+	// may take to send its first report.
 	reportLifetime = int64(3 * time.Second)
 	// agreementDelay is how long all reports must agree before a member seals, so that reports in transit have arrived.
 	agreementDelay = int64(500 * time.Millisecond)
@@ -35,31 +35,31 @@ type Assembly struct {
 	domain event.Domain
 
 	own         event.Stand // this member's latest report
-	others      []peer      // by member; others[self] is unused
-	agreedSince int64       // since when all reports agree; 0: they do not
+	others      []peer      // by slot; others[self] is unused
+	agreedSince int64       // the time since which all reports agree; 0 if they differ
 	ending      bool        // this member has sealed a state in this epoch
 }
 
 // peer is what is known about another member.
 type peer struct {
-	since        int64       // since when it is connected; 0: it is not
+	since        int64       // when the member connected; 0 if it is not connected
 	at           int64       // when its latest report on this connection arrived; 0: there is none
 	old          bool        // its program does not support epochs
 	report       event.Stand // its latest report
-	randomAtSeal [16]byte    // its random value when this member sealed a state
+	randomAtSeal [16]byte    // the Random field of its report at the time when this member sealed a state
 }
 
 // Self is the state that a member reports about itself.
 type Self struct {
-	Forgotten, Unsettled bool              // see event.Stand
-	Founding             bool              // it has no data, and knows of no member that has any
-	Resettled            bool              // it was restored from another cluster, and must wait until the others have the same state
-	Round                uint64            // the latest round that it decided
-	State                [sha256.Size]byte // zero while it is still catching up
+	Forgotten, Unsettled bool              // see event.RecoveryReport
+	Founding             bool              // the member has no data, and knows of no member that has any
+	Resettled            bool              // the member was restored from another cluster, and waits until the others have the same state
+	Round                uint64            // the latest round that the member has decided
+	State                [sha256.Size]byte // digest of the state; zero while the member is still catching up
 }
 
 // New returns the Recovery of the member in slot self, in the epoch with the given domain. Ending tells whether the member has already
-// sealed a state in this epoch. Random is a value that it drew when it started.
+// sealed a state in this epoch. Random is a random value that the member chose when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Assembly {
 	a := &Assembly{
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
@@ -71,7 +71,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 	return a
 }
 
-// Connected records that a member has connected. If the operator had given the member up, that is revoked.
+// Connected records that a member has connected. If the operator had excluded that member with GiveUp, it is included again.
 func (a *Assembly) Came(member int, now int64) {
 	a.others[member].since = max(now, 1)
 	if a.GivenUp(member) {
@@ -79,8 +79,8 @@ func (a *Assembly) Came(member int, now int64) {
 	}
 }
 
-// Left records that a member has disconnected. Its latest report is kept: what it lost and what it sealed stay true until it
-// reports otherwise.
+// Disconnected records that a member has disconnected. The member's latest report is kept, because a loss of events or a seal remains a
+// fact until the member reports otherwise.
 func (a *Assembly) Left(member int) {
 	o := &a.others[member]
 	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
@@ -93,29 +93,29 @@ func (a *Assembly) Outdate(member int) bool {
 	return held
 }
 
-// Old records that a member's program does not support epochs. While such a member is connected, the current epoch continues
-// even if events were lost, because the old program would continue it too.
+// MarkOld records that a member's program does not support epochs. While such a member is connected, the current epoch continues even if
+// events were lost, because the old program would continue it too.
 func (a *Assembly) Old(member int) {
 	a.others[member].old, a.others[member].report = true, event.Stand{}
 }
 
-// Hear records another member's report. The caller must have verified its signature.
+// Record stores another member's report. The caller must have verified its signature.
 func (a *Assembly) Hear(s *event.Stand, now int64) {
 	o := &a.others[s.Creator]
 	o.report, o.at, o.old = *s, max(now, 1), false
 }
 
-// GiveUp records the members that the local operator has given up, in ascending order. An empty list revokes that.
+// GiveUp excludes members that the local operator no longer waits for. The list is ascending. An empty list includes all members again.
 func (a *Assembly) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
-// Anew gives up the listed members, and allows the cluster to start again empty. It is for the case that no remaining member has any data.
+// Anew excludes the listed members, and allows the cluster to restart with an empty state. It is used when no remaining member has data.
 func (a *Assembly) Anew(without []int) {
 	a.GiveUp(without)
 	a.own.Anew = true
 }
 
-// Stand returns this member's report, which the caller signs and sends. If the report says that a state is sealed, the caller
-// must store that durably before sending it.
+// Report returns this member's report, which the caller signs and sends. If the report says that a state is sealed, the caller must store
+// that fact durably before sending the report.
 func (a *Assembly) Stand(me Self, now int64) event.Stand {
 	s := &a.own
 	if me.Founding {
@@ -147,10 +147,10 @@ func (a *Assembly) seal() {
 	}
 }
 
-// Settled reports whether this member has sealed a state, or is about to unless a report changes.
+// Sealing reports whether this member has sealed a state, or is about to seal one unless a report changes.
 func (a *Assembly) Settled() bool { return a.agreedSince > 0 }
 
-// reports returns the reports of all members that were not given up, by ascending slot. Own is this member's report.
+// reports returns the reports of all members that are not excluded, by ascending slot. Own is this member's report.
 func (a *Assembly) reports(own *event.Stand) (stands []event.Stand) {
 	for member := range a.others {
 		switch {
@@ -174,11 +174,11 @@ func (a *Assembly) sealOutdated(now int64) bool {
 	return false
 }
 
-// GivenUp reports whether the operator has given up a member.
+// GivenUp reports whether the operator has excluded a member with GiveUp.
 func (a *Assembly) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
 
-// count returns how many members have lost events, and how many others may have, this one included. A member that reported a
-// loss counts even if the report has expired.
+// count returns how many members have lost events, and how many more may have lost some. Both numbers include this member. A member that
+// reported a loss counts even if its report has expired.
 func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 	for member := range a.others {
 		s, known := a.Known(member, now)
@@ -192,8 +192,8 @@ func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 	return forgotten, unsettled
 }
 
-// waiting returns how many other members wait for a new epoch. If they are more than may be faulty, at least one is
-// correct, and this member can trust it without having heard from every member that lost events.
+// waiting returns how many other members wait for a new epoch. If that is more than the number of faulty members tolerated, at least one of
+// them is correct. This member can then wait too, without a report from every member that lost events.
 func (a *Assembly) waiting() (count int) {
 	for member := range a.others {
 		if a.others[member].report.Waits {
@@ -224,7 +224,7 @@ func (a *Assembly) Awaited(now int64) (members []int) {
 	return members
 }
 
-// Unasked returns the members whose operators have not yet given up the same members as this one's.
+// Unasked returns the members whose operators have not yet excluded the same members as the local operator.
 func (a *Assembly) Unasked(now int64) (members []int) {
 	if len(a.own.Without) == 0 || a.own.Anew {
 		return nil
@@ -237,8 +237,8 @@ func (a *Assembly) Unasked(now int64) (members []int) {
 	return members
 }
 
-// adoptRestart adopts another member's operator's decision that the cluster may start again empty. One operator is enough, as when a new
-// cluster is founded. Members that have connected since then are not given up.
+// adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator is enough,
+// as when a new cluster is founded. Members that have connected since that decision are not excluded.
 func (a *Assembly) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
@@ -268,8 +268,8 @@ func (a *Assembly) MayFound(now int64) bool {
 	return !a.own.Waits
 }
 
-// MayBegin reports whether this member may create events, going by the latest reports. A member that lost events needs
-// the reports of a supermajority first: a partitioned one could not tell how many others lost events too.
+// MayBegin reports whether the latest reports allow this member to create events. A member that lost events needs the reports of a
+// supermajority first, because a member that is cut off cannot tell how many others lost events too.
 func (a *Assembly) MayBegin(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	enough := a.countReports(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
@@ -298,8 +298,8 @@ func (a *Assembly) Concerned(now int64) bool {
 	return a.own.Waits || forgotten+unsettled > 0 || silent
 }
 
-// Link returns the link to the next epoch if all members have sealed the same state as this one, or nil. Own is this member's
-// signed report; it is outdated if the operator has given up a member since.
+// Link returns the link to the next epoch if all members have sealed the same state as this member, or else nil. Own is this member's
+// signed report. The result is also nil if the operator has excluded a member since own was signed.
 func (a *Assembly) Link(own *event.Stand) *Link {
 	l := &Link{Seals: a.reports(own)}
 	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.Stand) bool { return s.Next != own.Next }) {

@@ -19,14 +19,14 @@ const aloneKey = "key_0.pem"
 // aloneFile returns the path of a file that a node without an address book has created for itself.
 func aloneFile(dataDir, name string) string { return filepath.Join(dataDir, "alone", name) }
 
-// loadAlone loads the address book and key of a node that runs alone from its data directory, or creates them. The node's events are signed
-// for that cluster of one.
+// loadAlone loads the address book and key of a node that runs alone from its data directory, or creates them. Such a node forms a cluster
+// with a single member.
 func (id *Identity) loadAlone(cfg *Config) (err error) {
 	dir := cfg.nodeDataDir(0)
 	if err := mayBeAlone(cfg, dir); err != nil {
 		return err
 	}
-	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey) // where the key goes when others join
+	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey) // the key is written to keyFile when other nodes join
 	path := aloneFile(dir, config.AddressBookFile)
 	if cfg.LookOnly && !exists(path) {
 		return nil
@@ -60,18 +60,18 @@ func makeAlone(dataDir string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(made)) }() // it is still there if the rename failed
+	defer func() { err = errors.Join(err, os.RemoveAll(made)) }() // the temporary directory remains if the rename fails
 	if err := addressbook.Write(made, book, keys, false); err != nil {
 		return err
 	}
 	if err := os.Rename(made, filepath.Dir(path)); err == nil || exists(path) {
 		return nil
 	}
-	return addressbook.Write(filepath.Dir(path), book, keys, true) // the first release was killed before it wrote the book
+	return addressbook.Write(filepath.Dir(path), book, keys, true) // an older foxmq created the directory, but no book
 }
 
-// mayBeAlone returns an error if a node has no address book, but its data or key belong to a cluster. A node that ran alone before may
-// always start.
+// mayBeAlone returns an error if a node has no address book, but its data or key belong to a cluster. A node that has run alone before is
+// always allowed to start.
 func mayBeAlone(cfg *Config, dir string) error {
 	path := cfg.file(config.AddressBookFile)
 	remedy := "restore " + path + "; to run this node alone, "
@@ -92,9 +92,9 @@ func mayBeAlone(cfg *Config, dir string) error {
 	return nil
 }
 
-// clusterKey returns where this node's key for a cluster comes from, or "".
+// clusterKey returns the setting or file that gives this node a key for a cluster, or "" if there is none.
 func clusterKey(cfg *Config) string {
-	switch keys, _ := keyFiles(cfg.Dir); { // none if the directory does not exist
+	switch keys, _ := keyFiles(cfg.Dir); { // no keys if the directory does not exist
 	case cfg.SecretKey != "":
 		return "secret-key"
 	case cfg.SecretKeyFile != "":

@@ -73,13 +73,13 @@ func readNote(dir string) *note {
 	return n
 }
 
-// Save writes the identity into the open data directory, before anything else is added to it.
+// Save writes the identity file into the open data directory. It must be called before anything else is written there.
 func (id *Identity) Save() error { return id.SaveIn(id.DataDir) }
 
 // SaveIn writes the identity into a directory that is to become the data directory.
 func (id *Identity) SaveIn(dir string) error {
 	if id.Book() == nil {
-		return nil // the data directory contains book and key
+		return nil // a node that runs alone already has its address book and key in the data directory
 	}
 	path := filepath.Join(dir, store.IdentityFile)
 	data := (&note{id.Founding, id.Self}).encode()
@@ -92,12 +92,12 @@ func (id *Identity) SaveIn(dir string) error {
 	return nil
 }
 
-// usageFile is a file next to a node's key. It records that the key has signed events, so that a node without data can tell whether it is
-// new or has lost them. A node that runs alone has none, since its key is part of its data.
+// usageFile is the format of the history file, which lies next to a node's key. It records that the key has signed events, so a node
+// without data can tell whether it is new or has lost its data. A node that runs alone has no such file.
 type usageFile struct {
 	Node    int    `toml:"node"`
 	Cluster string `toml:"cluster"`  // hash of the founding book
-	DataDir string `toml:"data-dir"` // where the data were
+	DataDir string `toml:"data-dir"` // the data directory that the node used
 	Since   string `toml:"since"`
 }
 
@@ -128,8 +128,8 @@ func (id *Identity) Remember() error {
 	return files.Write(files.File{Path: path, Data: h.encode(), Mode: 0o600})
 }
 
-// Past returns the data directory that this node has used before, or "" if it never had data. An unreadable history file counts as proof
-// that it had.
+// Past returns the data directory that this node has used before, or "" if it never had data. If the history file is unreadable, Past
+// assumes that the node had data.
 func (id *Identity) Past() string {
 	path := id.HistoryFile()
 	if id.Book() == nil || !exists(path) {

@@ -2,8 +2,8 @@
 //
 // A cluster is identified by the hash of its founding book, the address book with which it was first started. Its founding members are
 // identified by their keys and their order in that book. The book is stored in the data directory, so that a later address book can only
-// change addresses. Changes of members are stored in the directory too (package membership), and the address book is rewritten to match
-// them. The events in the directory are signed for their cluster, so they decide if a file contradicts them.
+// change addresses. Changes of members are stored there too (package membership), and the address book is rewritten to match them. If a
+// file disagrees with the stored events about the cluster, the signatures of the events decide.
 //
 // # Concurrency
 //
@@ -30,18 +30,18 @@ import (
 
 // Identity says which node of which cluster this is.
 type Identity struct {
-	Founding *addressbook.Book // names the cluster, and numbers its first members
+	Founding *addressbook.Book // identifies the cluster, and gives its first members their numbers
 	Key      *ecdsa.PrivateKey
-	Self     int    // this node's number
+	Self     int    // this node's member number
 	Alone    bool   // there was no address book at the start
 	DataDir  string // data directory, which need not exist
-	KeyDir   string // directory for files that belong to the key: beside it, or the configuration directory
+	KeyDir   string // directory of the key file, or else the configuration directory; the history file is stored there
 
 	mu    sync.Mutex
 	chain chain // guarded by mu
 
-	keyFile string                           // "": the key does not come from a file
-	present atomic.Pointer[addressbook.Book] // the address book as in the file; nil: none
+	keyFile string                           // "" if the key does not come from a file
+	present atomic.Pointer[addressbook.Book] // the current content of the address book file; nil if there is no file
 	file    *files.Watched
 	watcher *files.Watcher
 }
@@ -85,11 +85,11 @@ func (id *Identity) Peers() bool {
 	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
 }
 
-// Spare reports whether the cluster can continue without this node, and so can give it a certified state. That needs four members.
+// Spare reports whether the cluster can continue without this node, and so can send it a signed state. That needs at least four members.
 func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
 
-// Moved reports whether the address book differs from the founding book in addresses or order. The first release would mistake such a book
-// for that of another cluster.
+// Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would take such a
+// book for the book of another cluster.
 func (id *Identity) Moved() bool {
 	b := id.present.Load()
 	return b != nil && b.Hash() != id.Founding.Hash()
@@ -108,7 +108,7 @@ func (id *Identity) join(founding, present *addressbook.Book, lists chain) error
 	return nil
 }
 
-// Learn sets the founding book that the other members have reported, for a node without data.
+// Learn sets the founding book of a node without data to the book that the other members have reported.
 func (id *Identity) Learn(founding *addressbook.Book) error {
 	return id.join(founding, id.Book(), chain{ListOf(founding)})
 }
@@ -143,8 +143,8 @@ func mustBeFile(path string) error {
 	return nil
 }
 
-// onlyKey returns the path of the one key_N.pem in dir, or of the only one that is in the book. So a node's next key can wait
-// beside its present one, and neither has to be overwritten.
+// onlyKey returns the path of the only key_N.pem in dir or, if there are several, of the only one whose key is in the book. So a node's
+// future key can be stored next to its current key, and neither has to be overwritten.
 func onlyKey(dir string, book *addressbook.Book) (string, error) {
 	keys, err := keyFiles(dir)
 	if err != nil {
@@ -160,7 +160,7 @@ func onlyKey(dir string, book *addressbook.Book) (string, error) {
 	listed := slices.DeleteFunc(slices.Clone(keys), func(path string) bool {
 		key, err := readKey(path)
 		if err != nil {
-			return errors.Is(err, membership.ErrRemoved) // any other file that cannot be read may be the one that is meant
+			return errors.Is(err, membership.ErrRemoved) // skip an erased key; any other unreadable file may be the right key
 		}
 		_, found := book.Find(&key.PublicKey)
 		return !found

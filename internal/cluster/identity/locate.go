@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// locate finds the node's data directory, and takes the founding book from its contents. A node without data takes it from the present
-// address book. Such a node is refused if one of its possible data directories does not match the present book.
+// locate finds the node's data directory, and reads the founding book from it. A node without data takes the founding book from the current
+// address book. Such a node is refused if one of its possible data directories does not match the current book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := examineDirs(cfg, &id.Key.PublicKey, present)
 	if i := slices.IndexFunc(found, func(f finding) bool { return f.belongsTo(&id.Key.PublicKey, present) }); i >= 0 {
@@ -37,14 +37,14 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	return nil
 }
 
-// finding is a directory with data. It has the directory's owner, or the error that says why this node cannot use it.
+// finding describes a directory that contains data: its owner, or the error that says why this node cannot use it.
 type finding struct {
 	dir string
 	owner
 	err error
 }
 
-// belongsTo reports whether the directory belongs to the member with the key, or to the one that it replaces.
+// belongsTo reports whether the directory belongs to the member with the key, or to the member that this key replaces.
 func (f *finding) belongsTo(key *ecdsa.PublicKey, present *addressbook.Book) bool {
 	return f.err == nil && f.node == f.chain.number(key, present)
 }
@@ -62,7 +62,7 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 		if err == nil {
 			err = o.belongs(dir, cfg.file(config.AddressBookFile), present)
 		}
-		if o.node == unknown { // then the founding book is the present one
+		if o.node == unknown { // the directory has no identity file, so take the number from the address book or the directory's name
 			o.node = number
 			if dir != first {
 				o.node, _ = numberOf(filepath.Base(dir))
@@ -73,21 +73,21 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 	return found
 }
 
-// dataDirs returns the directories that may have a node's data. If first is the default, data/<number>, they include those of other
-// numbers, since the order in the address book may have changed.
+// dataDirs returns the directories that may contain a node's data. If first is the default, data/<number>, the result includes the
+// directories of other numbers, since the order in the address book may have changed.
 func dataDirs(cfg *Config, first string) []string {
 	dirs := []string{first}
 	if cfg.DataDir != "" {
 		return dirs
 	}
 	parent := filepath.Dir(first)
-	entries, _ := os.ReadDir(parent) // none if the directory does not exist
+	entries, _ := os.ReadDir(parent) // no entries if the directory does not exist
 	for _, e := range entries {
 		dir := filepath.Join(parent, e.Name())
 		if _, ok := numberOf(e.Name()); !ok || dir == filepath.Clean(first) {
 			continue
 		}
-		if _, err := os.ReadDir(dir); err == nil { // otherwise it belongs to another user's node
+		if _, err := os.ReadDir(dir); err == nil { // an unreadable directory belongs to another user's node
 			dirs = append(dirs, dir)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// BookOf returns the address book for a later list of the cluster with that founding book.
+// BookOf returns the address book for the list of members l, in the cluster with the given founding book.
 func BookOf(founding *addressbook.Book, l *membership.List) *addressbook.Book {
 	b := &addressbook.Book{Later: &addressbook.Later{Founding: founding, List: l.Number}}
 	for _, m := range l.Members {
@@ -25,7 +25,7 @@ func BookOf(founding *addressbook.Book, l *membership.List) *addressbook.Book {
 	return b
 }
 
-// ListOf returns the list that an address book has.
+// ListOf returns the list of members in an address book.
 func ListOf(b *addressbook.Book) *membership.List {
 	l := &membership.List{Number: 1}
 	if b.Later != nil {
@@ -38,7 +38,7 @@ func ListOf(b *addressbook.Book) *membership.List {
 	return l
 }
 
-// chain holds the lists of members that a node knows, from the founding list on.
+// chain holds the lists of members that a node knows, oldest first. It begins with the founding list.
 type chain []*membership.List
 
 // chainOf returns the lists of members that are stored in a data directory.
@@ -52,7 +52,7 @@ func (c chain) last() *membership.List { return c[len(c)-1] }
 // errOtherCluster means that an address book names another founding book.
 var errOtherCluster = errors.New("the address book is of another cluster")
 
-// fits returns nil if the address book has the keys of one of the lists, or has a proposed or later list of the same cluster.
+// fits returns nil if the address book has the keys of a list in the chain, or holds a proposed or newer list of the same cluster.
 func (c chain) fits(founding, book *addressbook.Book) error {
 	if l := book.Later; l != nil && l.Founding.Hash() != founding.Hash() {
 		return errOtherCluster
@@ -68,7 +68,7 @@ func (c chain) fits(founding, book *addressbook.Book) error {
 	return err
 }
 
-// number returns the number of the member with the key, by the lists or else by the book.
+// number returns the number of the member with the key. It looks in the lists first, and then in the address book.
 func (c chain) number(key *ecdsa.PublicKey, book *addressbook.Book) int {
 	for _, l := range c {
 		if slot := l.Find(key); slot >= 0 {
@@ -79,7 +79,7 @@ func (c chain) number(key *ecdsa.PublicKey, book *addressbook.Book) int {
 	return book.Number(index)
 }
 
-// lists returns the lists that this node knows to be decided.
+// lists returns the lists of members that the cluster has decided on, as far as this node knows.
 func (id *Identity) lists() chain {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -109,12 +109,12 @@ func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	return members
 }
 
-// Follow records the lists that the cluster has had, and updates the address book. If the book cannot be written, it only logs a warning,
-// since the list in the data directory is the one that counts.
+// Follow records the lists of members that the cluster has had, and updates the address book. If the book cannot be written, Follow only
+// logs a warning, since the list in the data directory takes precedence.
 func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	l := chain(lists).last()
 	id.mu.Lock()
-	if l.Number >= id.chain.last().Number { // else the node has lost its data
+	if l.Number >= id.chain.last().Number { // an older list means that the node has lost its data
 		id.chain = lists
 	}
 	id.mu.Unlock()
@@ -133,8 +133,8 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	return nil
 }
 
-// writeBook replaces the address book, unless it has that list or a later one. For a node that ran alone, it also writes the key next to
-// the book.
+// writeBook writes the list l to the address book, unless the book already has that list or a later one. For a node that ran alone, it also
+// writes the key next to the book.
 func (id *Identity) writeBook(l *membership.List) error {
 	path := id.file.Path()
 	if b, err := addressbook.Load(path); err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
@@ -145,7 +145,7 @@ func (id *Identity) writeBook(l *membership.List) error {
 		keys = append(keys, id.Key)
 	}
 	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
-	if err := book.Validate(); err != nil { // an operator may have edited an address to that of a joining member
+	if err := book.Validate(); err != nil { // an operator may have given a member the same address as a joining member
 		return err
 	}
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
@@ -158,8 +158,8 @@ func (id *Identity) writeBook(l *membership.List) error {
 // erased is the content of a key file after its node was removed.
 const erased = "# This node was removed from its cluster, and has erased its key.\n"
 
-// EraseKey erases the key of a node that was removed, because the keys of a former list could be used to mislead a node that knows no later
-// list. Files that hold another key by now are not changed.
+// EraseKey erases the key of a node that was removed. A thief could use the keys of former members to mislead a node that has not learned
+// of their removal. A key file that now contains a different key is not changed.
 func (id *Identity) EraseKey() (err error) {
 	if id.keyFile == "" {
 		return errors.New("the key is in no file")
@@ -172,7 +172,7 @@ func (id *Identity) EraseKey() (err error) {
 	return err
 }
 
-// HowToReturn is the remedy for a node that was removed.
+// HowToReturn tells the operator how a removed node can join again.
 const HowToReturn = "it can join again with a new key: foxmq members add"
 
 // readKey reads a key file.

@@ -18,17 +18,17 @@ import (
 
 // owner identifies the cluster and the member that a data directory belongs to, as far as its contents tell.
 type owner struct {
-	founding *addressbook.Book // of the cluster for which its events are signed; nil: none of the known books
+	founding *addressbook.Book // the book of the cluster for which the events are signed; nil if no known book matches
 	chain    chain             // set by belongs
-	node     int               // the member's number; unknown: written by an earlier release
+	node     int               // the member number, or unknown if the directory has no identity file
 	alone    bool              // the node ran without an address book
 	empty    bool              // there are no events
 }
 
 const unknown = -1
 
-// ownerOf examines a data directory. It checks the events against the directory's own books and the present one, if
-// any.
+// ownerOf determines the owner of a data directory. It checks the signatures of the events against the address books stored in the
+// directory, and against the current address book if that is not nil.
 func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	sample, err := store.ReadSample(dir)
 	if err != nil {
@@ -54,7 +54,7 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	return owner{node: unknown}, nil
 }
 
-// belongs returns a Refusal if the directory has data of another cluster than the present book's.
+// belongs returns a Refusal if the directory's data and the current address book belong to different clusters.
 func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	switch {
 	case o.alone:
@@ -69,7 +69,7 @@ func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	return otherKeys(dir, path, o.chain.last(), o.chain.fits(o.founding, present))
 }
 
-// contents has what identifies the cluster of a data directory.
+// contents holds the parts of a data directory from which its cluster can be identified.
 type contents struct {
 	sample store.Sample
 	epochs epoch.Notes
@@ -97,8 +97,7 @@ func signedByMember(e *event.Event, keys []*ecdsa.PublicKey) bool {
 	return e != nil && e.Creator < len(keys) && e.Verify(keys[e.Creator])
 }
 
-// unsigned reports whether nothing has been signed for the directory's cluster yet, since it was restored from another
-// cluster's backup.
+// unsigned reports whether the directory contains no signed event. That is the case just after a restore from another cluster's backup.
 func unsigned(sample *store.Sample) bool {
 	if sample.Record != nil {
 		return false
@@ -136,8 +135,8 @@ func (id *Identity) Ours(record []byte) bool {
 	return false
 }
 
-// First reports whether a record can be the first in the log of a node without data. That is so for a member's event of round 1 without
-// parents.
+// First reports whether a record can be the first one in the log of a node that started without data. Such a record is a member's event of
+// round 1 without parents.
 func (id *Identity) First(record []byte) bool {
 	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
 	return signedByMember(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
@@ -155,10 +154,10 @@ func refuse(remedy, cause string, args ...any) *Refusal {
 
 func (r *Refusal) Error() string { return r.cause }
 
-// Hint says what to do about it.
+// Hint tells the operator how to fix the problem.
 func (r *Refusal) Hint() string { return r.remedy }
 
-// otherKeys returns the Refusal of a data directory whose cluster has other keys than the address book.
+// otherKeys turns an error of chain.fits into a Refusal that says how the address book's keys differ from those of the members in l.
 func otherKeys(dir, path string, l *membership.List, err error) error {
 	differ, ok := errors.AsType[*addressbook.KeysError](err)
 	if !ok && !errors.Is(err, errOtherCluster) {

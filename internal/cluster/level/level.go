@@ -20,11 +20,11 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// The machine levels. docs/disk.md lists what each one brings. No release has run at the numbers between the first two.
+// The machine levels. docs/disk.md lists what each one adds. No release has used the levels 2 to 5.
 const (
-	First  = 1 // of release 2afcfe3
-	Queues = 6 // of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
-	Shares = 7 // shares and quotas, queues that refuse, reports of progress, bridges that refresh and send again
+	First  = 1 // the level of release 2afcfe3
+	Queues = 6 // the level of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
+	Shares = 7 // shares and quotas, queues that refuse publishers, progress reports, refresh and resend for bridges
 
 	Highest = Shares // the highest level that this program supports
 )
@@ -35,11 +35,11 @@ var ErrUnsupported = errors.New("the cluster is at a higher machine level than t
 // Lifetime is how long a signed promise is valid, in ns of consensus time.
 const Lifetime = int64(time.Minute)
 
-// Carried reports whether the promises suffice to raise a cluster of the given size to the level at the consensus time now.
-// The promises must be sorted by creator. Signed verifies a signature; it is called last because it is the slowest check.
+// PromisesSuffice reports whether the promises suffice to raise a cluster of the given size to the level at the consensus time now. The
+// promises must be sorted by creator. Signed verifies a signature; it is called last because it is the slowest check.
 //
-// Every member must have signed a promise, except members that a supermajority of the promises excludes. Each promise of that
-// supermajority must name all excluded members. The remaining members' promises are needed too, as they must support the level.
+// A member's promise may be missing only if a supermajority of the members has signed promises that each exclude all missing members. Every
+// member that is not excluded must have signed a promise, because it must support the level.
 func Carried(members int, level uint64, now int64, promises []event.Word, signed func(*event.Word) bool) bool {
 	quorum := event.Members(members).Quorum()
 	if len(promises) < quorum || len(promises) > members {

@@ -14,18 +14,18 @@ const (
 	Agreement = int64(time.Hour)
 )
 
-// Speaker is a member's report on the levels it supports.
+// Report says which levels a member supports.
 type Speaker struct {
-	Speaks  uint64        // the highest level that it supports
-	Next    uint64        // the highest level that all members support, as far as it knows
-	In      time.Duration // time left until it signs its promise for Next
+	Speaks  uint64        // the highest level that the member supports
+	Next    uint64        // the highest level that all members support, as far as the member knows
+	In      time.Duration // time left until the member signs its promise for Next
 	Without []int         // members that its operator agreed to exclude, ascending
 }
 
-// Roster tracks the levels that all members support. Times are in ns of the local monotonic clock.
+// Tracker tracks the levels that all members support. Times are in ns of the local monotonic clock.
 type Roster struct {
 	self         int
-	reports      []received // by member
+	reports      []received // by slot
 	delay        int64      // time between the last member supporting a level and the upgrade to it
 	next         uint64     // the highest level that all members support
 	since        int64      // when the delay starts: the last change of next, or the expiry of an unused promise
@@ -49,7 +49,7 @@ func NewRoster(self, members int, highest uint64, delay time.Duration) *Roster {
 	return r
 }
 
-// Hear records another member's report.
+// Record stores another member's report.
 func (r *Roster) Hear(member int, s Speaker, now int64) {
 	r.reports[member] = received{s, max(now, 1)}
 	r.update(now)
@@ -88,7 +88,7 @@ func (r *Roster) update(now int64) {
 	}
 }
 
-// Speaks returns the highest level that a member supports, or 0 if its report is missing or expired.
+// Supports returns the highest level that a member supports, or 0 if its report is missing or expired.
 func (r *Roster) Speaks(member int, now int64) uint64 {
 	if h := r.reports[member]; member == r.self || h.at > 0 && now-h.at <= reportLifetime {
 		return h.Speaks
@@ -137,7 +137,7 @@ func (r *Roster) promiseTime(member int, now int64) int64 {
 	return h.at + int64(h.In)
 }
 
-// Give reports whether this member may sign a promise for the level, and if so records that it did.
+// Promise reports whether this member may sign a promise for the level. If so, it records that the promise is made.
 func (r *Roster) Give(level uint64, now int64) bool {
 	r.update(now)
 	if level > r.next || now < r.since+r.delay {
@@ -169,5 +169,5 @@ func (r *Roster) LeftOut(now int64) (members []int) {
 	return members
 }
 
-// Speak records that this member supports at least the level, because its machine has reached it.
+// Support records that this member supports at least the level, because its state machine has reached that level.
 func (r *Roster) Speak(level uint64) { r.reports[r.self].Speaks = max(r.reports[r.self].Speaks, level) }

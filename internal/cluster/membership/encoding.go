@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// ErrMalformed is the error of all decoders. They read from the start of their input, return the rest, and keep no reference
-// into it. docs/wire.md has the encodings.
+// ErrMalformed is returned by all Decode functions of this package. These functions read from the start of their input, return the
+// remaining bytes, and keep no reference to the input. docs/wire.md describes the encodings.
 var ErrMalformed = errors.New("malformed list of members")
 
 // pointSize is the length of a P-256 public key as an uncompressed point.
@@ -24,7 +24,7 @@ func appendInt[T int | int64](dst []byte, n T) []byte { return binary.AppendUvar
 func (l *List) Append(dst []byte) []byte {
 	dst = appendInt(binary.AppendUvarint(dst, l.Number), len(l.Members))
 	for _, m := range l.Members {
-		point, _ := m.Key.Bytes() // fails only for a key that no parser returns
+		point, _ := m.Key.Bytes() // cannot fail for a key that was parsed or generated
 		dst = append(appendInt(dst, m.Number), point...)
 		dst = append(appendInt(dst, len(m.Addr)), m.Addr...)
 	}
@@ -61,7 +61,7 @@ func DecodeChange(b []byte) (*Change, []byte, error) {
 	return c, d.Rest, d.Err
 }
 
-// Empty reports whether the poll holds nothing.
+// Empty reports whether the poll has neither approvals nor a decided list.
 func (p *Poll) Empty() bool { return len(p.Approvals) == 0 && p.Decided == nil }
 
 // Append appends the poll's encoding.

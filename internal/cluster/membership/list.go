@@ -1,8 +1,8 @@
 // Package membership has the rules by which the members of a cluster change while it runs.
 //
-// The members are a [List]. A [Poll], which is part of the replicated state, collects approvals of the next list and decides on one. The
-// graph then ends with the next round at which members compare their states. Their votes on that round form a [Change], with which the new
-// list begins a new graph on the same state (package epoch).
+// The members form a [List]. A [Poll], which is part of the replicated state, collects approvals of the next list and decides on one. The
+// current hashgraph then ends at the next round in which the members vote on their state. Those votes form a [Change], with which the
+// members of the new list begin a new hashgraph on the same state (package epoch).
 //
 // The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
 // docs/decisions/0009-members.md explains why this is safe.
@@ -74,7 +74,7 @@ func Numbers(members []Member) (numbers []int) {
 	return numbers
 }
 
-// Place returns the slot of the member with the number, or -1.
+// Slot returns the slot of the member with the number, or -1.
 func (l *List) Place(number int) int {
 	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Number == number })
 }
@@ -89,10 +89,10 @@ func (l *List) Without(other *List) []Member {
 	return slices.DeleteFunc(slices.Clone(l.Members), func(m Member) bool { return other.Find(m.Key) >= 0 })
 }
 
-// Digest identifies the list.
+// Digest returns a hash that identifies the list.
 func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("foxmq members 1\n"))) }
 
-// ID returns the start of the digest, by which operators compare lists.
+// ID returns the first bytes of the digest as text. Operators use it to compare lists.
 func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
 // Next returns the list that results if the members with the numbers in leave are removed, and those in join are added. A joining member
@@ -176,10 +176,10 @@ func (l *List) check() error {
 // Change describes the end of the old list's graph and the start of the new list's graph. With enough votes it proves the change to anybody
 // who knows the old list.
 type Change struct {
-	List  *List             // the new one
-	Round uint64            // the last of the old graph
+	List  *List             // the new list
+	Round uint64            // the last round of the old graph
 	State [sha256.Size]byte // digest of the state with which the new graph begins
-	Next  event.Domain      // of the new graph; after Round, the old members vote on this instead of their state
+	Next  event.Domain      // domain of the new graph; after Round, the old members vote on this value instead of their state
 	Votes []event.Vote      // by ascending slot in the old list
 }
 

@@ -8,36 +8,36 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ReadyFor is how long a joining member counts as ready, in ns from the consensus time that it had reached. So one that lags, or has
-// stopped since, does not count.
+// ReadyFor is how long a joining member counts as ready, in ns after the consensus time up to which it has applied the stream. So a member
+// that lags behind or has stopped does not count as ready.
 const ReadyFor = int64(10 * time.Second)
 
 // Poll is the vote on the next list: the approvals of present members, and the readiness of joining ones. Times are consensus times in ns.
 // A Poll is immutable: its methods return the updated poll, or nil if they reject their input. The zero value is empty.
 type Poll struct {
-	Approvals []Approval // by ascending member, one of each at most
-	Ready     []Ready    // in the order in which they came
+	Approvals []Approval // sorted by member; at most one for each member
+	Ready     []Ready    // in the order of arrival
 	Decided   *List      // nil until a list is decided; the poll accepts nothing after that
 	Leaving   []int      // the numbers of the members whose keys are not in Decided
 }
 
 // Approval says that a member's operator approves a list.
 type Approval struct {
-	Member int // by number
+	Member int // member number
 	List   *List
 	Until  int64
 
-	digest event.Domain // of List; cached, so that a faulty member cannot make each transaction hash a long list
+	digest event.Domain // digest of List; cached, so that a faulty member cannot force each transaction to hash a long list
 }
 
 // Ready says that a joining member has the state and follows the graph.
 type Ready struct {
-	Member int          // by its number in the list
-	List   event.Domain // the digest
+	Member int          // the member's number in the proposed list
+	List   event.Domain // digest of the proposed list
 	Until  int64
 }
 
-// Approve replaces a member's approval. One without a list withdraws it.
+// Approve replaces a member's approval. If a.List is nil, the member's approval is withdrawn.
 func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 	if p.Decided != nil || a.List != nil && (a.Until <= now || a.List.Follows(present) != nil) {
 		return nil
@@ -53,7 +53,7 @@ func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 	return next.At(now).decide(present, a.List)
 }
 
-// SignReady returns the signed statement of a joining member of the list that it has applied the stream up to a consensus time.
+// SignReady returns a joining member's signed statement that it has applied the stream up to the consensus time reached.
 func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.Word, error) {
 	w := &event.Word{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
 	return w, w.Sign(key, l.Digest())
@@ -152,8 +152,8 @@ func (p *Poll) Tallies() (all []Tally) {
 	return all
 }
 
-// Admitted returns the lists whose joining members may read the state and the graph from the member with the number self. That is the
-// decided list, or else each list that self has approved, or that more members have approved than may be faulty.
+// Admitted returns the lists whose joining members may read the state and the graph from the member self. If a list is decided, it returns
+// only that list. Otherwise it returns each list that self has approved, or that at least one correct member must have approved.
 func (p *Poll) Admitted(present *List, self int) (lists []*List) {
 	if p.Decided != nil {
 		return []*List{p.Decided}

@@ -16,8 +16,8 @@ type Status struct {
 	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
 	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
 
-	// For metrics: the number of members that have not switched, that have approved the leading proposal, and that are catching up to join
-	// it.
+	// These numbers are for metrics. Behind counts the members in NotSwitched. For the proposal with the most approvals, Approvals counts
+	// these approvals and Learning counts the joining members that are still catching up.
 	Behind, Approvals, Learning int `json:"-"`
 }
 
@@ -33,7 +33,7 @@ type Proposal struct {
 	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
 }
 
-// Status describes the poll. NotSwitched are slots in the present list.
+// Status describes the poll. NotSwitched holds the slots of the members that have not yet switched to the present list.
 func (p *Poll) Status(present *List, notSwitched []int) Status {
 	s := Status{Number: present.Number, Members: Numbers(present.Members)}
 	if s.Number > 1 {
@@ -113,7 +113,7 @@ func some(count int, members []int) string {
 	return fmt.Sprintf("%d of %s", count, Name(members))
 }
 
-// Name names members by their numbers: "member 1", or "members 1, 2".
+// Name formats member numbers as "member 1" or "members 1, 2".
 func Name(members []int) string {
 	word := "members "
 	if len(members) == 1 {
