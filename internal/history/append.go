@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// A segment is sealed at maxSegment bytes, or when it reaches 1/segmentsPerLimit of the limit on size or age.
+	// A segment is sealed (closed for appending) at maxSegment bytes, or at 1/segmentsPerLimit of Config.Size or Config.Age.
 	maxSegment       = 1 << 20
 	segmentsPerLimit = 16
-	// maxUnsaved is how many bytes may wait for the disk.
+	// maxUnsaved is how many bytes of sealed segments may wait to be written to the disk.
 	maxUnsaved = 128 << 20
 )
 
@@ -25,7 +25,7 @@ func (s *Store) segmentSize() int64 {
 	return min(maxSegment, s.cfg.Size/segmentsPerLimit)
 }
 
-// Resume cuts the history back to the state that the node starts with. It is called once, before Append.
+// Resume removes the entries that are newer than the state with which the node starts. It is called once, before Append.
 func (s *Store) Resume(m *replica.Machine) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
@@ -44,8 +44,8 @@ func (s *Store) Resume(m *replica.Machine) {
 	s.advance(m, s.cfg.Held(m))
 }
 
-// dropIfOtherStream removes all segments before an index if the last of them does not lead to the tree's edge. That happens when the
-// cluster was restored to an earlier state and has used indexes again. The caller holds disk.
+// dropIfOtherStream removes all segments before an index if the Merkle tree over their entries does not end in the given edge. That happens
+// when the cluster was restored to an earlier state and has used the same indexes again. The caller holds disk.
 func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)
@@ -94,7 +94,7 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	s.advance(m, held)
 }
 
-// advance prepares for the index after the state machine's. The caller holds mu.
+// advance records the state machine's index, and opens or seals a segment for the next index if needed. The caller holds mu.
 func (s *Store) advance(m *replica.Machine, held uint64) {
 	s.last.Store(m.Index())
 	s.held.Store(held)
@@ -123,7 +123,7 @@ func (s *Store) rotate() {
 	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
 }
 
-// seal hands the open segment to Run. If too much waits for the disk, it becomes a gap instead. The caller holds mu.
+// seal passes the open segment to Run for writing. If maxUnsaved is reached, the segment is dropped instead. The caller holds mu.
 func (s *Store) seal() {
 	g := s.open
 	if g == nil {

@@ -22,7 +22,7 @@ func Erasure(p Place) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
-// noteErasure records a key-value pair of the state if it is an erasure.
+// noteErasure checks whether a key-value pair of the state is an erasure, and if so schedules it for Run.
 func (s *Store) noteErasure(e *replica.Entry) {
 	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
 		return
@@ -90,7 +90,7 @@ func (s *Store) erase() {
 	s.erasing = append(due, s.erasing...)
 }
 
-// scrub applies the erasures to the segment of an index, and returns the range that is now free of erased payloads.
+// scrub applies the erasures to the segment that contains an index, and returns the range that no longer holds erased payloads.
 func (s *Store) scrub(index uint64) (Range, error) {
 	snapshot, err := s.load(index)
 	if gap := (*GapError)(nil); errors.As(err, &gap) {
@@ -120,8 +120,8 @@ func (s *Store) scrub(index uint64) (Range, error) {
 	return done, s.rewrite(g, g.last, func(index uint64, e *leaf.Entry) { s.redact(index, e) })
 }
 
-// Withholds reports whether a message must not be given to clients. A message whose topic is left out may still be stored: for a bridge, or
-// from before the topic was left out.
+// Withholds reports whether a message must not be given to clients, because it was erased or its topic is excluded (see LeavesOut). The
+// payload of an excluded topic may still be stored, if a bridge needs it or if it was stored before the topic was excluded.
 func (s *Store) Withholds(index uint64, m *leaf.Item) bool {
 	return m.Erased || s.LeavesOut(m.Topic) || s.Erased(Place{index, m.Number})
 }

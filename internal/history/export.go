@@ -12,17 +12,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// exportWait is how long an export waits in all for indexes that are being fetched from other members.
+// exportWait is the total time that an export waits for indexes that are being fetched from other members.
 const exportWait = 10 * time.Second
 
 // Export is the part of a history that goes into a backup (docs/disk.md).
 type Export struct {
 	store *Store
-	all   *Settings // nil: only the bridges' backlog
+	all   *Settings // nil if only the bridges' backlog is exported
 }
 
-// Export begins an export of the bridges' backlog or, if all is not nil, of the whole history. The present backlog stays on the disk until
-// Close, even if the bridges send it meanwhile. A store has one export at a time.
+// Export begins an export of the bridges' backlog or, if all is not nil, of the whole history. The current backlog stays on the disk until
+// Close, even if the bridges send it meanwhile. Only one export may be open at a time.
 func (s *Store) Export(all *Settings) *Export {
 	s.exported.Store(s.held.Load())
 	return &Export{s, all}
@@ -46,13 +46,13 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 	if x.all != nil {
 		from = 1
 	}
-	settings, _ := json.Marshal(x.all) // cannot fail: it has only strings
+	settings, _ := json.Marshal(x.all) // cannot fail: Settings has only strings
 	_ = w.Block(settings)              // later calls return the error
 	ctx, cancel := context.WithTimeout(ctx, exportWait)
 	defer cancel()
 	s, t := x.store, newVerifier(m)
 	for index := t.next - 1; from > 0 && index >= from && w.Err() == nil; {
-		_ = s.Read(index).Wait(ctx) // load reports the error
+		_ = s.Read(index).Wait(ctx) // an error is ignored here, since load reports it again
 		g, err := s.load(index)
 		if _, gap := errors.AsType[*GapError](err); gap {
 			index = s.lastBefore(index)
@@ -61,7 +61,7 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 			return err
 		}
 		index = g.first - 1
-		// The files may still have payloads that were erased a moment ago, or that are left out by now.
+		// The files may still hold payloads that were erased a moment ago, or whose topics have been excluded since.
 		g = t.prove(g, from, func(p Place, item *leaf.Item) {
 			if !item.Erased && (s.Erased(p) || !s.serves(m, p, item.Topic)) {
 				item.Erase()
@@ -89,17 +89,17 @@ func (s *Store) lastBefore(index uint64) uint64 {
 	return 0
 }
 
-// Outline collects the records of a state that determine what its history must hold. The zero value is ready for use.
+// Outline collects the few records of a state that are needed to export or restore its history. The zero value is ready for use.
 type Outline struct{ records [][2][]byte }
 
-// Add takes the next record of the state.
+// Add is called with each record of the state, and keeps the needed ones.
 func (o *Outline) Add(key, value []byte) {
 	if replica.InOutline(key, erasureSpace) {
 		o.records = append(o.records, [2][]byte{slices.Clone(key), slices.Clone(value)})
 	}
 }
 
-// Machine returns the state machine for Export.Write and NewRestore, given the number of the cluster's founders.
+// Machine returns the state machine for Export.Write and NewRestore. Members is the number of the cluster's founding members.
 func (o *Outline) Machine(members int) (*replica.Machine, error) {
 	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
 		for _, r := range o.records {

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A segment's file has its data and a checksum. It is written as a whole. Its name has the indexes and times, so that a starting node need
-// not read it.
+// A segment's file contains the segment's data and a checksum, and is always written as a whole. The file name contains the indexes and
+// times, so that a starting node need not read the file.
 const (
 	nameFormat   = "%020d-%020d-%d-%d.seg"
 	checksumSize = 4
@@ -39,7 +39,7 @@ func onDisk(bytes int64) int64 {
 	return (bytes + block - 1) / block * block
 }
 
-// scan lists the segments, and removes what a crash has left: temporary files, and the shorter of two versions of a segment.
+// scan lists the segment files. It removes what a crash left behind: temporary files, and the shorter of two versions of a segment.
 func (s *Store) scan() {
 	files, err := os.ReadDir(s.cfg.Dir)
 	if unlessMissing(err) != nil {
@@ -47,7 +47,7 @@ func (s *Store) scan() {
 	}
 	for _, f := range slices.Backward(files) {
 		g := &segment{file: f.Name()}
-		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until) // the name is compared below
+		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until) // a malformed name fails the comparison below
 		info, err := f.Info()
 		switch n := len(s.segments); {
 		case strings.HasPrefix(g.file, ".") && strings.Contains(g.file, ".seg."):
@@ -91,7 +91,7 @@ func (s *Store) unlink(file string) {
 	}
 }
 
-// read loads a segment's data from its file, if necessary. G must be a copy of the store's segment.
+// read loads a segment's data from its file, if necessary. It modifies g, so g must be a copy of the store's segment.
 func (s *Store) read(g *segment) error {
 	if g.data != nil {
 		return nil
@@ -107,7 +107,7 @@ func (s *Store) read(g *segment) error {
 	return nil
 }
 
-// find returns the segment of an index. The caller holds mu.
+// find returns the segment that contains an index. The caller holds mu.
 func (s *Store) find(index uint64) (*segment, error) {
 	switch i := s.search(index); {
 	case !s.resumed || index > s.Last():
@@ -121,7 +121,7 @@ func (s *Store) find(index uint64) (*segment, error) {
 	}
 }
 
-// load returns a snapshot of the segment of an index, with its data. A damaged segment becomes a gap.
+// load returns a snapshot of the segment that contains an index, with its data. A damaged segment is removed, which leaves a gap.
 func (s *Store) load(index uint64) (*segment, error) {
 	for {
 		s.mu.Lock()
@@ -152,7 +152,7 @@ func (s *Store) drop(g *segment) bool {
 	return found
 }
 
-// dropDamaged drops a segment because of an error. The caller holds disk.
+// dropDamaged removes a segment that cannot be used, and logs the error. The caller holds disk.
 func (s *Store) dropDamaged(g *segment, err error) {
 	if s.drop(g) {
 		s.cfg.Log.Warn("segment of the history is unusable; removed it", zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))
@@ -168,7 +168,7 @@ func (s *Store) count(counter *uint64, n uint64) {
 
 const settingsFile = "settings.json"
 
-// Settings are the operator's settings for a history. They are saved beside it, so that a start without them does not remove it.
+// Settings are the operator's settings for a history. They are saved, so that a start without them does not delete the history.
 type Settings struct {
 	Keep   string   `json:"keep-stream"` // empty: nothing is kept
 	Except []string `json:"keep-stream-except"`

@@ -18,20 +18,20 @@ import (
 const (
 	// gapWait is how long readers wait for a gap while some member does not answer.
 	gapWait = 20 * time.Second
-	// retryUnavailable is the pause before the members are asked again for a gap that none could fill.
+	// retryUnavailable is the pause before the members are asked again for a gap that none of them could fill.
 	retryUnavailable = 15 * time.Second
 )
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their requests.
 //
-// It fills a gap from its end. The tree's edge at that end is known from this node's own state, on which the members vote. A fetched
-// segment must lead to that edge, which proves its entries and the edge before it. That edge then proves the next older segment.
+// A gap is filled from its newest index backwards. This node's own state gives the Merkle tree's edge after the gap. If hashing a fetched
+// segment results in that edge, its entries and the edge before it are proven. That earlier edge then proves the next older segment.
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
 	do       func(func(*replica.Machine)) error
 	question *rpc.Question[segmentRequest, segmentAnswer]
-	source   int // the member that is asked first: the last one that helped
+	source   int // the member that is asked first, because it sent the last valid segment
 }
 
 // segmentRequest asks for the segment that contains an index.
@@ -45,7 +45,7 @@ type segmentAnswer struct {
 	Data  []byte `json:"data"`
 }
 
-// NewFiller returns the Filler of a store. Do runs a function on the apply goroutine.
+// NewFiller returns the Filler of a store. The argument do must run a function on the goroutine that applies transactions.
 func NewFiller(s *Store, members *rpc.Members, do func(func(*replica.Machine)) error) *Filler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,13 +63,13 @@ func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, erro
 	return segmentAnswer{g.first, g.data}, nil
 }
 
-// wants reports whether an index would be kept. The caller holds mu.
+// wants reports whether the store would keep an index if it had it. The caller holds mu.
 func (s *Store) wants(index uint64) bool {
 	held := s.held.Load()
 	return index > s.floor && (s.Keeps() || held > 0 && index >= held)
 }
 
-// fetching reports whether a missing index is worth waiting for. The caller holds mu.
+// fetching reports whether the Filler may still fetch a missing index, so that readers should wait for it. The caller holds mu.
 func (s *Store) fetching(index uint64) bool {
 	i := s.search(index)
 	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
@@ -105,7 +105,7 @@ func (f *Filler) Run(ctx context.Context) {
 
 var errNobody = errors.New("no member has it")
 
-// postpone notes a failed attempt to fill the gap before a segment.
+// postpone records a failed attempt to fill the gap before a segment, and sets the time of the next attempt.
 func (s *Store) postpone(gap Range, g *segment, err error) {
 	s.mu.Lock()
 	was, now := g.unavailable, time.Now()
@@ -123,10 +123,10 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 	}
 }
 
-// fill fetches the end of a gap.
+// fill fetches the newest segment of a gap. Above is the segment that follows the gap.
 func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	if err := f.store.read(above); err != nil {
-		_, _ = f.store.load(above.first) // removes it if it is damaged
+		_, _ = f.store.load(above.first) // load removes the segment if it is damaged
 		return err
 	}
 	edge, err := above.tree(above.first, nil)
@@ -166,7 +166,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 func (f *Filler) peers() []int {
 	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // not always: a faulty member may be slow on purpose
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // sometimes keep the random order: a faulty source may be slow
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers

@@ -15,15 +15,15 @@ var errWithheld = errors.New("it lacks payloads that this node keeps")
 // answers collects the segments that members have sent for the end of a gap.
 type answers struct {
 	gap    Range
-	edge   merkle.Edge // after the gap
-	enough int         // the number of members that includes at least one correct one
+	edge   merkle.Edge // the Merkle tree's edge after the gap
+	enough int         // any group of this many members includes at least one correct member
 
-	unproven []*segment // from before the stream had a tree, so only agreement can prove them
-	partial  []*segment // proven, but without some payloads that this node keeps
+	unproven []*segment // segments that are older than the Merkle tree; they are accepted if enough members send the same
+	partial  []*segment // segments that are proven, but lack some payloads that this node keeps
 }
 
-// check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. The result is nil if more
-// members have to send the same. No entry is decoded as a whole before it is proven.
+// check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. It returns nil without an
+// error if more members must first send the same entries. No entry is fully decoded before it is proven.
 func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
 	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
@@ -90,8 +90,8 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	return edge, c.err
 }
 
-// bestPartial returns a segment for which enough members lack the same payloads, or nil. That happens when a topic was left out when it was
-// published, and a bridge or a new setting needs it now.
+// bestPartial returns a segment for which enough members lack the same payloads, or nil. Members lack a payload if its topic was excluded
+// from the history at the time of the publish, although a bridge or a new setting needs the payload now.
 func (o *answers) bestPartial() *segment {
 	common := Range{o.common(o.partial), o.gap.Last}
 	for i, g := range o.partial {
@@ -125,7 +125,7 @@ func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
 	return count >= o.enough
 }
 
-// needed tells for each topic of a segment, from an index on, whether this node stores its payloads.
+// needed reports for each topic in a segment, starting at the index from, whether this node stores the topic's payloads.
 func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
 	needed := map[string]bool{}
 	var doubtful []string

@@ -12,7 +12,7 @@ import (
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.
 var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
 
-// Prove returns the audit path of an index in the tree that ends with the index last.
+// Prove returns the Merkle audit path of an index in the tree that ends with the index last.
 func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	g, err := s.load(index)
 	if err != nil {
@@ -28,13 +28,13 @@ func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	return proof, cmp.Or(p.err, err)
 }
 
-// prover computes hashes of the tree. After an error they are meaningless.
+// prover computes hashes of the Merkle tree. Once err is set, the hashes that it returns are invalid.
 type prover struct {
 	store   *Store
 	first   uint64        // the index of the tree's first leaf
-	edges   []merkle.Edge // they also supply tree nodes whose entries have been removed
+	edges   []merkle.Edge // known edges; they supply the hashes of subtrees whose entries are no longer stored
 	known   map[merkle.Node]merkle.Hash
-	segment *segment // loaded last
+	segment *segment // the segment that was loaded last
 	err     error
 }
 
@@ -49,7 +49,7 @@ func (p *prover) edge(index uint64) (edge merkle.Edge) {
 	return edge
 }
 
-// node is a merkle.Source.
+// node returns the hash of a tree node. It implements merkle.Source.
 func (p *prover) node(n merkle.Node) (merkle.Hash, bool) {
 	for i := range p.edges {
 		if h, ok := p.edges[i].Lookup(n); ok {
@@ -62,11 +62,11 @@ func (p *prover) node(n merkle.Node) (merkle.Hash, bool) {
 	return p.known[n], true
 }
 
-// verifier proves that segments are part of the stream that led to a state. It takes them from the newest to the oldest. A segment is
-// proven if its entries lead to the tree's edge after it, and that also proves the edge before it.
+// verifier proves that segments belong to the stream that produced a state. It must get them from the newest to the oldest. A segment is
+// proven if hashing its entries results in the known edge after it. The edge before the segment is then known too.
 type verifier struct {
 	next uint64      // the lowest proven index; initially the state's index + 1
-	edge merkle.Edge // before next
+	edge merkle.Edge // the Merkle tree's edge before the index next
 }
 
 func newVerifier(m *replica.Machine) verifier {

@@ -57,7 +57,7 @@ func (s *Store) Bytes(from uint64) (bytes int64) {
 	return bytes
 }
 
-// Outgrows reports whether the segments from the one with the index on take more than a quarter of the limit on size.
+// Outgrows reports whether the segment that contains the index and all later segments take more than a quarter of Config.Size.
 func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
 
 // Within returns the lowest index for which Bytes does not exceed the given size.
@@ -72,7 +72,7 @@ func (s *Store) Within(bytes int64) uint64 {
 	return 1
 }
 
-// Before returns the highest segment boundary below which everything was ordered before the given consensus time.
+// Before returns the highest index at a segment boundary such that all earlier entries were ordered before the given consensus time.
 func (s *Store) Before(time int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 // Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
 type Reader struct {
-	Batch int // Scan stops after the entry that reaches this many bytes
+	Batch int // Scan stops once it has read at least this many bytes
 
 	store *Store
 	next  uint64
@@ -55,7 +55,7 @@ func (r *Reader) Wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// waitChannel returns a channel to wait on if the index is not here, but may come.
+// waitChannel returns a channel to wait on if the index is missing but may still be applied or fetched. Otherwise it returns nil.
 func (s *Store) waitChannel(index uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,17 +68,17 @@ func (s *Store) waitChannel(index uint64) <-chan struct{} {
 	return s.changed
 }
 
-// enter continues in a snapshot of the segment that has the next index.
+// enter makes the reader continue in g, a snapshot of the segment that contains the next index.
 func (r *Reader) enter(g *segment) {
-	if r.at != nil && &r.at.data[0] == &g.data[0] { // the same one has grown
+	if r.at != nil && &r.at.data[0] == &g.data[0] { // g is the current segment, with more entries
 		r.at.segment = *g
 	} else {
 		r.at = g.seek(r.next)
 	}
 }
 
-// Scan calls f with the next entries after Wait has succeeded. An entry is valid during the call. Its payloads may be kept, but they
-// keep the whole segment in memory.
+// Scan calls f with the next entries. Wait must have succeeded before. An entry is valid only during the call of f. The caller may keep its
+// payloads, but then the whole segment stays in memory.
 func (r *Reader) Scan(f func(index uint64, e *leaf.Entry)) error {
 	for end := r.at.offset + r.Batch; r.at.offset < end && r.at.next(&r.entry); r.next++ {
 		r.store.redact(r.next, &r.entry)
@@ -119,10 +119,10 @@ func (s *Store) Entry(index uint64) (*leaf.Entry, error) {
 // MessageID identifies a message in the stream.
 type Place struct {
 	Index  uint64
-	Number uint32 // within the index
+	Number uint32 // the message's number among the messages of that index
 }
 
-// String returns the form that ParsePlace reads.
+// String returns the form that ParseMessageID reads.
 func (p Place) String() string {
 	if p.Number == 0 {
 		return strconv.FormatUint(p.Index, 10)
@@ -130,7 +130,7 @@ func (p Place) String() string {
 	return fmt.Sprintf("%d.%d", p.Index, p.Number)
 }
 
-// ParsePlace reads an index, which a dot and a number may follow.
+// ParseMessageID parses INDEX or INDEX.NUMBER.
 func ParsePlace(text string) (p Place, ok bool) {
 	whole, part, dotted := strings.Cut(text, ".")
 	index, err := strconv.ParseUint(whole, 10, 63)
@@ -150,7 +150,7 @@ func (s *Store) MayExist(p Place) bool {
 	return slices.ContainsFunc(e.Items, func(i leaf.Item) bool { return i.Kind == leaf.Message && i.Number == p.Number })
 }
 
-// Message returns a copy of an item's message, or nil if it was erased or left out.
+// Message returns a copy of an item's message, or nil if its payload was erased or was not stored.
 func Message(item *leaf.Item) *replica.Message {
 	if item.Erased {
 		return nil

@@ -21,11 +21,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Bounds on the parts of an export, in bytes. A segment exceeds maxSegment by its last entry.
+// Maximum sizes of the settings and of a segment in an export, in bytes. A segment's last entry can make it larger than maxSegment.
 const maxSettings, maxExported = 1 << 20, 1 << 30
 
-// Restore makes the history for a restored state, from an export and from the history that was on the disk. It takes only what
-// is proven to be part of the state's stream.
+// Restore builds the history for a restored state, from an export and from the history that was on the disk. It takes only entries that are
+// proven to belong to the state's stream.
 type Restore struct {
 	machine  *replica.Machine
 	verifier verifier
@@ -39,7 +39,7 @@ type Restore struct {
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	r := &Restore{machine: m, verifier: newVerifier(m), new: Open(Config{Dir: dir})}
 	if old != "" {
-		r.settings, _ = LoadSettings(old) // a node goes on without unreadable settings, too
+		r.settings, _ = LoadSettings(old) // unreadable settings are ignored, as when a node starts
 	}
 	r.old = r.settings.open(old)
 	m.Entries(r.old.noteErasure)
@@ -47,7 +47,7 @@ func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	return r
 }
 
-// open opens a store that leaves out the same topics as a node with the settings, and has no limits.
+// open opens a store without limits. It excludes the same topics as a node with these settings.
 func (s Settings) open(dir string) *Store {
 	cfg := Config{Dir: dir, Except: s.Except, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged}
 	if s.Keep != "" {
@@ -183,7 +183,7 @@ func (r *Restore) Finish() (*Contents, error) {
 	err := r.keep(r.old, 1)
 	if dir := r.new.cfg.Dir; err == nil && dir != "" {
 		err = r.settings.Save(dir)
-		files.SyncDir(dir) // for the links
+		files.SyncDir(dir) // makes the hard links durable
 	}
 	c := &r.contents
 	slices.Sort(c.Erased)
@@ -193,10 +193,10 @@ func (r *Restore) Finish() (*Contents, error) {
 	return c, err
 }
 
-// Record creates a store in dir with the settings of the history in old, and calls replay to fill it. If a node was killed, the end of its
-// history is missing from the files, and a replay of its log recovers it.
+// Record creates a store in dir with the settings of the history in old, and calls replay to fill it. It is used after a node was killed:
+// the newest entries are then missing from the history files, and a replay of the node's log recovers them.
 func Record(old, dir string, replay func(*Store) error) error {
-	settings, _ := LoadSettings(old) // as in NewRestore
+	settings, _ := LoadSettings(old) // unreadable settings are ignored, as when a node starts
 	s := settings.open(dir)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -206,10 +206,10 @@ func Record(old, dir string, replay func(*Store) error) error {
 	return replay(s)
 }
 
-// Contents describes the history that goes with a state.
+// Contents describes the history that was restored or verified for a state.
 type Contents struct {
-	Index   uint64           // of the state
-	Bridges *replica.Bridges // of the state
+	Index   uint64           // the state's last index
+	Bridges *replica.Bridges // the state's bridges
 	Whole   bool             // the export was of the whole history, not only of the backlog
 	Ranges  []Range          // ascending
 	Dropped []Range          // ranges that were on the disk, but are newer than the state or could not be proven

@@ -15,7 +15,7 @@ import (
 // Any hash can be computed from one edge and the entries after it, so no other hash is stored.
 const stride = 256
 
-// A segment's data begins with one of these. Frames follow, each with a length prefix: an edge, stride entries, an edge, and so on.
+// A segment's data begins with one of these markers. Length-prefixed frames follow: an edge, stride entries, an edge, and so on.
 const (
 	magicPlain = "FoxMQhis\x01\x00" // its entries are older than the Merkle tree; the edges are empty
 	magicTree  = "FoxMQhis\x01\x01"
@@ -23,17 +23,17 @@ const (
 
 var errMalformed = errors.New("malformed segment")
 
-// segment has the entries of consecutive indexes. Its data are only appended to, so a copy of it is a snapshot.
+// segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the struct is a consistent snapshot.
 type segment struct {
 	first, last  uint64
-	after, until int64  // upper bounds on the consensus times of earlier entries, and of the segment's own
+	after, until int64  // no earlier entry has a consensus time above after, and no entry of this segment has one above until
 	data         []byte // nil: the data is only in the file
 	size         int64  // bytes on the disk
-	file         string // name of the file with the data, or with its first part; "": none
+	file         string // name of the file that holds the data, or the part that was written so far; "" if there is none
 
 	// These fields describe the gap before the segment, if there is one.
 	firstFailure, retry time.Time // when fetching the gap's last entries first failed, and when to try again
-	unavailable         bool      // no member has those entries, so readers do not wait for it
+	unavailable         bool      // no member has those entries, so readers do not wait for them
 }
 
 func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {
@@ -55,7 +55,7 @@ func (g *segment) frame(encode func([]byte) []byte) {
 	binary.BigEndian.PutUint32(g.data[start:], uint32(len(g.data)-start-4))
 }
 
-// add appends the next entry. Edge returns the tree's edge after it.
+// add appends the next entry. The function edge must return the tree's edge after that entry.
 func (g *segment) add(e *leaf.Entry, edge func() merkle.Edge) {
 	g.frame(e.Append)
 	g.last, g.until = g.last+1, max(g.until, e.Time)
@@ -134,7 +134,7 @@ func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge 
 	return edge, c.err
 }
 
-// extend adds the leaves of the next entries to a tree, up to the one before an index.
+// extend reads entries and adds their leaves to the edge. It stops before the given index.
 func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node, merkle.Hash)) {
 	var hasher leaf.Hasher
 	for c.index < index && c.err == nil {

@@ -1,12 +1,12 @@
 // Package history keeps the ordered stream on a node's disk, for bridges, receipts and subscribers that read it back
 // (docs/history.md). It has one leaf.Entry for each index, in segments of consecutive indexes.
 //
-// The history is derived from the log. It is synced before each checkpoint. A start cuts it back to the checkpoint, and the replay of
-// the log appends the rest again, so it never holds an index that the state does not. What is missing is fetched from other members.
+// The history is derived from the node's log, and is synced before each checkpoint. At startup, entries after the checkpoint are removed
+// and then appended again by replaying the log. So the history is never ahead of the state. Gaps are filled from other members.
 //
 // # Concurrency
 //
-// Resume and Append are called on the apply goroutine, and Append never waits for the disk. Everything else is safe for concurrent use.
+// Resume and Append run on the goroutine that applies transactions. Append never waits for the disk. All else is safe for concurrent use.
 package history
 
 import (
@@ -32,7 +32,7 @@ type Config struct {
 	// Age and Size limit what is kept for subscribers. Zero is no limit, but if both are zero nothing is kept for them.
 	Age    time.Duration
 	Size   int64
-	Except []string // filters of topics whose payloads are left out
+	Except []string // topic filters; the payloads of matching messages are not kept for subscribers
 
 	// Held returns the first index that a bridge needs, or 0. The history from there on is kept regardless of Age and Size. Held is called
 	// after every transaction.
@@ -67,13 +67,13 @@ type Store struct {
 	work  pace.Signal        // there is something to write
 	syncs chan chan struct{} // requests of Sync
 	last  atomic.Uint64      // the last index that was applied
-	held  atomic.Uint64      // Config.Held as of last
+	held  atomic.Uint64      // the result of Config.Held at the index last
 
-	erasures atomic.Bool // erased is not empty
+	erasures atomic.Bool // true if the map erased is not empty
 
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 
-	// Used by the apply goroutine.
+	// These fields are used only by the goroutine that applies transactions.
 	recording bool
 	entry     leaf.Entry
 	hasher    leaf.Hasher
@@ -82,14 +82,14 @@ type Store struct {
 	holds  [holdTicks]uint64
 	failed bool // the last write failed
 
-	mu       sync.Mutex // guards the following, and the segments
+	mu       sync.Mutex // guards the fields below, and the contents of the segments
 	resumed  bool
 	segments []*segment // ascending; only the open one may be empty
-	open     *segment   // the last one, which Append adds to; nil while nothing is recorded
-	unsaved  []*segment // sealed and only in memory
-	cached   *segment   // saved last, and still in memory for readers near the end
-	sealed   int64      // size of all but the open one
-	floor    uint64     // the highest index that was removed for a limit
+	open     *segment   // the last segment, to which Append adds; nil while nothing is recorded
+	unsaved  []*segment // sealed segments that are not on the disk yet
+	cached   *segment   // the segment that was saved last; its data stays in memory for readers of recent entries
+	sealed   int64      // total size of all segments except the open one
+	floor    uint64     // the highest index that was removed because of a limit
 	diskLow  bool       // the disk is nearly full
 	fetches  bool       // there is a Filler
 	erased   map[Place]bool
@@ -109,7 +109,7 @@ func Open(cfg Config) *Store {
 // Keeps reports whether the stream is kept for subscribers.
 func (s *Store) Keeps() bool { return s.cfg.Age > 0 || s.cfg.Size > 0 }
 
-// LeavesOut reports whether subscribers cannot read a topic back.
+// LeavesOut reports whether a topic is excluded from the history that subscribers can read.
 func (s *Store) LeavesOut(name string) bool {
 	return !s.Keeps() || slices.ContainsFunc(s.cfg.Except, func(filter string) bool { return topic.Match(filter, name) })
 }

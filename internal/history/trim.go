@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	// When the disk has less than keepFree bytes free, the oldest history is removed. The backlog that bridges still have to send is removed
-	// only below keepFreeHeld.
+	// When the disk has less than keepFree bytes free, the oldest history is removed. The backlog that bridges still have to send is
+	// removed only when less than keepFreeHeld bytes are free.
 	keepFree     = 1<<30 + 32<<20
 	keepFreeHeld = 256 << 20
-	// holdTicks is how many ticks indexes are kept after the bridges have sent them. After a power loss, the bridges may resume at an earlier
-	// position.
+	// holdTicks is the number of ticks for which entries are kept after the bridges have sent them. They may be needed again, because after
+	// a power loss the bridges may resume at an earlier position.
 	holdTicks = 5
 )
 
@@ -69,7 +69,7 @@ func (s *Store) idle() bool {
 	return !s.resumed || len(s.segments) == 0
 }
 
-// nextToRemove returns the oldest segment if it has to go. The caller holds disk.
+// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller holds disk.
 func (s *Store) nextToRemove(free int64) *segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *Store) nextToRemove(free int64) *segment {
 	}
 	g := s.segments[0]
 	old := s.cfg.Age > 0 && s.cfg.Now()-g.until > int64(s.cfg.Age)
-	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size // a segment that is written again is there twice for a moment
+	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size // leave room for the two versions of a rewritten segment
 	if free < keepFreeHeld || g.last < s.firstHeld() && (old || large || free < keepFree || !s.Keeps()) {
 		s.floor = max(s.floor, g.last)
 		return g

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// tick is how often limits are checked, and failed writes repeated.
+	// tick is the interval at which limits are checked and failed writes are retried.
 	tick = time.Second
 	// syncWithin is how long a checkpoint waits for the history.
 	syncWithin = 5 * time.Second

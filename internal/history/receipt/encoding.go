@@ -24,7 +24,7 @@ var (
 	errMalformed = errors.New("the receipt is malformed")
 )
 
-// Encode returns the receipt's only encoding.
+// Encode returns the receipt's encoding. Each receipt has exactly one valid encoding.
 func (r *Receipt) Encode() []byte {
 	entry, detached := r.Entry, byte(0)
 	if r.Detached {
@@ -56,7 +56,7 @@ func appendPath(dst []byte, path []merkle.Hash) []byte {
 	return dst
 }
 
-// decode accepts exactly what Encode returns. The receipt refers to b.
+// decode accepts only bytes that Encode can produce. The receipt keeps references into b.
 func decode(b []byte) (*Receipt, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(magic))
 	if !ok || len(b) > MaxSize {

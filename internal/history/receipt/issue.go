@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Cluster is what an Issuer needs of its node.
+// Cluster is the part of the node that an Issuer uses.
 type Cluster interface {
 	// Reach waits until the node has applied the index. It fails if the cluster has not ordered that index yet.
 	Reach(ctx context.Context, index uint64) error
@@ -26,14 +26,14 @@ type Cluster interface {
 // History is the stored stream.
 type History interface {
 	Entry(index uint64) (*leaf.Entry, error)
-	// Withholds reports whether a message of the index was erased, or its topic is left out.
+	// Withholds reports whether a message of the index was erased, or its topic is excluded from the history.
 	Withholds(index uint64, m *leaf.Item) bool
 	// Prove returns the audit path of an index in the tree that ends at the index last.
 	Prove(index, last uint64) ([]merkle.Hash, error)
 }
 
 const (
-	maxRequests = 32 // served at once; each holds a message in memory
+	maxRequests = 32 // requests that are served at the same time; each holds a message in memory
 	issueWithin = 20 * time.Second
 )
 
@@ -49,7 +49,7 @@ type Issuer struct {
 	cluster  Cluster
 	history  History
 	requests *semaphore.Weighted
-	working  sync.Mutex // held to read and hash, so that all requests together use one processor at most
+	working  sync.Mutex // held while reading and hashing, so that all requests together use at most one processor
 }
 
 // NewIssuer returns the issuer of a node.

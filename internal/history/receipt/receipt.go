@@ -16,9 +16,9 @@ import (
 
 // Receipt is the chain of hashes from a message to the members' signatures.
 type Receipt struct {
-	Detached bool // the payload is not in the encoding; never for an empty one
+	Detached bool // the encoding leaves out the payload; never set if the payload is empty
 	Index    uint64
-	Entry    leaf.Entry // of the index, with the message as its only item
+	Entry    leaf.Entry // the entry at Index, with the message as its only item
 
 	Item, Items uint64        // the message's position among the items of the index, and their count
 	ItemPath    []merkle.Hash // from the message to the root of these items
@@ -30,14 +30,14 @@ type Receipt struct {
 // Message returns the message.
 func (r *Receipt) Message() *leaf.Item { return &r.Entry.Items[0] }
 
-// Certificate is the votes of a supermajority on a head of the stream's tree.
+// Certificate holds the votes of a supermajority on a head (index range and root) of the stream's Merkle tree.
 type Certificate struct {
 	Head   leaf.Head
 	State  merkle.Hash // digest of everything else that the votes cover
 	Domain event.Domain
 	Round  uint64
 	Votes  []event.Vote // exactly a supermajority, by ascending creator
-	Links  []Link       // from the founding list of members to the one that voted
+	Links  []Link       // the changes of members from the founding list to the list that voted
 }
 
 // Link is a change of members, with the domain under which the old members voted for it.
@@ -54,7 +54,7 @@ const detachedLevel = "/detached"
 // Request names the message for which a client wants a receipt.
 type Request struct {
 	Index    uint64
-	Number   uint32 // within the index
+	Number   uint32 // the message's number among the messages of that index
 	Detached bool   // leave the payload out
 }
 

@@ -21,11 +21,11 @@ var ErrDetached = errors.New("the receipt does not contain the payload, and none
 type Proven struct {
 	*Receipt
 	List    *membership.List // the members at the time of the vote
-	Signers []int            // their numbers
+	Signers []int            // the member numbers of those who signed
 }
 
-// Verify checks a receipt against the members' numbers and keys in an address book. A payload that is not nil must be the
-// message's. The result refers to encoded and payload.
+// Verify checks a receipt against the members' numbers and keys in an address book. If payload is not nil, it must equal the message's
+// payload. The result keeps references into encoded and payload.
 func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	r, err := decode(encoded)
 	switch {
@@ -73,8 +73,8 @@ func (r *Receipt) included() bool {
 	return ok && root == r.Head.Root
 }
 
-// follow applies the links to the founding list, and returns the resulting list. If they pass the trusted list's number, they must have its
-// members there.
+// follow applies the links to the founding list, and returns the resulting list. If a link leads to a list with the same number as the
+// trusted list, the two lists must have the same members.
 func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, error) {
 	same := func(a, b membership.Member) bool { return a.Number == b.Number && a.Key.Equal(b.Key) }
 	for _, l := range c.Links {
